@@ -71,20 +71,22 @@ def votes_of_candidates(run: Elections) -> Iterator[Unsafe]:
     """A candidate has voted for itself, so it has no vote left in that term."""
     granted = (vote for vote in run.votes if vote.result)
     for given in granted:
-        for stood in run.asked(given.receiver):
-            if stood.term == given.term and stood.call.began + _SELF_CALL < given.call.delivered:
+        for candidacy in run.asked(given.receiver):
+            is_earlier = candidacy.call.began + _SELF_CALL < given.call.delivered
+            if candidacy.term == given.term and is_earlier:
                 yield Unsafe(
                     "a server votes once in a term, and a candidate for itself",
                     f"in term {given.term}, server {given.receiver} has asked for votes, and then"
                     f" has voted for server {given.sender}",
-                    evidence=[stood.call, given.call],
+                    evidence=[candidacy.call, given.call],
                 )
 
 
-def _usurpers(run: Elections) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:
+def _minority_leaders(run: Elections) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:
     """Yield (heartbeat, votes of its term, late votes) for each leader without a majority.
 
-    The late ones are listed only if they would complete the majority.
+    A late vote was given for an earlier term, and has arrived in this one. Late votes are listed
+    only if they would complete the majority.
     """
     for (term, leader), beat in run.reigns.items():
         votes = _votes_for(run, beat)
@@ -108,7 +110,7 @@ def _without_majority(run: Elections, beat: Sent, timely: list[Sent]) -> str:
 
 def leaders_without_majority(run: Elections) -> Iterator[Unsafe]:
     """A leader has got the votes of more than half of the servers in its term."""
-    for beat, timely, late in _usurpers(run):
+    for beat, timely, late in _minority_leaders(run):
         if not late:
             asked = [request for request in run.asked(beat.sender) if request.term == beat.term]
             yield Unsafe(
@@ -121,7 +123,7 @@ def leaders_without_majority(run: Elections) -> Iterator[Unsafe]:
 
 def late_votes(run: Elections) -> Iterator[Unsafe]:
     """No leader owes its majority to a vote that it has asked for in an earlier term."""
-    for beat, timely, late in _usurpers(run):
+    for beat, timely, late in _minority_leaders(run):
         if late:
             yield Unsafe(
                 "a vote counts only in the term for which it was given",

@@ -84,7 +84,7 @@ class Judge:
         self._broken: dict[object, int] = {}  # by rule: the last term that has violated it
         self._kept: dict[int, dict[object, list[Sent]]] = {}  # by term: groups of alike calls
         self._replied: dict[str, int] = defaultdict(int)  # by server: the term of its last reply
-        self._forgot = 0.0  # when a server without a disk was last restarted
+        self._last_diskless_restart = 0.0  # its time; such a server forgets its votes
         self._started: dict[str, float] = defaultdict(float)  # when each was restarted
         self._in_flight: dict[Call, Sent] = {}
         self._appends: dict[Call, Append] = {}  # in flight
@@ -99,7 +99,7 @@ class Judge:
         if not has_disk:
             # It has forgotten its votes, so Raft promises nothing for the terms that it has seen.
             self.floor = self.highest_term
-            self._forgot = when
+            self._last_diskless_restart = when
         self._started[lane] = when + last_calls
         self.logs.restart(lane, has_disk)
         self._store.restart(lane)
@@ -116,7 +116,7 @@ class Judge:
         """Yield what is not judged now, and what looks wrong but is not proven to be."""
         yield from self._store.notes(now)
         yield from self._order.notes()
-        if self._forgot:
+        if self._last_diskless_restart:
             yield (
                 "A restarted server has forgotten its vote and its log, which the task does not"
                 f" cover. So only the elections after term {self.floor} are judged."
@@ -128,7 +128,8 @@ class Judge:
         for _, request in begun:
             self._in_flight[request.call] = request
             self.highest_term = max(self.highest_term, request.term)
-            if request.call.began < self._forgot:  # The server may have voted in this term.
+            if request.call.began < self._last_diskless_restart:
+                # The server may have voted in this term.
                 self.floor = max(self.floor, request.term)
         ended = []
         for call in batch.ended:
@@ -225,15 +226,15 @@ class Judge:
             self._sessions.add(call)
             self._store.asked(name, call)
         elif call.sender != CLIENT and not name and call.method.name != "CompareAndSet":
-            self.logs.fed.add(call.receiver)
+            self.logs.snapshot_receivers.add(call.receiver)
 
     def _read_request(self, name: str, request: Sent) -> Findings:
         if name == VOTE:
             yield from self.logs.asked(request)
-        elif append := self._entries.read(request, self.logs.empty_ballot):
+        elif append := self._entries.read(request, self.logs.empty_log_index):
             self._appends[request.call] = append
             # After a restart a term can have two leaders, and then no longer names an entry.
-            self.logs.has_lost |= self._entries.is_ambiguous and bool(self._forgot)
+            self.logs.has_lost |= self._entries.is_ambiguous and bool(self._last_diskless_restart)
             yield from self.logs.sent(append)
             self._claim(request.call.sender, append)
 

@@ -12,7 +12,7 @@ from labtools.rules.raft_entries import Append, Entry
 class Copies:
     def __init__(self, size: int) -> None:
         self._size = size
-        self._safe = 0  # the highest index
+        self._safe = 0  # the highest index of a safe entry
         self._accepted: dict[Entry, dict[str, Append]] = defaultdict(dict)  # by follower
 
     def accepted(self, append: Append) -> None:

@@ -85,11 +85,11 @@ class Entries:
         self.is_ambiguous = False  # Two entries have had the same index and term.
         self._empty: tuple[int, int] | None = None  # the index and the commit index of no entries
 
-    def read(self, request: Sent, empty_ballot: int | None = None) -> Append | None:
+    def read(self, request: Sent, empty_log_index: int | None = None) -> Append | None:
         """Take a request that has begun. Return None if it says nothing of a log.
 
         Args:
-            empty_ballot: the last index in the RequestVote of an empty log, if that is known.
+            empty_log_index: the last index in the RequestVote of an empty log, if that is known.
         """
         call = request.call
         values = numbers(call.requests[0])
@@ -98,7 +98,7 @@ class Entries:
             return None
         previous_index, previous_term, commit = values[2:5]
         # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
-        follows_nothing = previous_term <= 0 or previous_index <= min(empty_ballot or 0, 0)
+        follows_nothing = previous_term <= 0 or previous_index <= min(empty_log_index or 0, 0)
         if texts and not self._empty and follows_nothing:
             self._empty = previous_index, commit
         if not self._empty:

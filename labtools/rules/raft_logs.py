@@ -27,7 +27,8 @@ class Logs:
         self.has_lost = False  # Committed entries may be gone, so stores may differ from now on.
         self.excuse = ""  # why the task would allow that
         self.compares_index_first = False  # A vote has shown that beyond doubt.
-        self.fed: set[str] = set()  # servers that may get entries by another RPC, as in a snapshot
+        # The servers that may get entries by an RPC that the task lacks, such as a snapshot.
+        self.snapshot_receivers: set[str] = set()
         self._commit: Append | None = None  # the request that has committed the last entry
         self._copies = Copies(size)
         self._highest_term = 0  # of a leader
@@ -35,12 +36,14 @@ class Logs:
         # True, and the highest term at that time.
         self._promised: dict[int, tuple[Entry, Call, int]] = {}
         self._claims: dict[str, dict[int, tuple[Entry, Append]]] = defaultdict(dict)  # by term
-        self._offers: dict[str, dict[int, float]] = defaultdict(dict)  # a term's first request
-        self.empty_ballot: int | None = None  # the last index of an empty log
+        # By receiver and term: when the first AppendEntries began that may have arrived.
+        self._first_requests: dict[str, dict[int, float]] = defaultdict(dict)
+        self.empty_log_index: int | None = None  # the last index that an empty log reports
 
     def restart(self, lane: str, has_disk: bool = False) -> None:
         claims = self._claims.pop(lane, {})
-        if has_disk:  # A leader may send an entry before it saves it, so only each True holds.
+        if has_disk:
+            # A leader may send an entry before it saves it, so keep only what it has accepted.
             self._claims[lane] = {
                 term: (entry, append)
                 for term, (entry, append) in claims.items()
@@ -50,7 +53,7 @@ class Logs:
             self.excuse = "a restart"
 
     def holders(self, entry: Entry, when: float) -> set[str]:
-        return entry.holders(when) | self.fed
+        return entry.holders(when) | self.snapshot_receivers
 
     def promise(self, entry: Entry, write: Call) -> None:
         """Note that a client has been told of an entry's commit."""
@@ -65,7 +68,7 @@ class Logs:
         self._highest_term = max(self._highest_term, append.term)
         # Even without entries it may cut a log: some delete a previous entry that differs.
         if call.delivered or not call.done:
-            self._offers[call.receiver].setdefault(append.term, call.began)
+            self._first_requests[call.receiver].setdefault(append.term, call.began)
         if not append.last or self.has_lost:
             return
         last_committed = next(reversed(self.committed), 0)
@@ -74,7 +77,7 @@ class Logs:
         path.reverse()
         for entry in path:
             if self.committed.get(entry.index, entry) != entry:
-                yield from self._judge_rival(entry, append)
+                yield from self._judge_conflict(entry, append)
                 return
         yield from self._judge_promises(path, append)
         newly_committed = {
@@ -86,36 +89,36 @@ class Logs:
             for index in newly_committed:
                 self._promised.pop(index, None)
 
-    def _judge_rival(self, rival: Entry, append: Append) -> Findings:
+    def _judge_conflict(self, conflicting: Entry, append: Append) -> Findings:
         """Judge a request that has another entry at the index of a committed one."""
         assert self._commit
-        is_old_leader = append.term < self._commit.term and append.commit < rival.index
+        is_old_leader = append.term < self._commit.term and append.commit < conflicting.index
         if self.excuse:
             self.has_lost = True
         elif not is_old_leader:
             self.has_lost = True
-            lost = self.committed[rival.index]
+            lost = self.committed[conflicting.index]
             commit = self._commit.call
             if copied := self._copies.too_late(lost):
-                yield "R4", _figure_8(lost, copied, commit, rival, append)
+                yield "R4", _figure_8(lost, copied, commit, conflicting, append)
                 return
             seen = f"{_named(lost)} is committed, but {append.call.sender} leads with"
-            seen += f" {_named(rival)}"
+            seen += f" {_named(conflicting)}"
             expected = "every later leader has each committed entry (see also R4 and R9)"
             yield "R10", Unsafe(expected, seen, evidence=[_arrival_of(lost), commit, append.call])
 
     def _judge_promises(self, path: list[Entry], append: Append) -> Findings:
         """A leader may tell only its client of a commit, and lose its place before a heartbeat."""
-        for rival in path:
-            if rival.index not in self._promised:
+        for conflicting in path:
+            if conflicting.index not in self._promised:
                 continue
-            lost, write, term = self._promised[rival.index]
-            is_lost = rival is not lost and append.term > term and not self.excuse
+            lost, write, term = self._promised[conflicting.index]
+            is_lost = conflicting is not lost and append.term > term and not self.excuse
             if not is_lost:
                 continue
             if copied := self._copies.too_late(lost):
                 self.has_lost = True
-                yield "R4", _figure_8(lost, copied, write, rival, append)
+                yield "R4", _figure_8(lost, copied, write, conflicting, append)
                 return
 
     def answered(self, append: Append) -> Findings:
@@ -207,27 +210,30 @@ class Logs:
         if len(values) < 4:
             return None
         last_index, last_term = values[2:4]
-        if self.empty_ballot is None:
-            self.empty_ballot = last_index
-        return last_index - self.empty_ballot, last_term
+        if self.empty_log_index is None:
+            self.empty_log_index = last_index
+        return last_index - self.empty_log_index, last_term
 
     def _claimed(self, lane: str, term: int, when: float) -> tuple[Entry, Append] | None:
         """Return a server's last claim before a term, unless a later leader may have undone it."""
         claims = self._claims[lane]
         claim_term = max((earlier for earlier in claims if earlier < term), default=0)
-        offers = self._offers[lane].items()
-        is_undone = any(offer_term > claim_term and began < when for offer_term, began in offers)
+        requests = self._first_requests[lane].items()
+        is_undone = any(sent_term > claim_term and began < when for sent_term, began in requests)
         return None if is_undone or self.has_lost else claims.get(claim_term)
 
 
-def _figure_8(lost: Entry, copied: Append, commit: Call, rival: Entry, append: Append) -> Unsafe:
+def _figure_8(
+    lost: Entry, copied: Append, commit: Call, conflicting: Entry, append: Append
+) -> Unsafe:
     """Explain the loss of an entry that was committed by counting its copies in a later term."""
     write = f" ({'='.join(lost.write)[:40]})" if lost.write else ""
     return Unsafe(
         "a leader counts copies only for an entry of its own term, since a later leader can still"
         " replace an older one (Figure 8 of the paper)",
         f"{copied.call.sender} has committed {_named(lost)}{write}, which reached a majority only"
-        f" in term {copied.term}; now {append.call.sender} leads with {_named(rival)} instead",
+        f" in term {copied.term}; now {append.call.sender} leads with {_named(conflicting)}"
+        " instead",
         evidence=[copied.call, commit, append.call],
     )
 

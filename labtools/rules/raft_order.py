@@ -16,8 +16,8 @@ _WRITES = ("SetVal", "CompareAndSet")
 _READ = "GetVal"
 _OF_THE_TASK = *_WRITES, _READ, "GetLeader", "Suspend"
 # The page waits for the search, which each write without a result can make twice as long.
-_MOST = 200  # operations on one key
-_MOST_OPEN = 4  # of those, that have no result
+_MAX_OPERATIONS = 200  # operations on one key
+_MAX_PENDING = 4  # of those, that have no result
 
 
 class Order:
@@ -28,11 +28,11 @@ class Order:
         self._operations: dict[str, list[Operation]] = defaultdict(list)
         self._in_flight: dict[Call, Operation] = {}
         self._dropped: dict[str, str] = {}  # why a key is no longer judged
-        self._foreign = ""  # an RPC that the task lacks, which may have written any key
+        self._unknown_rpc = ""  # an RPC that the task lacks, which may have written any key
 
     def notes(self) -> Iterator[str]:
-        if self._foreign:
-            yield f"A client has called {self._foreign}, so the order is no longer judged."
+        if self._unknown_rpc:
+            yield f"A client has called {self._unknown_rpc}, so the order is no longer judged."
         if self._dropped:
             key, why = list(self._dropped.items())[-1]
             yield f"The order of the operations on {key[:20]} is no longer judged: {why}."
@@ -42,7 +42,7 @@ class Order:
             if call.sender != CLIENT:
                 continue
             if call.method.name not in _OF_THE_TASK:
-                self._foreign = call.method.name
+                self._unknown_rpc = call.method.name
             elif call.method.name in _WRITES and self._is_judged(call):
                 self._begin(call)
         answered_keys = set()
@@ -54,12 +54,12 @@ class Order:
 
     def _is_judged(self, call: Call) -> bool:
         key = getattr(call.request, "key", "")
-        return bool(key) and key not in self._dropped and not self._foreign
+        return bool(key) and key not in self._dropped and not self._unknown_rpc
 
     def _begin(self, write: Any) -> None:
         if lacks_sequence(write):
             self._drop(write.request.key, "a write with a client id needs a sequence of 1 or more")
-        elif not self._sessions.is_void(write):
+        elif not self._sessions.is_no_op(write):
             self._in_flight[write] = self._operation_of(write)
 
     def _operation_of(self, call: Any) -> Operation:
@@ -77,7 +77,7 @@ class Order:
         operation = self._in_flight.pop(call, None)
         if call.sender != CLIENT or not call.answered or not self._is_judged(call):
             return ""
-        if not spec.has_result(call.reply) or self._sessions.may_be_void(call):
+        if not spec.has_result(call.reply) or self._sessions.may_be_no_op(call):
             return ""
         if not operation or operation.reply is not None:
             operation = self._operation_of(call)
@@ -91,9 +91,9 @@ class Order:
 
     def _judge(self, key: str) -> Findings:
         operations = self._operations[key]
-        if len(operations) > _MOST:
-            self._drop(key, f"there are more than {_MOST}")
-        elif sum(operation.reply is None for operation in operations) > _MOST_OPEN:
+        if len(operations) > _MAX_OPERATIONS:
+            self._drop(key, f"there are more than {_MAX_OPERATIONS}")
+        elif sum(operation.reply is None for operation in operations) > _MAX_PENDING:
             self._drop(key, "too many have no result")
         elif conflict := conflicting(operations, spec.apply):
             self._drop(key, "it is broken")

@@ -22,16 +22,16 @@ class Sessions:
         if client := _client(call):
             bisect.insort(self._writes[client], call, key=_sequence)
 
-    def is_void(self, write: Call) -> bool:
+    def is_no_op(self, write: Call) -> bool:
         """Tell whether a write must change nothing. The task does not cover an empty key."""
-        rivals = (rival for rival in self._rivals(write) if getattr(rival.request, "key", ""))
-        return any(_succeeded(rival) < write.began for rival in rivals)
+        others = (other for other in self._superseding(write) if getattr(other.request, "key", ""))
+        return any(_succeeded(other) < write.began for other in others)
 
-    def may_be_void(self, write: Call) -> bool:
-        rivals = self._rivals(write)
-        return lacks_sequence(write) or any(rival.began < _succeeded(write) for rival in rivals)
+    def may_be_no_op(self, write: Call) -> bool:
+        others = self._superseding(write)
+        return lacks_sequence(write) or any(other.began < _succeeded(write) for other in others)
 
-    def _rivals(self, write: Call) -> Iterator[Call]:
+    def _superseding(self, write: Call) -> Iterator[Call]:
         """Return the other writes that make this one look old, or like a retry, once applied."""
         writes = self._writes[_client(write)]
         first = bisect.bisect_left(writes, _sequence(write), key=_sequence)

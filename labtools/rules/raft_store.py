@@ -31,13 +31,13 @@ class Store:
         self._sessions = sessions
         self._tries: dict[Write | None, list[Call]] = defaultdict(list)
         self._pending: deque[Call] = deque(maxlen=_PENDING)
-        self._told: dict[Entry, Call] = {}  # the SetVal that has returned True for an entry
+        self._acknowledged: dict[Entry, Call] = {}  # the SetVal that has returned True for each
         # By term: the time of the last such True, and its index.
         self._promised: dict[int, tuple[float, int]] = {}
         # By server: (time, index) of commits that it knew of, and of the last entry that it showed.
         self._known: dict[str, deque[tuple[float, int]]] = defaultdict(lambda: deque(maxlen=99))
         self._shown: dict[str, tuple[float, int]] = {}
-        self._odd: set[str] = set()  # keys of writes that the task does not cover
+        self._uncovered_keys: set[str] = set()  # keys of writes that the task does not cover
         self._has_sessions = False  # If so, the entry of a retry may change no store.
         self._skipped = ""  # the key of the latest read, if that could not be judged
 
@@ -64,7 +64,7 @@ class Store:
         self._promised.clear()  # The terms may begin again.
 
     def excuse_delay(self, lane: str) -> None:
-        """Give a server its 3 s anew."""
+        """Restart the 3 s in which a server must apply the commits that it knows of."""
         self._known.pop(lane, None)
 
     def claim(self, lane: str, append: Append) -> None:
@@ -88,15 +88,15 @@ class Store:
             further_fields = flat(unfold(call.request))[2:]
             self._has_sessions |= any(further_fields)
             if f"{key} {value}".split() != [key, value]:
-                self._odd |= {key, *key.split()}
+                self._uncovered_keys |= {key, *key.split()}
         elif call.method.name == "CompareAndSet":
-            self._odd.add(_write_of(call)[0])
+            self._uncovered_keys.add(_write_of(call)[0])
         elif not name:
-            self._odd |= set(map(str, flat(unfold(call.request))))
+            self._uncovered_keys |= set(map(str, flat(unfold(call.request))))
 
     def written(self, call: Call) -> None:
-        is_promise = stated_result(call.reply) and not self._sessions.may_be_void(call)
-        if is_promise and _write_of(call)[0] not in self._odd:
+        is_promise = stated_result(call.reply) and not self._sessions.may_be_no_op(call)
+        if is_promise and _write_of(call)[0] not in self._uncovered_keys:
             self._pending.append(call)
 
     def _entries_of(self, write: Call) -> list[Entry]:
@@ -131,7 +131,7 @@ class Store:
 
     def _note_promise(self, entry: Entry, write: Call) -> None:
         """Note that a SetVal has returned True for this entry."""
-        self._told[entry] = write
+        self._acknowledged[entry] = write
         self._promised[entry.term] = write.answered, entry.index
         self._logs.promise(entry, write)
 
@@ -147,9 +147,9 @@ class Store:
         if value in ("", "None") and (key, value) not in self._writes:
             value = None
         entries = None if value is None else self._writes.get((key, value))
-        cannot_judge = not flags or key in self._odd or entries == []
+        cannot_judge = not flags or key in self._uncovered_keys or entries == []
         self._skipped = key if cannot_judge else ""
-        if self._skipped or key in self._odd or self._logs.has_lost:
+        if self._skipped or key in self._uncovered_keys or self._logs.has_lost:
             return
         log = self._log_of(key, call.answered)
         applied = self._applied(log, call)
@@ -171,7 +171,8 @@ class Store:
             due = log[applied - 1]
             expected = "a server applies committed entries in their order, within 3 s"
             seen += f", though it must have applied entry {due.index}: {due.text[:40]}"
-            yield "R5", Unsafe(expected, seen, evidence=[self._told.get(due, due.first), call])
+            write = self._acknowledged.get(due, due.first)
+            yield "R5", Unsafe(expected, seen, evidence=[write, call])
 
     def _log_of(self, key: str, when: float) -> list[Entry]:
         """Return the entries of a key that may have been committed at a time."""
@@ -192,13 +193,14 @@ class Store:
         if when < read.delivered:
             due = max(due, shown)
         for count, entry in reversed(list(enumerate(log, 1))):
-            is_committed = entry in self._told or self._logs.committed.get(entry.index) is entry
+            is_acknowledged = entry in self._acknowledged
+            is_committed = is_acknowledged or self._logs.committed.get(entry.index) is entry
             is_retry = self._has_sessions and any(
                 earlier.write == entry.write for earlier in log[: count - 1]
             )
             is_due = entry.index <= due and is_committed and not is_retry
             tries = (call for call in self._tries[entry.write] if call.began < entry.first.began)
-            if is_due and not any(map(self._sessions.may_be_void, tries)):
+            if is_due and not any(map(self._sessions.may_be_no_op, tries)):
                 return count
         return 0
 
