@@ -1,4 +1,4 @@
-"""Who has voted for whom, as far as the calls show, and whether that has split a vote."""
+"""The vote of each server, as far as the calls show it, and whether the votes are split."""
 
 from collections.abc import Collection
 
@@ -13,10 +13,10 @@ class Ballots:
         self._size = size
         self._votes: dict[int, dict[str, str]] = {}  # by term and voter: the candidate
         self._requests: dict[int, dict[Call, bool | None]] = {}  # by term: granted or unanswered
-        self._led = 0  # the last term that has had a leader
+        self._last_led_term = 0  # the last term that has had a leader
 
     def see_leader(self, term: int) -> None:
-        self._led = max(self._led, term)
+        self._last_led_term = max(self._last_led_term, term)
 
     def see_request(self, vote: Sent) -> None:
         """Take a RequestVote that has begun or ended."""
@@ -53,7 +53,7 @@ class Ballots:
         """
         terms = sorted(self._votes, reverse=True)
         majority = self._size // 2 + 1
-        leaderless_terms = [term for term in terms if term > self._led]
+        leaderless_terms = [term for term in terms if term > self._last_led_term]
         for term in leaderless_terms:
             votes = self._votes[term]
             chosen = list(votes.values())
@@ -61,7 +61,7 @@ class Ballots:
             if max(counts.values()) >= majority:  # Its winner is about to lead.
                 break
             undecided = self._size - len({*votes, *down})
-            if term < terms[0]:  # A later term has begun, so only requests on their way can count.
+            if term < terms[0]:  # A later term has begun, so only requests in flight can count.
                 undecided = len({call.receiver for call in self._requests[term]} - {*votes, *down})
             if len(counts) > 1 and max(counts.values()) + undecided < majority:
                 shares = ", ".join(f"{lane} has {count}" for lane, count in counts.items())

@@ -91,20 +91,20 @@ class Keys:
             yield from self._judge(key)
 
     def _judge(self, key: str) -> Iterator[Unsafe]:
-        told = self._answers.pop(key, {})
+        history = self._answers.pop(key, {})
         writes = {
             call: answer
-            for call, answer in told.items()
+            for call, answer in history.items()
             if answer.success and answer.step.command in _WRITES
         }
-        for expected, seen, _ in contradictions([*told.values()]):
+        for expected, seen, _ in contradictions([*history.values()]):
             self._broken.add(key)
             expected += ", also after a join (R13) or a leave (R14)"
-            yield Unsafe(expected, seen.replace("\n", "; "), evidence=list(told)[-4:])
+            yield Unsafe(expected, seen.replace("\n", "; "), evidence=list(history)[-4:])
             return
         if writes:
             self._answers[key] = _deciding(writes)
-        yield from _refusals(told)
+        yield from _refusals(history)
 
 
 def _deciding(writes: dict[Call, Answer]) -> dict[Call, Answer]:
@@ -116,17 +116,17 @@ def _deciding(writes: dict[Call, Answer]) -> dict[Call, Answer]:
     return writes
 
 
-def _refusals(told: dict[Call, Answer]) -> Iterator[Unsafe]:
+def _refusals(history: dict[Call, Answer]) -> Iterator[Unsafe]:
     """Judge each False of save that gives the reason that the key is stored."""
-    for call, answer in told.items():
+    for call, answer in history.items():
         reason = answer.words.replace(f" {answer.key} ", " ")
         is_refusal = answer.step.command == "save" and not answer.success
         if is_refusal and re.search("(?i)already|exist", reason):
             found = replace(answer, step=answer.step._replace(command="find"), success=True)
-            if any(contradictions([*told.values(), found])):
+            if any(contradictions([*history.values(), found])):
                 node = answer.step.node
                 seen = f"node {node} has refused to save {answer.key}, which is not stored"
-                yield Unsafe("save stores a new key", seen, evidence=[*list(told)[-3:], call])
+                yield Unsafe("save stores a new key", seen, evidence=[*list(history)[-3:], call])
 
 
 def _bare(text: str) -> str:

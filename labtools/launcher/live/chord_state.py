@@ -86,7 +86,7 @@ class Ring:
         self._changed = time.perf_counter()
         self._polls: Counter[str] = Counter()  # since that time, by lane
         self._causes: set[str] = set()  # of the changes since the ring was last steady
-        self._failed = 0.0  # when a call between nodes last did
+        self._failed = 0.0  # when a call between nodes has last failed
         self.keys = Keys()
         self._request: _Request | None = None
         self._route: RingPicture | None = None
@@ -215,8 +215,8 @@ class Ring:
         of_clients = [call for call in ended if call.sender == CLIENT]
         for call in of_clients:
             # A node may answer False because a call of its own has failed.
-            is_smooth = self._failed < call.began and call.answered < call.began + _TIMEOUT
-            is_clear = is_smooth or bool(answers.Result("", call).flag)
+            is_undisturbed = self._failed < call.began and call.answered < call.began + _TIMEOUT
+            is_clear = is_undisturbed or bool(answers.Result("", call).flag)
             for failure in self.keys.end(call, is_clear and self.is_steady(call.began), now):
                 yield "R11", failure
 

@@ -15,8 +15,8 @@ _CAPTION = (
     "The entries that each server has sent or accepted. Solid: it knows that they are committed."
     " “?”: no message tells."
 )
-_REIGN = 1.0  # s for which a leader must keep a majority, to count as one that has come
-_PATIENCE = 5.0  # s without such a leader, after which the page says so
+_STABLE_TIME = 1.0  # s for which a leader must keep a majority, to count as stable
+_LEADER_TIMEOUT = 5.0  # s without a stable leader, after which the page says so
 
 
 @dataclass
@@ -50,7 +50,7 @@ class Servers:
         led_at, led_term = self._led
         seconds = self._clock() - led_at
         terms = self.highest_term - led_term
-        if seconds > _PATIENCE:
+        if seconds > _LEADER_TIMEOUT:
             yield (
                 f"No leader has kept a majority for {seconds:.0f} s (new terms: {terms}). One must"
                 " come if a majority runs and its calls arrive in time (R10 of lab 6)."
@@ -87,7 +87,7 @@ class Servers:
             since = now
         self._followed[lane] = term, since, now
         followers = sum(
-            followed_term == term and first < now - _REIGN < last
+            followed_term == term and first < now - _STABLE_TIME < last
             for followed_term, first, last in self._followed.values()
         )
         if followers >= self._size // 2:

@@ -131,7 +131,7 @@ class Timeline:
 
     def add(self, events: list[tuple[Event, Call | None]]) -> None:
         for event, call in _joined(events):
-            if event.marked:  # `mark` has been ahead of it.
+            if event.marked:  # `mark` has added its row already.
                 continue
             row = self._row(event, call)
             if self._repeats.is_repeat(row, call):
