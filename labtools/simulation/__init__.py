@@ -5,7 +5,7 @@ This folder knows nothing of Raft. From the bottom up:
     scheduler.py   the virtual clock, and threads that run one at a time
     statements.py  puts a hook before each statement of a program
     program.py     a folder's compiled sources
-    network.py     calls on their way
+    network.py     calls in flight
     disk.py        what a crash leaves of a program's files
     process.py     one running copy of a program
     modules/       what its `import threading`, `import grpc` and so on give it

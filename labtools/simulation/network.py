@@ -1,4 +1,4 @@
-"""Calls on their way. Whoever routes their packets decides which are late, lost or repeated."""
+"""Calls in flight. A router decides which of their packets are late, lost or repeated."""
 
 import math
 from collections.abc import Callable
@@ -34,7 +34,7 @@ class Rpc:
     timeout: float | None = None
     metadata: tuple = ()
     waits_for_ready: bool = False
-    is_copy: bool = False  # The network has made it, so nobody waits for its reply.
+    is_copy: bool = False  # The network has made it, so no thread waits for its reply.
     on_end: list[Callable[[], object]] = field(default_factory=list)
     outcome: Outcome | None = None  # as the sender sees it
     handler: Obstacle | None = None  # while the receiver has the call

@@ -171,12 +171,12 @@ class Process:
         for task in self.tasks:
             task.wake()
 
-    def refuse(self, deed: str) -> NoReturn:
+    def refuse(self, action: str) -> NoReturn:
         """End the run, because the running thread does what cannot be simulated."""
         stack = self.program.stack(sys._getframe())
         where = stack[-1] if stack else self.program.script
         if not self.is_dead and not self.around.scheduler.is_stopped:
-            self.around.refusal = f"{where} {deed}"
+            self.around.refusal = f"{where} {action}"
             self.around.scheduler.stop()
         self.kill()
         raise Killed

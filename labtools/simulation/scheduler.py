@@ -90,10 +90,10 @@ class Scheduler:
         action()
 
     def tick(self) -> None:
-        """Let what happens next come after all that has happened, but at no later time to see."""
+        """Move the clock by an instant too short to show, so that the next event comes later."""
         self.now += _INSTANT
 
-    def hurry(self, process: Any, most: float) -> bool:
+    def fast_forward(self, process: Any, most: float) -> bool:
         """Run the next action of one process now, by putting only its own clock forward.
 
         Return False, and do nothing, if that would take more than `most` seconds.

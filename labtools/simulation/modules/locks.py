@@ -146,7 +146,7 @@ class Condition(Identified):
 
     notifyAll = notify_all
 
-    def _require_lock(self, deed: str) -> None:
+    def _require_lock(self, action: str) -> None:
         if isinstance(self._lock, RLock):
             is_held = self._lock._is_owned()
         else:
@@ -154,7 +154,7 @@ class Condition(Identified):
             if not is_held:
                 self.release()
         if not is_held:
-            raise RuntimeError(f"cannot {deed} on un-acquired lock")
+            raise RuntimeError(f"cannot {action} on un-acquired lock")
 
 
 class Semaphore(Identified):

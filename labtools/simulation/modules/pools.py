@@ -12,7 +12,7 @@ from labtools.simulation.process import Process
 from labtools.simulation.scheduler import Killed, Task, Waiters, running
 
 _DEFAULT_WORKERS = 12  # as on a machine with eight cores
-_TIME_TO_LOOK = 1.0  # s after which an exception in a Future counts as one that nobody looks at
+_RETRIEVAL_TIMEOUT = 1.0  # s after which an exception in a Future counts as never retrieved
 
 
 class Pool:
@@ -74,7 +74,7 @@ class Pool:
 
 
 class _Future:
-    """Goes before the library's class `Future`, to learn of exceptions that nobody looks at."""
+    """Goes before the library's class `Future`, to learn of exceptions that are never retrieved."""
 
     is_seen = False
 
@@ -162,7 +162,7 @@ class _Job:
             raise
         except BaseException as error:
             task = running()
-            task.scheduler.after(_TIME_TO_LOOK, partial(self._report, task, error))
+            task.scheduler.after(_RETRIEVAL_TIMEOUT, partial(self._report, task, error))
             self.future.set_exception(error)
         else:
             self.future.set_result(result)

@@ -9,7 +9,7 @@ clients.py   writes, reads and suspends
 attacks.py   aims these faults at leaders and at replies
 findings.py  broken rules and exceptions, in words
 hangs.py     deadlocks and clusters that do not recover, in words
-recovery.py  the calm end of a run
+recovery.py  the end of a run, without faults
 run.py       one run, from the start to its verdict
 rehearsal.py a first run that shows whether the program starts
 traced.py    a run that notes each statement, for the screen

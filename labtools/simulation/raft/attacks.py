@@ -23,13 +23,13 @@ from labtools.simulation.scheduler import Scheduler, Task
 from labtools.simulation.statements import Statement
 
 _FILE_WORDS = {"dump", "flush", "fsync", "open", "rename", "replace", "truncate", "write"}
-_NEAR_FILES = 10  # times as many statements are deadly in a function with one of these words
-_RESPITE = 0.6  # s after such a crash, since restarts are slow and a cluster must get somewhere
+_NEAR_FILES = 10  # times as many statements are crash points in a function with one of these words
+_CRASH_INTERVAL = 0.6  # s between such crashes; restarts are slow, and a cluster must make progress
 _LONGEST_CUT = 1.5  # s for which a leader is cut off if no other comes
 
 
 @dataclass
-class _Reign:
+class _Leadership:
     """A leader's term."""
 
     leader: str
@@ -38,7 +38,7 @@ class _Reign:
     is_attacked: bool = False
 
 
-def _deadly_statements(program: Program, seed: Seed, share: float) -> set[Statement]:
+def _crash_points(program: Program, seed: Seed, share: float) -> set[Statement]:
     """Return the statements before which a server may crash."""
     statements = program.statements if share else []
     savers = {statement.function for statement in statements if statement.reads & _FILE_WORDS}
@@ -63,7 +63,7 @@ class Attacks:
         links: Links,
         clients: Clients,
     ) -> None:
-        self.deadly = _deadly_statements(program, faults.seed, mix.deadly)
+        self.crash_points = _crash_points(program, faults.seed, mix.deadly)
         self._scheduler = scheduler
         self._program = program
         self._faults = faults
@@ -72,13 +72,13 @@ class Attacks:
         self._cluster = cluster
         self._links = links
         self._clients = clients
-        self._reign = _Reign("", -1, ANY_TIME, is_attacked=True)
+        self._leadership = _Leadership("", -1, ANY_TIME, is_attacked=True)
         self._deposed = ""  # the leader before this one
         self._until_next_leader: list[Cut] = []
         self._commit = 0  # the highest index that a leader has called committed
-        self._next_crash = math.inf  # the earliest time for one at a deadly statement
+        self._next_crash = math.inf  # the earliest time for a crash at a crash point
         self._visits: Counter[tuple[str, Statement]] = Counter()
-        self._promising: set[object] = set()  # AppendEntries with entries
+        self._with_entries: set[object] = set()  # AppendEntries with entries
 
     def begin(self) -> None:
         """Scatter outages and requests over the time of faults."""
@@ -92,7 +92,7 @@ class Attacks:
 
     def _outage(self, number: int) -> None:
         lane = self._faults.chance.pick(self._cluster.lanes, "victim", number)
-        if cut := self._strike(lane, 1, "", ("outage", number)):
+        if cut := self._disturb(lane, 1, "", ("outage", number)):
             duration = cut.fault.chance.between(0.1, 0.8, "duration")
             self._scheduler.after(duration, partial(self._links.heal, cut))
 
@@ -107,7 +107,7 @@ class Attacks:
         else:
             self._clients.write(fault, fault.chance.pick((lane, self._clients.leader), "writes"))
 
-    def _strike(self, lane: str, probability: float, when: str, key: object) -> Cut | None:
+    def _disturb(self, lane: str, probability: float, when: str, key: object) -> Cut | None:
         """Perhaps cut a server off, suspend it, or crash it; return the cut, if it is one."""
         kinds = [NETWORK] * 5
         if self._clients.can_suspend:
@@ -131,23 +131,23 @@ class Attacks:
 
     def see_heartbeat(self, leader: str, term: int) -> None:
         """Take an AppendEntries that is about to set out."""
-        if term <= self._reign.term:
+        if term <= self._leadership.term:
             return
         chance = self._faults.chance
-        self._deposed = self._reign.leader
-        self._reign = _Reign(leader, term, chance.pick(self._mix.moments, "moment", term))
+        self._deposed = self._leadership.leader
+        self._leadership = _Leadership(leader, term, chance.pick(self._mix.moments, "moment", term))
         self._clients.leader = leader
         for cut in self._until_next_leader:
             delay = cut.fault.chance.pick(self._mix.healing, "healing")
             self._scheduler.after(delay, partial(self._links.heal, cut))
         self._until_next_leader.clear()
-        self._greet(leader, term)
+        self._call_new_leader(leader, term)
         # A leader that never comes to its moment is attacked all the same.
-        patience = chance.between(0.02, 0.3, term) if self._reign.moment == ANY_TIME else 0.4
-        self._scheduler.after(patience, partial(self._attack, self._reign, ANY_TIME))
+        timeout = chance.between(0.02, 0.3, term) if self._leadership.moment == ANY_TIME else 0.4
+        self._scheduler.after(timeout, partial(self._attack, self._leadership, ANY_TIME))
         self._reach(leader, ELECTED)
 
-    def _greet(self, leader: str, term: int) -> None:
+    def _call_new_leader(self, leader: str, term: int) -> None:
         """Let clients be the first to call a new leader."""
         if self._lab == "6" or not self._mix.attack:
             return
@@ -166,7 +166,7 @@ class Attacks:
             return
         self.see_heartbeat(lane, append.term)
         if append.entries:
-            self._promising.add(append.call)
+            self._with_entries.add(append.call)
         if any(entry.first is append.call and entry.text for entry in append.entries):
             self._reach(lane, APPENDED)
         if append.commit > self._commit:
@@ -182,14 +182,15 @@ class Attacks:
             self._clients.read(fault, self._deposed, key)
 
     def _reach(self, lane: str, moment: str) -> None:
-        if (lane, moment) == (self._reign.leader, self._reign.moment):
-            self._attack(self._reign, moment)
+        if (lane, moment) == (self._leadership.leader, self._leadership.moment):
+            self._attack(self._leadership, moment)
 
-    def _attack(self, reign: _Reign, moment: str) -> None:
-        if reign.is_attacked or reign is not self._reign:
+    def _attack(self, leadership: _Leadership, moment: str) -> None:
+        if leadership.is_attacked or leadership is not self._leadership:
             return
-        reign.is_attacked = True
-        if cut := self._strike(reign.leader, self._mix.attack, moment, ("reign", reign.term)):
+        leadership.is_attacked = True
+        key = "reign", leadership.term  # This is hashed: another text would change the runs.
+        if cut := self._disturb(leadership.leader, self._mix.attack, moment, key):
             self._until_next_leader.append(cut)
             longest = max(_LONGEST_CUT, *self._mix.healing)
             self._scheduler.after(longest, partial(self._links.heal, cut))
@@ -199,7 +200,7 @@ class Attacks:
     def see_reply(self, call: Call) -> None:
         """Take a reply that has set out. What it promises must be on the disk by now."""
         is_write = call.name in ("SetVal", "CompareAndSet")
-        is_promise = is_write or call.name == VOTE or call in self._promising
+        is_promise = is_write or call.name == VOTE or call in self._with_entries
         if not is_promise or not agrees(call.reply):
             return
         if is_write:
@@ -209,14 +210,14 @@ class Attacks:
             self._crash(fault, call.receiver, f"just after its reply to {call.method.name}")
 
     def see_statement(self, task: Task, statement: Statement) -> None:
-        if statement not in self.deadly or self._scheduler.now < self._next_crash:
+        if statement not in self.crash_points or self._scheduler.now < self._next_crash:
             return
         lane = task.process.name
         self._visits[lane, statement] += 1
         visit = self._visits[lane, statement]
         # Without the divisor, most crashes would come in loops that only poll.
         if fault := self._faults.draw(0.3 / visit, CRASH, lane, statement.key, visit):
-            self._next_crash = self._scheduler.now + _RESPITE
+            self._next_crash = self._scheduler.now + _CRASH_INTERVAL
             where = f"{statement.file}:{statement.line} `{self._program.text(statement)}`"
             self._cluster.crash(fault, lane, f"in {statement.function}, before {where}")
 

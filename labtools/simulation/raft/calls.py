@@ -144,7 +144,7 @@ def _parsed(kind: type[Message], data: bytes) -> Message | None:
         return None
 
 
-def who(lane: str) -> str:
+def display_name(lane: str) -> str:
     return "a client" if lane == CLIENT else lane
 
 
@@ -179,10 +179,10 @@ def request_in_words(call: Call) -> str:
     assert call.request
     again = " again" if call.is_copy else ""
     request = f"{call.method.name}({brief(call.request, call.sender)})"
-    return f"{who(call.sender)} asks {call.receiver}{again}: {request}"
+    return f"{display_name(call.sender)} asks {call.receiver}{again}: {request}"
 
 
 def reply_in_words(call: Call) -> str:
     reply = f"({brief(call.reply)})" if call.reply else f"{call.error} {call.details}".strip()
     verb = "answers" if call.reply else "fails"
-    return f"{call.receiver} {verb} {call.method.name} of {who(call.sender)}: {reply}"
+    return f"{call.receiver} {verb} {call.method.name} of {display_name(call.sender)}: {reply}"

@@ -154,7 +154,7 @@ def _watch(workers: Workers, lab: Lab, args: argparse.Namespace, spare: Path) ->
 
     search = Search(workers, lab.name)
     if args.seed is None:
-        return session.serve(History(workers, search.calm_plan()), lab, spare, args.port)
+        return session.serve(History(workers, search.plan_without_faults()), lab, spare, args.port)
     plan = _plan_to_repeat(search, args)
     result = search.play(plan)
     if result.rule:

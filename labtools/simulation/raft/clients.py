@@ -51,7 +51,7 @@ class Clients:
         has_sessions: bool,
         on_written: Callable[[str], None],
     ) -> None:
-        self.leader = cluster.lanes[0]  # as far as anybody knows
+        self.leader = cluster.lanes[0]  # the latest that is known
         self._keys: dict[str, None] = {}  # that were written with success, in that order
         self._holder: str | None = None  # the last value that CompareAndSet has given its key
         self._world = world

@@ -67,8 +67,8 @@ class Cluster:
                 losses += self.kill(server, loses_power)
                 self._world.scheduler.after(downtime, partial(self.start, server.name))
         if hits_all:
-            deed = "all servers lose their power" if loses_power else "all servers are killed"
-            fault.text = f"{deed}, {lane} {where}"
+            action = "all servers lose their power" if loses_power else "all servers are killed"
+            fault.text = f"{action}, {lane} {where}"
         else:
             fault.text = f"{lane} {'loses its power' if loses_power else 'is killed'} {where}"
         if losses:

@@ -64,7 +64,7 @@ def is_harmless(task: Task, error: BaseException, is_fatal: bool, program: Progr
     return not is_fatal and program.raises_itself(error) and not isinstance(error, AssertionError)
 
 
-def gap_behind(error: BaseException, program: Program) -> str:
+def unsupported_cause(error: BaseException, program: Program) -> str:
     """Return what the simulation lacks, if that is the cause of an exception."""
     trace = program.trace(error.__traceback__)
     where = trace[-1] if trace else program.script

@@ -12,7 +12,7 @@ from labtools.simulation.raft.calls import Call
 from labtools.simulation.raft.findings import Finding, lines
 from labtools.simulation.scheduler import Task
 
-_CROWD = 6  # threads at one place; each of five servers may well have one there
+_PILE_UP = 6  # threads at one place; each of five servers may well have one there
 
 
 def of_deadlock(chain: list[Task], program: Program) -> Finding:
@@ -71,21 +71,21 @@ def of_standstill(
     return Finding(rule, expected, seen, failed, event, details, is_standstill=True)
 
 
-def last_acts(lanes: list[str], calls: list[Call]) -> list[str]:
+def last_requests(lanes: list[str], calls: list[Call]) -> list[str]:
     """Say what each server has last sent to a peer."""
     last = {call.sender: call for call in calls if call.name in (VOTE, APPEND)}
     if not last:
         return []
-    acts = []
+    sentences = []
     for lane in lanes:
-        act = "has sent nothing"
+        sent = "has sent nothing"
         if call := last.get(lane):
-            act = f"has last sent {call.method.name} in term {call.term}, at {call.began:.3f} s"
-        acts.append(f"{lane.capitalize()} {act}.")
-    return acts
+            sent = f"has last sent {call.method.name} in term {call.term}, at {call.began:.3f} s"
+        sentences.append(f"{lane.capitalize()} {sent}.")
+    return sentences
 
 
-def crowds(tasks: Iterable[Task], program: Program) -> list[str]:
+def pile_ups(tasks: Iterable[Task], program: Program) -> list[str]:
     """Say where many threads have piled up."""
     states: Counter[tuple[str, Place]] = Counter()
     for task in tasks:
@@ -93,7 +93,7 @@ def crowds(tasks: Iterable[Task], program: Program) -> list[str]:
             states[_state_of(task), stack[-1]] += 1
     rows = []
     for (state, place), count in states.most_common(2):
-        if count >= _CROWD:
+        if count >= _PILE_UP:
             rows += [f"Each of {count} threads {state}", *lines([place], program)]
     return rows
 

@@ -8,7 +8,7 @@ from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.rules.batch import CLIENT
 from labtools.simulation.chance import Fault, Faults
 from labtools.simulation.network import Packet
-from labtools.simulation.raft.calls import Call, who
+from labtools.simulation.raft.calls import Call, display_name
 from labtools.simulation.raft.mix import Mix
 from labtools.simulation.world import World
 
@@ -183,5 +183,5 @@ class Links:
 
 def _packet_in_words(call: Call, is_reply: bool) -> str:
     if is_reply:
-        return f"the reply of {call.receiver} to {call.method.name} of {who(call.sender)}"
-    return f"{call.method.name} from {who(call.sender)} to {call.receiver}"
+        return f"the reply of {call.receiver} to {call.method.name} of {display_name(call.sender)}"
+    return f"{call.method.name} from {display_name(call.sender)} to {call.receiver}"

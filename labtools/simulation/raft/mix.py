@@ -40,7 +40,10 @@ _PAUSINGS = (
 
 @dataclass(frozen=True)
 class Mix:
-    """Unless a comment says otherwise, a number is a probability for each occasion."""
+    """Unless a comment says otherwise, a number is a probability for each occasion.
+
+    `mix_of` hashes the names of these fields, so a new name would change the runs of seeds.
+    """
 
     size: int = 3  # servers
     seconds: float = 0.0  # of faults, from the first request for a vote on

@@ -1,4 +1,4 @@
-"""The calm end of a run: does the cluster recover, or does it hang?"""
+"""The end of a run, without faults: does the cluster recover, or does it hang?"""
 
 import math
 from collections import defaultdict
@@ -15,7 +15,7 @@ from labtools.simulation.raft.findings import Finding
 from labtools.simulation.scheduler import Task
 from labtools.simulation.world import World
 
-PATIENCE = 30.0  # s without a fault, in which a cluster must recover: 100 election timeouts
+RECOVERY_TIMEOUT = 30.0  # s without a fault to recover in; that is 100 election timeouts
 HANG = 10.0  # s that threads must be stuck; a suspension or a pause is far shorter
 _SUSPECT = 0.2  # s after which a run goes on to see whether they are
 _APPLYING = 3.6  # s, a little more than R5 of lab 6b allows for applying an entry
@@ -39,7 +39,7 @@ class Recovery:
         lingers: bool,
     ) -> None:
         self.is_over = False
-        self.calm = 0.0  # when the faults end, or the start of a run that has had no election
+        self.faults_end = 0.0  # It stays 0 in a run that has had no election.
         self.endings: list[tuple[str, Place]] = []  # harmless exceptions that have ended threads
         self._world = world
         self._cluster = cluster
@@ -47,7 +47,7 @@ class Recovery:
         self._clients = clients
         self._has_log = has_log
         self._lingers = lingers
-        self._followers: dict[int, set[str]] = defaultdict(set)  # in the calm time, by term
+        self._followers: dict[int, set[str]] = defaultdict(set)  # after the faults, by term
         self._has_leader = False
         self._end = math.inf
 
@@ -57,7 +57,7 @@ class Recovery:
             self._clients.write_at_last(self._read_at_last)
 
     def see_reply(self, call: Call) -> None:
-        if call.name != APPEND or call.began < self.calm or self._has_leader:
+        if call.name != APPEND or call.began < self.faults_end or self._has_leader:
             return
         if agrees(call.reply) or stated_term(call.reply) == call.term:
             self._followers[call.term].add(call.receiver)
@@ -83,12 +83,14 @@ class Recovery:
             chain = deadlocks.find(tasks, HANG, self._serves_a_peer)
             if chain:
                 return hangs.of_deadlock(chain, program)
-        if now > self.calm + PATIENCE and self._end == math.inf:
+        if now > self.faults_end + RECOVERY_TIMEOUT and self._end == math.inf:
             calls = list(self._calls.of.values())
-            details = hangs.last_acts(self._cluster.lanes, calls)
-            details += hangs.crowds(tasks, program) + hangs.ended(self.endings, program)
-            failed = [call for call in calls if call.error and call.began > self.calm]
-            return hangs.of_standstill(self._has_leader, calls, failed[-1:], PATIENCE, details)
+            details = hangs.last_requests(self._cluster.lanes, calls)
+            details += hangs.pile_ups(tasks, program) + hangs.ended(self.endings, program)
+            failed = [call for call in calls if call.error and call.began > self.faults_end]
+            return hangs.of_standstill(
+                self._has_leader, calls, failed[-1:], RECOVERY_TIMEOUT, details
+            )
         self.is_over = now >= self._end + (2 * HANG if is_suspect else 0)
         return None
 

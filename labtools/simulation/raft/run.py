@@ -1,4 +1,4 @@
-"""One run of a cluster: a time of faults, and then a calm one in which it must recover."""
+"""One run of a cluster: a time of faults, and then one without, in which it must recover."""
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
@@ -119,7 +119,7 @@ class Run(Observer, Router):
     def _begin_faults(self) -> None:
         """Count from the first election, since some programs wait for seconds before it."""
         self._has_begun = True
-        self._recovery.calm = self.scheduler.now + self.plan.mix.seconds
+        self._recovery.faults_end = self.scheduler.now + self.plan.mix.seconds
         self._attacks.begin()
         self.scheduler.after(self.plan.mix.seconds, self._end_faults)
 
@@ -174,8 +174,8 @@ class Run(Observer, Router):
         if task.process.name not in self.cluster.lanes:
             raise RuntimeError("a simulated client has failed") from error
         program = task.process.program
-        if gap := findings.gap_behind(error, program):
-            self._refuse(gap)
+        if cause := findings.unsupported_cause(error, program):
+            self._refuse(cause)
         elif task.serves and isinstance(error, NotImplementedError):
             self._unwritten.add(task.serves.method)
         elif not findings.is_harmless(task, error, is_fatal, program):
@@ -202,7 +202,7 @@ class Run(Observer, Router):
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
         if process.program is self._program:  # The faults name its statements, not an edit's.
-            for statement in self._attacks.deadly:
+            for statement in self._attacks.crash_points:
                 process.watch(statement)
         if is_restart:
             self.judge.restart(process.name, self.scheduler.now)

@@ -50,7 +50,7 @@ class Search:
     def plan(self, seed: Seed, allowed: list[str] | None = None) -> Plan:
         return Plan(seed, mix_of(seed, self._lab, self._habits.sizes), self._habits, allowed)
 
-    def calm_plan(self) -> Plan:
+    def plan_without_faults(self) -> Plan:
         """Return the plan of three servers without any fault."""
         return Plan(Seed(0), Mix(), self._habits)
 
@@ -131,5 +131,5 @@ def _checked(result: Result) -> Result:
 
 
 def _complexity(result: Result) -> tuple[bool, int]:
-    """A cluster that is stuck tells least of why."""
+    """Rank a stuck cluster last, since that finding says least about its cause."""
     return result.is_standstill, len(result.faults) + result.plan.mix.size

@@ -8,7 +8,7 @@ from labtools.grading.reports.words import plain
 from labtools.simulation.network import Network, Packet
 from labtools.simulation.process import Process
 from labtools.simulation.races import Step
-from labtools.simulation.raft.calls import Call, reply_in_words, request_in_words, who
+from labtools.simulation.raft.calls import Call, display_name, reply_in_words, request_in_words
 from labtools.simulation.raft.clients import REQUEST
 from labtools.simulation.raft.run import Run
 from labtools.simulation.scheduler import Task
@@ -62,10 +62,11 @@ class TracedRun(Run):
         super().arrives(packet)
         call = self.calls.of.get(packet.rpc)
         if call and self.scheduler.now - (call.answered or call.began) > _LATE and not call.error:
-            sender, receiver = call.ends(is_reply=packet.outcome is not None)
+            ends = call.ends(is_reply=packet.outcome is not None)
+            sender, receiver = map(display_name, ends)
             what = f"{'reply to ' if packet.outcome else ''}{call.method.name}"
             sent = call.answered or call.began
-            self._tell(f"{who(receiver)} gets the {what} that {who(sender)} sent at {sent:.3f} s")
+            self._tell(f"{receiver} gets the {what} that {sender} sent at {sent:.3f} s")
 
     def _tell(self, text: str) -> None:
         if self._is_verbose and not self.scheduler.is_stopped:

@@ -94,7 +94,8 @@ class Controls:
         began = process.now
         seen = 0
         has_acted = False
-        while not has_acted and self._run.hurry(process, began + _LONGEST_TIMER - process.now):
+        end = began + _LONGEST_TIMER
+        while not has_acted and self._run.fast_forward(process, end - process.now):
             has_acted = any(map(_shows_a_timeout, events[seen:]))
             has_acted |= self._run.states.role_of(lane) not in (role, "candidate")
             seen = len(events)

@@ -45,7 +45,7 @@ class Framer:
             position=run.position,
             move=move,
             is_idle=not has_news,
-            story=story or self._lesser_story(),
+            story=story or self._fallback_story(),
             rows=run.story.rows(),
             changes=changes,
             states=states,
@@ -78,7 +78,7 @@ class Framer:
         notes += run.judge.notes(run.scheduler.now)
         return notes + run.remarks()
 
-    def _lesser_story(self) -> list[str]:
+    def _fallback_story(self) -> list[str]:
         if not self._last:
             return ["nothing has started yet"]
         return [f"{lane} prints" for lane in self._run.story.printers()] or ["time passes"]

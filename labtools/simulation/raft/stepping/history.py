@@ -11,7 +11,7 @@ from labtools.simulation.raft.stepping.stepper import Stop
 from labtools.simulation.workers import Workers
 
 _LONGEST_RUN = 300.0  # s; its frames take memory, and its replay takes time
-_PATIENCE = 5.0  # s that a step waits for any event
+_STEP_TIMEOUT = 5.0  # s that a step waits for any event
 _LONGEST_SKIP = 1.0  # s of idle heartbeats; that is several election timeouts
 
 
@@ -72,7 +72,7 @@ class History:
             self.show(later[-1])
         known = len(self.frames)
         began = self.frame.time
-        longest = _LONGEST_SKIP if skips_idle else _PATIENCE
+        longest = _LONGEST_SKIP if skips_idle else _STEP_TIMEOUT
         end = self._extend(longest, "news" if skips_idle else "step")
         seconds = round(end.time - began, 1)
         if len(self.frames) == known:

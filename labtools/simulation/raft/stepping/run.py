@@ -103,10 +103,10 @@ class SteppedRun(Run):
         self.scheduler.step()
         self.catch_up()
 
-    def hurry(self, process: Process, most: float) -> bool:
-        """See `Scheduler.hurry`."""
+    def fast_forward(self, process: Process, most: float) -> bool:
+        """See `Scheduler.fast_forward`."""
         self._keep_alive()
-        has_run = not self.scheduler.is_stopped and self.scheduler.hurry(process, most)
+        has_run = not self.scheduler.is_stopped and self.scheduler.fast_forward(process, most)
         self.catch_up()
         return has_run
 
@@ -120,7 +120,7 @@ class SteppedRun(Run):
         end = process.now + _LONGEST_REACTION
         while process.now < end:
             is_busy = process.syncs or (request and not request.done)
-            if not self.hurry(process, end - process.now if is_busy else _AT_ONCE):
+            if not self.fast_forward(process, end - process.now if is_busy else _AT_ONCE):
                 break
 
     def fault_texts(self) -> list[str]:

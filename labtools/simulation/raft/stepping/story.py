@@ -14,7 +14,7 @@ from labtools.grading.reports.words import listed
 from labtools.launcher.live.timeline import fields_of
 from labtools.rules.batch import CLIENT
 from labtools.simulation.network import Packet
-from labtools.simulation.raft.calls import Call, brief, who
+from labtools.simulation.raft.calls import Call, brief, display_name
 from labtools.simulation.scheduler import Scheduler
 
 SENT = "sent"
@@ -62,8 +62,8 @@ class Story:
         self._has_news = False
         self._has_new_line = False
         self._lines = 0
-        self._last: dict[tuple, object] = {}  # by link and fate: the gist of the last heartbeat
-        self._gists: dict[bytes, object] = {}  # by request
+        self._last: dict[tuple, object] = {}  # by link and fate: the content of the last heartbeat
+        self._contents: dict[bytes, object] = {}  # by request
         self._printed: set[tuple[str, str]] = set()  # each lane's lines, without their numbers
         self._passages: dict[tuple[Call, bool], Passage] = {}  # the last of each message
 
@@ -89,20 +89,20 @@ class Story:
         if call.name != APPEND:
             self._has_news = True
             return
-        gist = self._gist_of(packet.rpc.data, call)
+        content = self._content_of(packet.rpc.data, call)
         if passage.is_reply:
-            gist = gist, stated_term(call.reply), stated_result(call.reply)
+            content = content, stated_term(call.reply), stated_result(call.reply)
         link = passage.ends, passage.is_reply, fate == SENT
-        self._has_news |= self._last.get(link) != (gist, fate)
-        self._last[link] = gist, fate
+        self._has_news |= self._last.get(link) != (content, fate)
+        self._last[link] = content, fate
 
-    def _gist_of(self, data: bytes, call: Call) -> object:
+    def _content_of(self, data: bytes, call: Call) -> object:
         """Return what an AppendEntries says, without further fields such as a time stamp."""
-        if data not in self._gists:
+        if data not in self._contents:
             request = call.requests[0]
             entries = len(items(request, only_lists=True))
-            self._gists[data] = numbers(request)[: self._numbers], entries
-        return self._gists[data]
+            self._contents[data] = numbers(request)[: self._numbers], entries
+        return self._contents[data]
 
     def printed(self, lane: str, line: str) -> None:
         self._lines += 1
@@ -207,7 +207,7 @@ def _is_failure(event: Passage | Fact) -> bool:
 def _subject_of(event: Passage | Fact) -> str:
     """Return the words that a request has in common with those to the other peers."""
     if isinstance(event, Passage) and event.fate == SENT and not event.is_reply:
-        return f"{who(event.call.sender)} sends {event.call.method.name}"
+        return f"{display_name(event.call.sender)} sends {event.call.method.name}"
     return ""
 
 
@@ -215,7 +215,7 @@ def _sentence_of(event: Passage | Fact) -> str:
     if isinstance(event, Fact):
         return f"{event.lane} {event.text}".strip()
     call = event.call
-    sender, receiver = map(who, event.ends)
+    sender, receiver = map(display_name, event.ends)
     name = call.method.name
     if event.is_reply and call.error:
         if event.fate == SENT:
