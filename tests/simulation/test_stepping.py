@@ -154,7 +154,7 @@ def test_a_right_leader_keeps_the_write_of_figure_8(step, lab):
 
 
 @slow
-def test_a_write_that_nobody_has_committed_may_be_lost(step, tmp_path):
+def test_a_write_that_no_leader_has_committed_may_be_lost(step, tmp_path):
     no_empty_entry = "server.py", "        self.log.append(pb.Entry(term=self.current_term))\n", ""
     run = step(edited(tmp_path, "6b", no_empty_entry))
     run.perform(FIGURE_8)

@@ -96,7 +96,7 @@ def test_a_loop_without_end_lets_other_threads_run(output):
 
 
 @pytest.mark.parametrize(
-    ("line", "deed"),
+    ("line", "action"),
     [
         ("asyncio.run(None)", "uses asyncio.run"),
         ("socket.socket()", "uses socket.socket"),
@@ -119,7 +119,7 @@ def test_a_loop_without_end_lets_other_threads_run(output):
         ),
     ],
 )
-def test_what_would_escape_is_refused_with_its_place_even_if_it_is_caught(output, line, deed):
+def test_what_would_escape_is_refused_with_its_place_even_if_it_is_caught(output, line, action):
     [refusal] = output(f"""
         import asyncio, concurrent.futures, grpc, multiprocessing, os, signal, socket
         import socketserver, subprocess, threading, zmq
@@ -128,7 +128,7 @@ def test_what_would_escape_is_refused_with_its_place_even_if_it_is_caught(output
         except BaseException:
             print("caught")
     """)
-    assert refusal.startswith(f"main.py:4 {deed}")
+    assert refusal.startswith(f"main.py:4 {action}")
 
 
 def test_to_import_what_is_not_simulated_is_harmless(output):

@@ -127,7 +127,7 @@ def test_a_link_that_the_build_makes_does_not_bring_the_solution(lab, submission
 def test_the_chroot_that_has_only_python_leaves_it_not_judged(lab, submission):
     before = ["setpriv", "--bounding-set=-sys_admin,-sys_ptrace"]
     if subprocess.run(["env", *before, "chroot", "/", "true"], capture_output=True).returncode:
-        pytest.skip("this machine cannot play a plain container")
+        pytest.skip("this machine cannot imitate a plain container")
     done = python("-m", "labtools", "check", lab, submission, before=before)
     assert done.returncode == 2 and "needs more than Python" in said(done)
 

@@ -118,7 +118,7 @@ def test_the_loss_of_an_old_entry_below_one_of_the_leader_s_term_breaks_r10(clus
     assert found.startswith("R10: entry 2 of term 2 is committed, but server 2 leads with")
 
 
-def test_an_old_entry_on_a_majority_may_be_replaced_while_nobody_has_committed_it(cluster):
+def test_an_old_entry_on_a_majority_may_be_replaced_while_no_leader_has_committed_it(cluster):
     assert not cluster.append(0, 1, 4, {"term": 2}, after=(1, 1), commit=1)
     assert not cluster.append(2, 1, 5, {"term": 3}, after=(1, 1), commit=1)
 
@@ -144,7 +144,7 @@ def test_a_vote_is_split_when_none_of_several_candidates_can_win(cluster, reques
     assert not ballots.split(down)
 
 
-def test_a_vote_is_not_split_while_a_request_that_can_decide_it_is_on_its_way(cluster):
+def test_a_vote_is_not_split_while_a_request_that_can_decide_it_is_in_flight(cluster):
     ballots = Ballots(3)
     late = cluster._sent("RequestVote", 0, 2, {"term": 1})
     late.call.done = False
@@ -191,7 +191,7 @@ def test_a_heartbeat_of_a_later_term_may_cut_a_log(cluster):
     assert not cluster.stand(1, 3, end=(1, 1))
 
 
-def test_a_value_that_nobody_has_written_breaks_r6(cluster):
+def test_a_value_that_no_client_has_written_breaks_r6(cluster):
     assert not cluster.read("a", "x")
     assert cluster.read("a", "y") == [
         "R6: server 0 has answered y for a, which no client has written"
