@@ -37,20 +37,24 @@ def parameters(thing):
         found = inspect.signature(thing, follow_wrapped=passes_on).parameters.values()
     except (TypeError, ValueError):
         return None
-    return [
-        [p.name, p.kind.name, p.default is p.empty and not p.kind.name.startswith("VAR")]
-        for p in found
-    ]
+    described = []
+    for parameter in found:
+        kind = parameter.kind.name
+        is_required = parameter.default is parameter.empty and not kind.startswith("VAR")
+        described.append([parameter.name, kind, is_required])
+    return described
 
 
 def modules_in(folder):
     if folder.name != "labtools":
-        return [each.name for each in pkgutil.iter_modules([str(folder)]) if each.name[0] != "_"]
+        modules = pkgutil.iter_modules([str(folder)])
+        return [module.name for module in modules if not module.name.startswith("_")]
     version = getattr(importlib.import_module("labtools"), "__version__", "1.1.0")
     if tuple(map(int, version.split("."))) >= (1, 3):
         # The older names are compared with the older releases. 1.3.0 has no clients to look up.
         return ["labtools.author", "labtools.clients"]
-    return ["labtools", *(each.name for each in pkgutil.walk_packages([str(folder)], "labtools."))]
+    modules = pkgutil.walk_packages([str(folder)], "labtools.")
+    return ["labtools", *(module.name for module in modules)]
 
 
 def shown_members(root):
@@ -67,9 +71,11 @@ def shown_members(root):
 def assigned(node):
     """Yield the names that a module assigns, also under `if` and `try`."""
     if isinstance(node, ast.Assign | ast.AnnAssign):
-        for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
-            names = (each for each in ast.walk(target) if isinstance(each, ast.Name))
-            yield from (name.id for name in names if isinstance(name.ctx, ast.Store))
+        targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+        for target in targets:
+            for part in ast.walk(target):
+                if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store):
+                    yield part.id
     elif not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
         for child in ast.iter_child_nodes(node):
             yield from assigned(child)
@@ -86,11 +92,20 @@ def attributes(kind):
     if not kind.__module__.startswith("labtools."):
         return set()
     tree = parsed(inspect.getfile(kind))
-    own = (it for it in tree.body if isinstance(it, ast.ClassDef) and it.name == kind.__name__)
-    nodes = (it for each in own for it in ast.walk(each) if isinstance(it, ast.Attribute))
-    stored = (it for it in nodes if isinstance(it.ctx, ast.Store))
-    declared = inspect.get_annotations(kind)
-    return {*declared, *(it.attr for it in stored if ast.unparse(it.value) == "self")}
+    names = set(inspect.get_annotations(kind))
+    for statement in tree.body:
+        if isinstance(statement, ast.ClassDef) and statement.name == kind.__name__:
+            names.update(node.attr for node in ast.walk(statement) if is_assigned_to_self(node))
+    return names
+
+
+def is_assigned_to_self(node):
+    """Tell whether a node is the target in an assignment such as `self.name = value`."""
+    return (
+        isinstance(node, ast.Attribute)
+        and isinstance(node.ctx, ast.Store)
+        and ast.unparse(node.value) == "self"
+    )
 
 
 def fields(thing):
@@ -106,7 +121,8 @@ def members(kind):
     A base class in a public module is compared under its own name.
     """
     hidden = [base for base in kind.__mro__ if "._" in base.__module__]
-    names = [*(name for base in (kind, *hidden) for name in vars(base)), *fields(kind)]
+    names = [name for base in (kind, *hidden) for name in vars(base)]
+    names += fields(kind)
     return [name for name in names if name[0] != "_" or name in SPECIAL]
 
 
@@ -121,8 +137,9 @@ def own_names(module):
             if inspect.isclass(thing) and (is_defined or name in exported):
                 yield from (f"{module.__name__}:{name}.{key}" for key in members(thing))
             elif inspect.ismodule(thing) and name in exported:
-                inner = (each.partition(":")[2] for each in own_names(thing))
-                yield from (f"{module.__name__}:{name}.{path}" for path in inner)
+                for inner_name in own_names(thing):
+                    path = inner_name.partition(":")[2]
+                    yield f"{module.__name__}:{name}.{path}"
 
 
 def member(thing, name):
@@ -172,7 +189,8 @@ def command_flags():
     mains["gradescope"] = importlib.import_module("labtools.grading.gradescope").main, []
     for command, call in mains.items():
         for flag, action in named(actions(*call)):
-            yield f"{command} {flag}{' without a value' * (action.nargs == 0)}"
+            suffix = " without a value" if action.nargs == 0 else ""
+            yield f"{command} {flag}{suffix}"
             yield from (f"{command} {flag} {choice}" for choice in action.choices or ())
 
 

@@ -29,17 +29,30 @@ def python(*arguments, cwd=ROOT, stdin=""):
     return done.stdout
 
 
+def positional(parameters):
+    return [name for name, kind, _ in parameters if "POSIT" in kind]
+
+
+def all_names(parameters):
+    return {name for name, _, _ in parameters}
+
+
+def required(parameters):
+    return {name for name, _, is_required in parameters if is_required}
+
+
 def takes_every_call(old, new):
     """Tell whether a function with the new parameters takes every call that the old ones took."""
     if old is None or new is None:
         return True
     # What took the withdrawn Threads takes the host that replaces it.
     old = [("host" if name == "threads" else name, *rest) for name, *rest in old]
-    before, after = ([name for name, kind, _ in each if "POSIT" in kind] for each in (old, new))
+    before = positional(old)
+    after = positional(new)
     return (
         after[: len(before)] == before
-        and {name for name, *_ in old} <= {name for name, *_ in new}
-        and {name for name, _, must in new if must} <= {name for name, _, must in old if must}
+        and all_names(old) <= all_names(new)
+        and required(new) <= required(old)
     )
 
 
@@ -57,12 +70,13 @@ def lost_since(release, folder):
     old = json.loads(offered)
     new = json.loads(python(SURFACE, ROOT / folder, "--again", stdin=offered))
     assert old["flags"] and old["names"]
-    lost = [each for kind in old for each in old[kind] if each not in new[kind]]
-    return lost + [
-        f"{name} (parameters)"
-        for name, parameters in new["names"].items()
-        if not takes_every_call(old["names"][name], parameters)
-    ]
+    lost = []
+    for kind in old:
+        lost += [item for item in old[kind] if item not in new[kind]]
+    for name, parameters in new["names"].items():
+        if not takes_every_call(old["names"][name], parameters):
+            lost.append(f"{name} (parameters)")
+    return lost
 
 
 def withdrawn(release, lab):
@@ -81,10 +95,18 @@ def covers(name, lost):
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("lab", LABS)
 def test_a_lab_keeps_its_names_flags_and_wire_but_for_those_that_are_listed(lab, release):
-    lost, listed = lost_since(release, lab), withdrawn(release, lab)
-    unlisted = [each for each in lost if not any(covers(name, each) for name in listed)]
+    lost = lost_since(release, lab)
+    listed = withdrawn(release, lab)
+
+    def is_listed(item):
+        return any(covers(name, item) for name in listed)
+
+    def is_lost(name):
+        return any(covers(name, item) for item in lost)
+
+    unlisted = [item for item in lost if not is_listed(item)]
     assert not unlisted, "\n".join(unlisted)
-    assert not [name for name in listed if not any(covers(name, each) for each in lost)]
+    assert not [name for name in listed if not is_lost(name)]
 
 
 def test_the_page_gives_each_release_its_number():
@@ -154,11 +176,13 @@ def test_make_keeps_its_targets_and_variables(release):
     ],
 )
 def test_a_tool_keeps_its_command_and_flags(release, command):
+    def flags(root):
+        help_text = python(*command.split(), "--help", cwd=root)
+        return set(re.findall(r"^  (-[\w-]+)", help_text, re.M))
+
     need(*TOOLS)
-    old, new = (
-        set(re.findall(r"^  (-[\w-]+)", python(*command.split(), "--help", cwd=root), re.M))
-        for root in (unpacked(release), ROOT)
-    )
+    old = flags(unpacked(release))
+    new = flags(ROOT)
     assert "-h" in old <= new
 
 

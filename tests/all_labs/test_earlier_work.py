@@ -42,14 +42,16 @@ def test_a_plain_solution_has_all_points_of_its_first_milestone(lab, release, tm
 @pytest.mark.ci
 def test_a_rubric_keeps_each_of_its_checks_with_its_points(release, tmp_path):
     path = rubric_of(release, tmp_path)
-    written = {(str(r["lab"]), r["test"]): r["points"] for r in json.loads(path.read_bytes())}
+    rows = json.loads(path.read_bytes())
+    written = {(str(row["lab"]), row["test"]): row["points"] for row in rows}
     assert {(label(row.lab), row.test): row.points for row in read_rubric(path)} == written
 
 
 @pytest.mark.parametrize("release", since("1.1.0"))
 @pytest.mark.ci
 def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(release, tmp_path):
-    kit, old = tmp_path / "class/ann", unpacked(release)
+    kit = tmp_path / "class/ann"
+    old = unpacked(release)
     rows = [{"lab": 4, "test": f"{side}_reverses", "points": 3} for side in ("server", "client")]
     (tmp_path / "short.json").write_text(json.dumps(rows))
     assert labs("kit", kit, "--rubric", tmp_path / "short.json", cwd=old).returncode == 0
@@ -74,7 +76,8 @@ def test_a_teacher_s_variation_gives_its_solution_the_same_mark(release, tmp_pat
     lab = tmp_path / "mylab"
     assert labs("author", "new", lab, "--example", "raft", cwd=unpacked(release)).returncode == 0
     for path in lab / "checks.py", lab / "solution/node.py":  # Its own timeouts take minutes.
-        assert "(2, 4), 0.5" in (source := path.read_text())
+        source = path.read_text()
+        assert "(2, 4), 0.5" in source
         path.write_text(source.replace("(2, 4), 0.5", "(0.4, 0.8), 0.1"))
     done = labs("check", lab, lab / "solution")
     assert score(done) == (100, 100), done.stdout

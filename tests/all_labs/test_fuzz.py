@@ -27,7 +27,7 @@ def test_any_address_is_read_or_refused(host, port):
         assert parse(f"{host}:{port}") == (host, port)
 
 
-@pytest.mark.parametrize("script", [s for s, _ in SERVERS[:2] + ONE_SHOT_CLIENTS])
+@pytest.mark.parametrize("script", [script for script, _ in SERVERS[:2] + ONE_SHOT_CLIENTS])
 @settings(max_examples=50)
 @given(
     st.lists(
@@ -48,6 +48,7 @@ def test_any_command_line_is_accepted_or_ends_with_a_message(script, arguments):
 @given(st.text())
 def test_printable_text_stays_and_all_else_is_escaped(text):
     shown = load(ROOT / "lab04_grpc/cli").printable(text)
-    controls = [c for c in shown if unicodedata.category(c) in ("Cc", "Cf", "Cs", "Zl", "Zp")]
+    unprintable = "Cc", "Cf", "Cs", "Zl", "Zp"
+    controls = [char for char in shown if unicodedata.category(char) in unprintable]
     assert set(controls) <= {"\u200c", "\u200d"}
     assert shown == text or not text.isprintable()

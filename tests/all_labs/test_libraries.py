@@ -54,8 +54,10 @@ def example(lab):
 def test_one_program_uses_both_from_copied_folders_beside_modules_of_the_same_names(
     spawn, tmp_path
 ):
-    ring, cluster = Ring(spawn, 1), Cluster(spawn, tmp_path, 1)
-    labs, server = ("lab05_chord", "lab06_raft"), f"127.0.0.1:{cluster.ports[0]}"
+    ring = Ring(spawn, 1)
+    cluster = Cluster(spawn, tmp_path, 1)
+    labs = ("lab05_chord", "lab06_raft")
+    server = f"127.0.0.1:{cluster.ports[0]}"
     folders = [str(shutil.copytree(ROOT / lab, tmp_path / "é=1" / lab)) for lab in labs]
     for name in OWN:
         (tmp_path / f"{name}.py").touch()

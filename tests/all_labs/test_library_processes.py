@@ -63,7 +63,8 @@ def test_each_fork_of_an_unused_client_is_a_client_of_its_own(run, service):
         in_child(lambda: asyncio.run(work("b")))
         in_child(lambda: print(write(blocking, "forked", "c"), blocking.get("forked")))
     """)
-    chord, raft = ["True a", "False a", "False a"], ["None a", "None b", "None c"]
+    chord = ["True a", "False a", "False a"]
+    raft = ["None a", "None b", "None c"]
     assert lines == (chord if "chord_client" in service else raft)
 
 
@@ -84,7 +85,7 @@ def test_a_fork_beside_a_client_in_use_is_told_the_remedy_and_the_remedy_works(r
             print(used.get("remedy"))
         in_child(lambda: read(library.Client(address)))
     """)
-    assert ["close all clients before the fork" in it for it in refusals] == [True] * 3
+    assert ["close all clients before the fork" in line for line in refusals] == [True] * 3
     assert parent == child == "x"
 
 

@@ -19,7 +19,8 @@ def start(spawn, *arguments):
 
 
 def test_each_command_line_has_one_server_until_all_are_closed(servers):
-    first, other = servers.get(start), servers.get(start, "--verbose")
+    first = servers.get(start)
+    other = servers.get(start, "--verbose")
     servers.check()
     assert servers.get(start) is first is not other
     servers.close()

@@ -25,7 +25,8 @@ def folder(tmp_path):
 
 
 def python(folder, *arguments, before=(), **variables):
-    command, environment = [*before, sys.executable, *arguments], os.environ | variables
+    command = [*before, sys.executable, *arguments]
+    environment = os.environ | variables
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
 
 
@@ -56,7 +57,8 @@ def test_with_fresh_stubs_a_script_does_not_import_the_compiler(spawn, patched, 
 
 def test_an_edit_counts_whatever_the_times_and_sizes_of_the_files(folder):
     assert output(folder, FIELDS) == "number parts"
-    proto, stub = folder / "service.proto", folder / STUBS[0]
+    proto = folder / "service.proto"
+    stub = folder / STUBS[0]
     times = {path: path.stat().st_mtime for path in (proto, stub)}
     change(proto, "parts =", "words =")
     os.utime(proto, (times[proto], times[proto]))
@@ -170,7 +172,8 @@ def test_a_full_temporary_folder_stops_only_a_script_in_a_read_only_folder(
 def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(folder, tmp_path_factory):
     output(folder, "import server")
     change(folder / "service.proto", "parts =", "words =")
-    old, temporary = (folder / STUBS[0]).read_bytes(), tmp_path_factory.mktemp("temporary")
+    old = (folder / STUBS[0]).read_bytes()
+    temporary = tmp_path_factory.mktemp("temporary")
     folder.chmod(0o555)
     before = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
     # Servers end by os._exit, which would leave a folder that is to be removed at exit.
@@ -181,7 +184,8 @@ def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(folder, tm
 
 
 def test_threads_that_compile_at_once_keep_the_working_directory(folder):
-    (temporary := folder / "a:b").mkdir()
+    temporary = folder / "a:b"
+    temporary.mkdir()
     code = """if True:
         import concurrent.futures, os, rpc
         os.chdir("cli")
