@@ -10,7 +10,9 @@ from tests.benchmarks.measure import Row
 from tests.benchmarks.processes import succeed
 
 INSIDE = Path(__file__).with_name("inside.py")
-UNARY, LIBRARY, WITHIN = "by unary calls", "through the library", "with callers inside"
+UNARY = "by unary calls"
+LIBRARY = "through the library"
+WITHIN = "with callers inside"
 PIPED = 1000  # commands
 
 
@@ -18,8 +20,8 @@ def library_rate(client, operation: Callable[..., Awaitable], work: list, caller
     """Return the operations per second of tasks that share a new AsyncClient, after a first get."""
 
     async def caller(first: int) -> None:
-        for one in work[first::callers]:
-            await operation(client, one)
+        for item in work[first::callers]:
+            await operation(client, item)
 
     async def all_callers() -> float:
         async with client:
@@ -35,7 +37,8 @@ def piped(lab: int, what: str, script: str, lines: Callable[[], Iterable[str]]) 
     """A client's whole run with piped writes: `lines` returns a connect and PIPED commands."""
 
     def run(*options: str) -> float:
-        text, begun = "".join(f"{line}\n" for line in lines()), time.perf_counter()
+        text = "".join(f"{line}\n" for line in lines())
+        begun = time.perf_counter()
         with running(script, *options) as client:
             client.write(text)
             client.close_stdin()

@@ -11,7 +11,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -35,18 +35,34 @@ class Run(NamedTuple):
     megabytes: float  # the most that all its processes had at once
 
 
+def compared(
+    what: str, unit: str, better: str, work: Callable[[Path], float], limits: dict[str, float]
+) -> Row:
+    """Return a row that measures `work(root)` here and in the latest release.
+
+    Each of the named limits is a further contestant, and it is a goal to be as good.
+    """
+    contestants = {
+        "ours": lambda: work(ROOT),
+        LATEST: lambda: work(earlier_release(LATEST)),
+    }
+    goals = []
+    for name, limit in limits.items():
+        contestants[name] = lambda limit=limit: limit
+        goals.append(Goal(name, 1))
+    return Row("grader", what, unit, better, contestants, goals, rounds=1)
+
+
+def timed(what: str, work: Callable[[Path], float], most: float) -> Row:
+    """Return a row of seconds, with a goal unless `most` is 0."""
+    limits = {f"{most} s": most} if most else {}
+    return compared(what, "s", "lower", work, limits)
+
+
 def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
-    def row(what, unit, better, work, *goals, **limits):
-        contestants = {"ours": lambda: work(ROOT), LATEST: lambda: work(earlier_release(LATEST))}
-        contestants |= {name: lambda limit=limit: limit for name, limit in limits.items()}
-        return Row("grader", what, unit, better, contestants, list(goals), rounds=1)
-
-    def timed(what, work, most):
-        goals = [Goal(f"{most} s", 1)] if most else []
-        return row(what, "s", "lower", work, *goals, **({f"{most} s": most} if most else {}))
-
     for lab, (seconds, processor_seconds) in RIGHT.items():
-        what, run = f"labs check of a right lab {label(lab)}", functools.partial(check_right, lab)
+        what = f"labs check of a right lab {label(lab)}"
+        run = functools.partial(check_right, lab)
         yield timed(what, lambda root, run=run: run(root).seconds, seconds)
         what = f"processor time of {what}"
         yield timed(what, lambda root, run=run: run(root).processor_seconds, processor_seconds)
@@ -57,16 +73,17 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         what = f"labs check -x of lab {lab}, to a failure that is still there"
         yield timed(what, functools.partial(check_again, lab), 3)
     what = f"a class of {CLASS_SIZE} with six labs, a third with bugs"
-    rate, memory = {"120 an hour": 120}, {"1 GB": 1000}
-    yield row(what, "1/h", "higher", class_rate, Goal(*rate, 1), **rate)
-    yield row(f"memory for {what}", "MB", "lower", class_memory, Goal(*memory, 1), **memory)
+    yield compared(what, "1/h", "higher", class_rate, {"120 an hour": 120})
+    yield compared(f"memory for {what}", "MB", "lower", class_memory, {"1 GB": 1000})
 
 
 def labs(root: Path, *arguments, statuses=(0,), sample_memory=False) -> Run:
     """Run the `labs` command of a checkout."""
     command = [sys.executable, "-m", "labtools", *map(str, arguments)]
     with folder() as scratch, (scratch / "log").open("w+") as log:
-        begun, used, most = time.monotonic(), processor_time(), 0
+        begun = time.monotonic()
+        used = processor_time()
+        most = 0
         with subprocess.Popen(command, cwd=root, stdout=log, stderr=log) as process:
             while sample_memory and process.poll() is None:
                 most = max(most, memory_of(process.pid))
@@ -85,7 +102,8 @@ def memory_of(pid: int) -> int:
     """Return the bytes of a process and its descendants; on Linux, shared pages count once."""
     total = 0
     with contextlib.suppress(psutil.Error):
-        for process in [top := psutil.Process(pid), *top.children(recursive=True)]:
+        parent = psutil.Process(pid)
+        for process in [parent, *parent.children(recursive=True)]:
             with contextlib.suppress(psutil.Error):
                 memory = process.memory_full_info()
                 total += getattr(memory, "pss", memory.rss)
@@ -126,7 +144,8 @@ def class_memory(root: Path) -> float:
 def graded_class(root: Path) -> Run:
     """Grade a class in which every third student has bugs. Equal work must get equal marks."""
     with folder() as scratch:
-        subs, out = scratch / "subs", scratch / "out"
+        subs = scratch / "subs"
+        out = scratch / "out"
         for student in range(CLASS_SIZE):
             for lab in REQUIRED:
                 right = {"lab": lab, "base": LATEST}
@@ -137,7 +156,8 @@ def graded_class(root: Path) -> Run:
         paths = sorted(out.glob("student*/results.json"))
         marks = [json.loads(path.read_bytes())["score"] for path in paths]
     print(f"class, {'ours' if root == ROOT else LATEST}: points", *marks, flush=True)
-    wanted = [marks[0] if k % 3 == 0 else 100 * len(REQUIRED) for k in range(CLASS_SIZE)]
+    all_points = 100 * len(REQUIRED)
+    wanted = [marks[0] if student % 3 == 0 else all_points for student in range(CLASS_SIZE)]
     if root == ROOT and marks != wanted:
         raise Failure("equal work has got different marks, so the time does not count")
     return run

@@ -22,7 +22,8 @@ def take_lines(servicer_class: type, answer) -> None:
     def read(servicer, loop) -> None:
         for line in sys.stdin:
             work = answer(servicer, *line.split())
-            print(f"{asyncio.run_coroutine_threadsafe(work, loop).result()}\n", end="", flush=True)
+            result = asyncio.run_coroutine_threadsafe(work, loop).result()
+            print(f"{result}\n", end="", flush=True)
 
     def init_and_read(servicer, *arguments) -> None:
         init(servicer, *arguments)
@@ -37,7 +38,8 @@ def chord(*arguments: str) -> int:
     import Node
 
     async def operate(servicer, command: str, first: str, count: str) -> str:
-        kind, text = (Node.Kind.SAVE, "x") if command == "save" else (Node.Kind.GET, "")
+        kind = Node.Kind.SAVE if command == "save" else Node.Kind.GET
+        text = "x" if command == "save" else ""
         for i in range(int(first), int(first) + int(count)):
             assert (await servicer.member.operate(kind, f"set {i}", text)).success
         return "done"

@@ -12,7 +12,8 @@ from tests.benchmarks.processes import folder
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
 
-_FEW, _MANY = 2, 20  # clients, each with --pipeline
+_FEW = 2  # clients, each with --pipeline
+_MANY = 20
 _WRITES = 3000  # of all clients together
 _SPINNERS = 15  # processes that share the servers' core
 _LONGEST = 30.0  # s after which a round ends, with the writes that are acknowledged by then
@@ -50,14 +51,15 @@ def _rate(lab: int, count: int) -> float:
             client.expect("commands")
         (place / "spin.py").write_text(_SPIN)
         with one_core():
-            for spinner in [spawn(place / "spin.py") for _ in range(_SPINNERS)]:
+            spinners = [spawn(place / "spin.py") for _ in range(_SPINNERS)]
+            for spinner in spinners:
                 spinner.expect("spinning")
         begun = time.perf_counter()
         for client in clients:
             keys = (secrets.token_hex(8) for _ in range(_WRITES // count))
             client.write("".join(f"{verb} {key} x\n" for key in keys))
             client.close_stdin()
-        while any(it.running for it in clients) and time.perf_counter() - begun < _LONGEST:
+        while any(client.running for client in clients) and time.perf_counter() - begun < _LONGEST:
             pass_time(0.05)
         done = sum(client.out.count("True") for client in clients)
         return max(done, 1) / (time.perf_counter() - begun)  # A ratio divides by it.

@@ -12,7 +12,9 @@ TICKS = 0.125, 0.25, 0.5, 1, 2, 4, 8  # of the chart; longer bars are cut off
 
 def write(results: list[Result], folder: Path) -> None:
     """Write overview.md, and overview.png if matplotlib is installed."""
-    known = [(r, goal) for r in results for goal in r.row.goals if goal.beside not in r.missing]
+    known = []
+    for result in results:
+        known += [(result, goal) for goal in result.row.goals if goal.beside not in result.missing]
     (folder / "overview.md").write_text(table(known), "utf-8")
     if known and importlib.util.find_spec("matplotlib"):
         plot(known, folder / "overview.png")
@@ -24,7 +26,9 @@ def table(comparisons: list[Comparison]) -> str:
         row = result.row
         figure = f"{number(result.median(result.ours))} {row.unit}"
         ratio = f"{result.ratio(goal.beside):.3g}"
-        wanted = f"{OPERATORS[row.better]} {goal.ratio:g}{'' if result.met(goal) else ', missed'}"
+        wanted = f"{OPERATORS[row.better]} {goal.ratio:g}"
+        if not result.met(goal):
+            wanted += ", missed"
         lines.append(f"| {row.lab} | {row.what} | {figure} | {goal.beside} | {ratio} | {wanted} |")
     return "\n".join(lines) + "\n"
 

@@ -125,7 +125,8 @@ def real_speed(lab: str) -> float:
         copy = compiled(lab, spare)
         lines = [f"{number} 127.0.0.1 {free_port()}" for number in range(3)]
         (copy / "config.conf").write_text("\n".join(lines))
-        servers = [stack.enter_context(running(copy / "server.py", n, cwd=copy)) for n in range(3)]
+        script = copy / "server.py"
+        servers = [stack.enter_context(running(script, number, cwd=copy)) for number in range(3)]
         for server in servers:
             server.expect("Term: [1-9]")
         before = processor_time()

@@ -22,9 +22,11 @@ from tests.support.releases import LATEST
 
 ROUNDS = 21
 WRITES = 640  # in a round
-KEYS, LISTERS = 200_000, 200
+KEYS = 200_000
+LISTERS = 200
 FEWER = "ours with a tenth of the keys"
-PYSYNCOBJ, BEFORE = "PySyncObj", "the servers of the latest release"
+PYSYNCOBJ = "PySyncObj"
+BEFORE = "the servers of the latest release"
 
 
 def rows() -> Iterator[Row]:
@@ -47,7 +49,7 @@ def small_listings() -> Iterator[Row]:
 
 
 def client_of(cluster) -> raft_client.AsyncClient:
-    return raft_client.AsyncClient(*(f"127.0.0.1:{it}" for it in cluster.ports))
+    return raft_client.AsyncClient(*(f"127.0.0.1:{port}" for port in cluster.ports))
 
 
 def fill(stack, keys: int):
@@ -67,12 +69,14 @@ def list_ten(cluster) -> float:
 
     async def run() -> float:
         clients = [client_of(cluster) for _ in range(LISTERS)]
-        await asyncio.gather(*(it.get("000000") for it in clients))  # They find the leader.
-        terms, begun = cluster.states(), time.perf_counter()
-        found = await asyncio.gather(*(it.list(f"{n:05}") for n, it in enumerate(clients)))
+        await asyncio.gather(*(client.get("000000") for client in clients))  # They find the leader.
+        terms = cluster.states()
+        begun = time.perf_counter()
+        listings = (client.list(f"{i:05}") for i, client in enumerate(clients))
+        found = await asyncio.gather(*listings)
         taken = time.perf_counter() - begun
-        await asyncio.gather(*(it.close() for it in clients))
-        assert cluster.states() == terms and all(len(it) == 10 for it in found)
+        await asyncio.gather(*(client.close() for client in clients))
+        assert cluster.states() == terms and all(len(keys) == 10 for keys in found)
         return taken * 1e3
 
     return asyncio.run(run())
@@ -86,14 +90,17 @@ def compare(command: str, on_disk: bool, goals: list[Goal]) -> Iterator[Row]:
             PYSYNCOBJ: lambda: partial(PySyncObj(stack, WRITES, journal=on_disk).rate, command),
             ETCD: lambda: start_etcd(stack, command),
         }
-        contestants = {it: attempt(starts[it]) for it in ("ours", *(goal.beside for goal in goals))}
+        names = ["ours", *(goal.beside for goal in goals)]
+        contestants = {name: attempt(starts[name]) for name in names}
         work = "committed writes" if command == "set" else "compare-and-sets on separate keys"
-        what = f"{work}, {CLIENTS} clients, {'on disk' if on_disk else 'in memory'}, {LIBRARY}"
+        storage = "on disk" if on_disk else "in memory"
+        what = f"{work}, {CLIENTS} clients, {storage}, {LIBRARY}"
         yield Row(6, what, "1/s", "higher", contestants, goals, ROUNDS)
 
 
 def start_ours(stack, command: str, on_disk: bool, root) -> Callable[[], float]:
-    cluster = ours(stack, 3, *(["--data-dir", "data"] if on_disk else []), script=root / SERVER)
+    options = ["--data-dir", "data"] if on_disk else []
+    cluster = ours(stack, 3, *options, script=root / SERVER)
     cluster.roles()
 
     async def run() -> float:
