@@ -19,7 +19,9 @@ def logs(**rows):
         term = int(word.strip("!?"))
         return Box(f"t{term} x={index}", term, "?" not in word, "!" in word)
 
-    boxes = {name: [box(*e) for e in enumerate(row.split(), 1)] for name, row in rows.items()}
+    boxes = {}
+    for name, row in rows.items():
+        boxes[name] = [box(index, word) for index, word in enumerate(row.split(), 1)]
     return as_json(RowsPicture("The logs; a solid entry is committed", boxes))
 
 
@@ -35,7 +37,8 @@ def routing_loop():
         for k, (a, b) in enumerate(pairwise([24, 16, 2, 24]))
     ]
     expected = "a request passes no node twice"
-    trace = [*sorted(polls + hops, key=lambda e: e.time), Event(5, "failure", "grader", expected)]
+    trace = sorted(polls + hops, key=lambda event: event.time)
+    trace.append(Event(5, "failure", "grader", expected))
     seen = "it came back to node 24\nnode 2 had an exception:\n    grpc._InactiveRpcError: <x>"
     picture = ring([24, 16, 2, 24])
     return result("routes", "failed", expected=expected, seen=seen, trace=trace, picture=picture)
@@ -43,4 +46,5 @@ def routing_loop():
 
 def worth(row, points, **fields):
     """Return a result whose test has other points."""
-    return replace(row, test=replace(row.test, points=points, **fields), score=row.score and points)
+    test = replace(row.test, points=points, **fields)
+    return replace(row, test=test, score=points if row.score else 0)

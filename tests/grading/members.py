@@ -11,9 +11,10 @@ import sys
 
 
 def claimed(kind):
-    names = {name for name, it in inspect.getmembers(kind) if inspect.isdatadescriptor(it)}
+    names = {name for name, member in inspect.getmembers(kind) if inspect.isdatadescriptor(member)}
     names.update(getattr(kind, "__dataclass_fields__", ()))
-    for base in (base for base in kind.__mro__ if base.__module__.startswith("lab")):
+    our_bases = [base for base in kind.__mro__ if base.__module__.startswith("lab")]
+    for base in our_bases:
         for name, value in vars(base).items():
             if not hasattr(value, "__get__"):
                 names.add(name)
@@ -31,7 +32,9 @@ if __name__ == "__main__":
     found = {}
     for module in author, clients.chord_client, clients.raft_client:
         for name in module.__all__:
-            if inspect.isclass(kind := getattr(module, name)):
-                own, home = claimed(kind), module.__name__.rpartition(".")[2]
+            kind = getattr(module, name)
+            if inspect.isclass(kind):
+                own = claimed(kind)
+                home = module.__name__.rpartition(".")[2]
                 found[f"{home}.{name}"] = {"claimed": own, "all": [*own, *dir(kind)]}
     print(json.dumps(found))

@@ -22,7 +22,9 @@ class Ring:
     """The program under test."""
 
     def __init__(self, m, count):
-        self.m, self.rng, self.texts = m, random.Random(0), {}  # texts: by node, then by key
+        self.m = m
+        self.rng = random.Random(0)
+        self.texts = {}  # by node, then by key
         for _ in range(count):
             self.join()
 
@@ -42,11 +44,13 @@ class Ring:
         return [finger for finger in dict.fromkeys(found) if finger != node]
 
     def route(self, command, key, node):
-        route, k = [node], key.id
+        route = [node]
+        k = key.id
         while not between(k, self.predecessor(node), node) and route.count(node) == 1:
             fingers = self.fingers(node) or [node]
             before = [finger for finger in fingers if between(finger, node, k)]
-            route.append(node := before[-1] if before else fingers[0])
+            node = before[-1] if before else fingers[0]
+            route.append(node)
         return route
 
     def carry_out(self, command, key, text, node):
@@ -63,10 +67,12 @@ class Ring:
         return True, node, texts.get(key, "")
 
     def join(self):
-        while (new := self.rng.randint(0, 2**self.m - 1)) in self.texts:
-            pass
+        new = self.rng.randint(0, 2**self.m - 1)
+        while new in self.texts:
+            new = self.rng.randint(0, 2**self.m - 1)
         self.texts[new] = {}
-        old = self.texts[heir := self.successor(new + 1)]
+        heir = self.successor(new + 1)
+        old = self.texts[heir]
         moved = [key for key in old if not between(key.id, new, heir)]
         self.texts[new] = {key: old.pop(key) for key in moved}
         return new
@@ -81,7 +87,8 @@ def changed(old, new):
     """Return the class Ring, with one place in its source or in that of `between` replaced."""
     source = inspect.getsource(between) + inspect.getsource(Ring)
     assert source.count(old) == 1, old
-    exec(source.replace(old, new), names := {"random": random})
+    names = {"random": random}
+    exec(source.replace(old, new), names)
     return names["Ring"]
 
 
@@ -89,8 +96,10 @@ class Driver:
     has_hung = False
 
     def __init__(self, kind, read, scene, m, count):
-        self._ring, self._clock = kind(m, count), itertools.count()
-        self.read, self.keys = read, []
+        self._ring = kind(m, count)
+        self._clock = itertools.count()
+        self.read = read
+        self.keys = []
 
     @property
     def topology(self):
@@ -120,24 +129,29 @@ class Driver:
         return steps.Change(moved, texts, answers)
 
     def together(self, fault, rounds):
-        return [self.ask(step) for each in rounds for step in each]
+        return [self.ask(step) for round_steps in rounds for step in round_steps]
 
     def ask(self, step):
         ring = self._ring
-        now, route = next(self._clock), ring.route(step.command, step.key, step.node)
+        now = next(self._clock)
+        route = ring.route(step.command, step.key, step.node)
         answer = steps.Answer(step, str(step.key), None, f"<{now}>", called=now, returned=now)
-        answer.route, answer.hops = tuple(route), tuple(itertools.pairwise(route))
+        answer.route = tuple(route)
+        answer.hops = tuple(itertools.pairwise(route))
         if not answer.has_looped:
             answer.success, named, text = ring.carry_out(*step[:2], answer.text, route[-1])
             answer.ids = frozenset([named])
-            answer.text = answer.text if step.command == "save" else text
+            if step.command != "save":
+                answer.text = text
         return answer
 
 
 def failures(kind, scenarios, read="get", dropped=()):
     """Run each scenario with a new ring of this kind; return the failures by scenario."""
     scene = mock.MagicMock(trace=Trace(), milestone=0, is_attached=False, _dropped=set(dropped))
-    scene.known, scene.programs, scene.tried = lambda habits: habits(), [], []
+    scene.known = lambda habits: habits()
+    scene.programs = []
+    scene.tried = []
     found = {}
     with mock.patch.object(subject, "Driver", functools.partial(Driver, kind, read)):
         for scenario in scenarios:

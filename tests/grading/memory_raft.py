@@ -32,15 +32,19 @@ CALL = 0.0005  # s that a call takes
 
 def core(*edits):
     """Return the class Raft, with edits (old, new) of whichever file has the old text."""
-    modules, whole = {}, ""
-    with mock.patch.dict(sys.modules, {it: load(ROOT / f"lab06_raft/{it}.py") for it in UNEDITED}):
+    modules = {}
+    whole = ""
+    unedited = {name: load(ROOT / f"lab06_raft/{name}.py") for name in UNEDITED}
+    with mock.patch.dict(sys.modules, unedited):
         for name in ("log", "state_machine", "replica", "snapshots", "leader", "raft"):
             text = (ROOT / f"lab06_raft/{name}.py").read_text("utf-8")
             whole += text
             for old, new in edits:
                 text = text.replace(old, new)
-            modules[name] = sys.modules[name] = types.ModuleType(name)
-            exec(text, vars(modules[name]))
+            module = types.ModuleType(name)
+            modules[name] = module
+            sys.modules[name] = module
+            exec(text, vars(module))
     assert all(whole.count(old) == 1 for old, _ in edits)
     return modules["raft"].Raft
 
@@ -49,9 +53,13 @@ class MemoryLink:
     rpcs = {"GetLeader"}
 
     def __init__(self, kind, scene, size):
-        self.time, self.inbox, self.writes, self.wakes = 1.0, collections.deque(), {}, 0.0
+        self.time = 1.0
+        self.inbox = collections.deque()
+        self.writes = {}
+        self.wakes = 0.0
         self.raft = kind(ME, range(size), lambda: scene.random.uniform(0.15, 0.3), self.time)
-        self.passed_on, self.failing = [], set()
+        self.passed_on = []
+        self.failing = set()
         scene.tried.append("start")
 
     def now(self):
@@ -67,7 +75,8 @@ class MemoryLink:
         return []
 
     def begin(self, step, timeout):
-        future, began = Future(), self.time
+        future = Future()
+        began = self.time
 
         def end(**fields):
             future.set_result(Answer(began, self.time, **fields))
@@ -95,7 +104,8 @@ class MemoryLink:
         if rpc == "Suspend":
             self.wakes = self.time + values[0]
             self.raft.restart_timer(self.wakes)
-        elif rpc == "SetVal" and (leadership := self.raft.leadership):
+        elif rpc == "SetVal" and self.raft.leadership:
+            leadership = self.raft.leadership
             self.writes[end] = leadership.propose(protocol.Command(*values))
             leadership.replicate()
         elif rpc == "SetVal":
@@ -123,14 +133,16 @@ class MemoryLink:
             request = self._request(call.request)
             self.inbox.append(PeerCall(self.time, math.inf, call.peer, request, self._ending(call)))
         for end, place in list(self.writes.items()):
-            if (result := raft.replica.outcome(place)) is not None:
+            result = raft.replica.outcome(place)
+            if result is not None:
                 del self.writes[end]
                 end(result=result)
 
-    def _request(self, it):
-        if isinstance(it, protocol.RequestVoteRequest):
-            return spec.RequestVote(*it)
-        return spec.AppendEntries(*it[:4], tuple(Entry(*entry[:3]) for entry in it.entries), it[5])
+    def _request(self, request):
+        if isinstance(request, protocol.RequestVoteRequest):
+            return spec.RequestVote(*request)
+        entries = tuple(Entry(*entry[:3]) for entry in request.entries)
+        return spec.AppendEntries(*request[:4], entries, request.leader_commit)
 
     def _ending(self, call):
         def end(reply):
@@ -176,8 +188,12 @@ def failure_of(scenario, kind, seed=0, link=MemoryLink, remarks=None):
     The scenario's remarks are appended to the list `remarks`.
     """
     scene = empty_scene(seed)
-    scene.remark = ([] if remarks is None else remarks).append
-    scene.known, scene.rubric, scene.waives = functools.cache(lambda it: it()), [], lambda _: False
+    if remarks is None:
+        remarks = []
+    scene.remark = remarks.append
+    scene.known = functools.cache(lambda factory: factory())
+    scene.rubric = []
+    scene.waives = lambda _: False
     scene.note_step = lambda step, each_time: scene.tried.append(step)
     scene.known(Habits).asks_for_votes = True
     scene.known(Dialect).wire = LogWire(scene.known(Dialect).wire, None)

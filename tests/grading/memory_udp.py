@@ -23,16 +23,20 @@ from labtools.grading.harness.verdicts import LeftOut
 class Program:
     """A script in a thread that runs only while the check waits for it. It is its own socket."""
 
-    err, crashed, stopped, has_own_error = "", False, False, False
+    err = ""
+    crashed = False
+    stopped = False
+    has_own_error = False
 
     def __init__(self, world, role, *arguments):
-        self.scene, self.role, self.lane, self.running = world.scene, role, role, True
-        self._world, self._timeout, self._inbox, self._rests = (
-            world,
-            0.1,
-            SimpleQueue(),
-            SimpleQueue(),
-        )
+        self.scene = world.scene
+        self.role = role
+        self.lane = role
+        self.running = True
+        self._world = world
+        self._timeout = 0.1
+        self._inbox = SimpleQueue()
+        self._rests = SimpleQueue()
         names = {"__name__": __name__, "print": lambda *_: None, "time": world}
         exec(world.code[role], names)
         names.update(Path=world.path, traceback=Mock())
@@ -54,9 +58,11 @@ class Program:
     def recvfrom(self, size):
         self.due = self._world.now + self._timeout + 1e-6
         self._rests.put(None)
-        if isinstance(event := self._inbox.get(), BaseException):
+        event = self._inbox.get()
+        if isinstance(event, BaseException):
             raise event
-        return event[0][:size], event[1]
+        data, address = event
+        return data[:size], address
 
     def recv(self, size):
         return self.recvfrom(size)[0]
@@ -85,20 +91,26 @@ class World:
     """The clock, the network and the disk. It runs one program at a time."""
 
     def __init__(self, monkeypatch, *edits):
-        self.now, self.inboxes, self.files, self.program = 0.0, {}, {}, None
-        self._ports, self.code = itertools.count(1), {}
-        sources = {it.stem: it.read_text("utf-8") for it in plain_folder(1).glob("*.py")}
+        self.now = 0.0
+        self.inboxes = {}
+        self.files = {}
+        self.program = None
+        self._ports = itertools.count(1)
+        self.code = {}
+        sources = {path.stem: path.read_text("utf-8") for path in plain_folder(1).glob("*.py")}
         assert all("".join(sources.values()).count(old) == 1 for old, _ in edits)
         for role, source in sources.items():
             for old, new in [("import time\n", ""), *edits]:
                 source = source.replace(old, new)
             self.code[role] = compile(source, role, "exec")
-        fakes = {"time": self, "wait": self._wait, "UdpPeer": self._peer}
-        fakes["_read"] = lambda path, most=0: path and self.files[path.name]
-        fakes["start_server"] = lambda scene: self._start("server")
-        fakes["start_client"] = lambda scene, port, data, name, host: self._start(
-            "client", (host, port), data, name
-        )
+        fakes = {
+            "time": self,
+            "wait": self._wait,
+            "UdpPeer": self._peer,
+            "_read": self._read,
+            "start_server": self._start_server,
+            "start_client": self._start_client,
+        }
         for module in disk, fake_client, fake_server, peers, server:
             for name in fakes.keys() & vars(module).keys():
                 monkeypatch.setattr(module, name, fakes[name])
@@ -110,11 +122,13 @@ class World:
             buf_size=1024, acks_a_file=True, saved_as=OWN_NAME, client_sends_a_file=True
         )
         habits.many_pieces = 120
-        steps, known = Steps(str, str), {Habits: habits, RowCount: RowCount()}
+        steps = Steps(str, str)
+        known = {Habits: habits, RowCount: RowCount()}
         self.scene = Mock(steps=steps, tried=steps, known=known.get, random=random.Random(0))
         self.scene.configure_mock(is_attached=False, programs=[], broken=[], trace=Trace())
         self.scene.configure_mock(allow=float, with_exceptions=str, waives=lambda _: False)
-        self.scene.new_port, self.scene._dropped = lambda kind: next(self._ports), set(dropped)
+        self.scene.new_port = lambda kind: next(self._ports)
+        self.scene._dropped = set(dropped)
         self.files.clear()
         try:
             scenario(self.scene)
@@ -139,6 +153,15 @@ class World:
             name=name, write_bytes=lambda data: self.files.update({name: bytes(data)})
         )
 
+    def _read(self, path, most=0):
+        return path and self.files[path.name]
+
+    def _start_server(self, scene):
+        return self._start("server")
+
+    def _start_client(self, scene, port, data, name, host):
+        return self._start("client", (host, port), data, name)
+
     def _start(self, role, *arguments):
         if self.program:
             self.program.stop()
@@ -147,13 +170,16 @@ class World:
 
     def _wait(self, fact, *programs, idle=2.0, timeout=None):
         end = self.now + (timeout or idle)
-        while not (value := fact()) and self.now < end:
+        value = fact()
+        while not value and self.now < end:
             self.sleep(0.02)
+            value = fact()
         return value or None
 
     def _peer(self, scene, program=None, lane="", *, host=HOST, port=0, show=None):
         address = host, port or next(self._ports)
-        inbox = self.inboxes[address] = deque()
+        inbox = deque()
+        self.inboxes[address] = inbox
 
         def poll(seconds):
             self.sleep(0 if inbox else seconds)

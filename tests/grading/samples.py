@@ -31,7 +31,8 @@ def put(folder, files):
 
 def contents(folder):
     """Return {path: bytes} of all files below a folder."""
-    return {p.relative_to(folder): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    return {path.relative_to(folder): path.read_bytes() for path in files}
 
 
 def zipped(files):
@@ -47,13 +48,12 @@ def tarred(files, links=(), mode="w:gz"):
     with tarfile.open(fileobj=buffer, mode=mode) as archive:
         for name, target in links:
             link = tarfile.TarInfo(name)
-            link.type, link.linkname = tarfile.SYMTYPE, target
+            link.type = tarfile.SYMTYPE
+            link.linkname = target
             archive.addfile(link)
         for name, content in files.items():
-            item, data = (
-                tarfile.TarInfo(name),
-                content.encode() if isinstance(content, str) else content,
-            )
+            item = tarfile.TarInfo(name)
+            data = content.encode() if isinstance(content, str) else content
             item.size = len(data)
             archive.addfile(item, io.BytesIO(data))
     return buffer.getvalue()
@@ -62,7 +62,8 @@ def tarred(files, links=(), mode="w:gz"):
 def result(name, status, visibility="visible", milestone=0, **fields):
     """Return the result of a test of lab 1 that is worth 10 points."""
     test = results.Test(1, name, 10, f"It {name}", "It must.", "", visibility, "R1", milestone)
-    return Result(test, 10 * (status in PASSED), status, **fields)
+    score = 10 if status in PASSED else 0
+    return Result(test, score, status, **fields)
 
 
 def lab(*rows, **fields):
@@ -99,10 +100,11 @@ def write_reports(out, graded, overrides="", known=()):
     """Write all reports as `labs grade` does; return {path below OUT: text}."""
     roster = Roster({name: Submission(name, Path(name)) for name in graded})
     roster.submissions.update({submission.name: submission for submission in known})
-    rubric = [row.test for row in next(iter(graded.values()))[0].results]
+    first_labs = next(iter(graded.values()))
+    rubric = [row.test for row in first_labs[0].results]
     path = put(out, {"overrides.csv": overrides}) / "overrides.csv" if overrides else None
     decided = submissions.read_overrides(path, roster, rubric)
     for name, labs in graded.items():
         reports.write_one(out, roster.submissions[name], labs, "print", decided)
     reports.write_all(out, roster, graded, decided)
-    return {p.relative_to(out).as_posix(): p.read_text("utf-8") for p in out.rglob("*.*")}
+    return {file.relative_to(out).as_posix(): file.read_text("utf-8") for file in out.rglob("*.*")}

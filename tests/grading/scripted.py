@@ -19,7 +19,8 @@ HANGS = "import time; time.sleep(300)"
 class ScriptedMachine:
     """Gives each try of a test the next of its outcomes; when there are none, it passes."""
 
-    stopped = warning = ""
+    stopped = ""
+    warning = ""
     budget = SimpleNamespace(most=1)
 
     def __init__(self, **outcomes):
@@ -32,10 +33,11 @@ class ScriptedMachine:
 
     def run(self, job, rank, alone, owner, **hooks):
         if job.batch and job.test not in self.outcomes:  # Its checks are scripted one by one.
-            jobs = [replace(job, test=name, batch=[]) for name in job.batch]
-            return Outcome(
-                "passed", batch={it.test: self.run(it, rank, alone, owner) for it in jobs}
-            )
+            batch = {}
+            for name in job.batch:
+                single_job = replace(job, test=name, batch=[])
+                batch[name] = self.run(single_job, rank, alone, owner)
+            return Outcome("passed", batch=batch)
         self.jobs[job.test].append(job)
         self.alone[job.test].append(alone)
         left = self.outcomes[job.test]
@@ -45,8 +47,8 @@ class ScriptedMachine:
 def write_rubric(path, lab=1, **points):
     """Write a rubric of some tests, each a milestone of its own."""
     rows = [
-        {"lab": lab, "test": test, "points": n, "name": test, "sentence": "-", "milestone": k}
-        for k, (test, n) in enumerate(points.items(), 1)
+        {"lab": lab, "test": test, "points": worth, "name": test, "sentence": "-", "milestone": k}
+        for k, (test, worth) in enumerate(points.items(), 1)
     ]
     path.write_text(json.dumps(rows))
     return path
@@ -62,12 +64,14 @@ def lab1(folder, preamble=""):
 
 def scores(out):
     """Return the points of each submission in a folder of results."""
-    return {p.parent.name: json.loads(p.read_text())["score"] for p in out.glob("*/results.json")}
+    paths = out.glob("*/results.json")
+    return {path.parent.name: json.loads(path.read_text())["score"] for path in paths}
 
 
 def running(word):
     """Return the processes that have a word in their command line."""
-    return [p for p in psutil.process_iter(["cmdline"]) if word in str(p.info["cmdline"])]
+    processes = psutil.process_iter(["cmdline"])
+    return [process for process in processes if word in str(process.info["cmdline"])]
 
 
 def python(module, *args, **options):

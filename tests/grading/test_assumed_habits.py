@@ -53,7 +53,8 @@ def test_a_client_takes_pictures_only_if_it_refuses_text_once_it_starts(monkeypa
 
 
 def test_the_words_of_lab_2_keep_their_meaning_if_the_server_has_swapped_them():
-    prime, other = "# is prime\n", "# is not prime\n"
+    prime = "# is prime\n"
+    other = "# is not prime\n"
     assert meanings(for_primes=other, for_others=prime) == {prime: True, other: False}
     assert meanings("no divisors", "divisors: yes") == {"no divisors": True, "divisors: yes": False}
 
@@ -74,7 +75,8 @@ def test_the_delimiter_of_lab_4_goes_into_its_own_field(names, wanted):
 def test_a_key_that_the_grader_has_removed_to_make_room_need_not_be_found():
     def scenario(scene):
         ring = subject.Ring(scene, nodes=3)
-        ring.save(first := ring.key(9))
+        first = ring.key(9)
+        ring.save(first)
         ring.save(ring.key(9))
         assert ring.entries[first] == Entry(was_removed=True)
         ring.judge("find", first)

@@ -139,7 +139,8 @@ def test_a_process_outside_the_checks_directory_is_never_killed(spawn, tmp_path)
 @pytest.mark.slow
 def test_a_server_with_a_fixed_port_runs_from_the_checks_copy(spawn, tmp_path):
     work = planted(tmp_path, 1, "server.py", "int(sys.argv[1])", "12300")
-    as_told(spawn, check := attached(spawn, 1, work, "--only", "start_is_acked"))
+    check = attached(spawn, 1, work, "--only", "start_is_acked")
+    as_told(spawn, check)
     assert check.wait() == 0
 
 

@@ -22,7 +22,8 @@ from tests.grading.samples import put, write_reports
 from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 from tests.grading.test_tries import graded, row
 
-folders, unhurried = test_own_lines.folders, test_own_lines.unhurried
+folders = test_own_lines.folders
+unhurried = test_own_lines.unhurried
 
 
 def failed(kind, seen="none", error="", **fields):

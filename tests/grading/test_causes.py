@@ -20,7 +20,7 @@ from tests.grading.samples import lab, result, write_reports
 
 
 def every_form(graded):
-    return reports.terminal(graded), *(f("a", [graded]) for f in (reports.markdown, reports.html))
+    return reports.terminal(graded), reports.markdown("a", [graded]), reports.html("a", [graded])
 
 
 def test_a_text_has_the_route_and_only_the_marked_events():
@@ -46,7 +46,8 @@ def test_of_much_evidence_a_text_has_the_end():
 
 def test_many_steps_do_not_hide_the_cause():
     steps = [f"call {n}." for n in range(80)]
-    shown, bare = replace(routing_loop(), tried=steps), result("acks", "failed", tried=steps)
+    shown = replace(routing_loop(), tried=steps)
+    bare = result("acks", "failed", tried=steps)
     assert reports.explain(shown, brief=True).count("call") == 1
     assert re.search(r"(?s)call 40\..*RpcError.*24 -> 16", reports.terminal(lab(shown)))
     assert re.findall(r"(.)\d+\. call (\d+)", reports.terminal(lab(bare), 1)) == [

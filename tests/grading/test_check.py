@@ -86,7 +86,7 @@ def test_a_pipe_gets_one_row_for_each_check_and_the_reports_are_written(
     machine, arguments, tmp_path, capsys
 ):
     machine.outcomes["file_is_saved"] = [FAILURE] * 3
-    assert check_lab.main([*arguments, *(f"--report={tmp_path}/a.{it}" for it in ("html", "md"))])
+    assert check_lab.main([*arguments, f"--report={tmp_path}/a.html", f"--report={tmp_path}/a.md"])
     rows, _, rest = capsys.readouterr().out.partition("\n\n")
     assert sorted(row.split()[0] for row in rows.splitlines()) == ["FAIL", "ok", "ok"]
     assert rest.count("Expected: an ack") == 1 and "13 of 25 points" in rest

@@ -8,7 +8,9 @@ import pytest
 from labtools.author import Call
 from labtools.grading.checks.lab05 import terminal
 
-CALLS, REPLY, READS = "it calls", "the reply comes", "it reads"
+CALLS = "it calls"
+REPLY = "the reply comes"
+READS = "it reads"
 
 
 class FakeClient:
@@ -56,8 +58,10 @@ class FakeClient:
             self.relay.loses_request(self.relay.calls[-1])
         elif event == REPLY:
             self.relay.calls[-1].done = True
+        elif event == READS:
+            self.out += self._prompt
         else:
-            self.out += self._prompt if event == READS else f"{event}\n"
+            self.out += f"{event}\n"
 
 
 EVERY_CLIENT = pytest.mark.parametrize(

@@ -14,7 +14,9 @@ from labtools.compat.chord.records import Change, Layout, Operation
 from labtools.grading.harness.addresses import with_ports
 
 IDS = 2, 16, 24, 26
-RING = Layout(5, {f"n{i}": i for i in IDS}, {13000 + i: i for i in IDS})
+ID_BY_LANE = {f"n{node}": node for node in IDS}
+ID_BY_PORT = {13000 + node: node for node in IDS}
+RING = Layout(5, ID_BY_LANE, ID_BY_PORT)
 RULES = (
     invariants.one_dictionary,
     invariants.keys_survive_a_join,
@@ -50,8 +52,10 @@ def broken(*records):
     return [rule.__name__ for rule in RULES if rule(history)]
 
 
-SAVE, REMOVE = op("save", True, 0, "one"), op("remove", True, 1)
-JOIN, LEAVE = Change(True, 16, 2, 3), Change(False, 8, 2, 3)
+SAVE = op("save", True, 0, "one")
+REMOVE = op("remove", True, 1)
+JOIN = Change(True, 16, 2, 3)
+LEAVE = Change(False, 8, 2, 3)
 
 
 @pytest.mark.parametrize(

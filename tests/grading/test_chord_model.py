@@ -8,21 +8,33 @@ from labtools.grading.checks.lab05.steps import Answer, Ask, Key
 from labtools.grading.checks.lab05.topology import Topology
 from tests.grading.memory_chord import Ring, changed, failures
 
+ROUTES = fingers.lookup_takes_the_farthest_finger
+SAVES = keys.save_goes_to_the_owner
+FINDS = keys.find_is_the_same_everywhere
+REMOVES = keys.removed_key_is_gone
+MISSES = keys.missing_key_is_not_found
+SHARES = keys.keys_of_one_id_do_not_collide
+REFUSES = keys.second_save_of_a_key_fails
+FETCHES = handoffs.keys_move_to_a_node_that_joins
+STAYS_GONE = handoffs.moved_key_leaves_no_copy
+HANDS_OVER = handoffs.keys_move_from_a_node_that_leaves
+ONCE = fingers.fingers_are_listed_once
+
 OF_KEYS = [
-    ROUTES := fingers.lookup_takes_the_farthest_finger,
-    SAVES := keys.save_goes_to_the_owner,
-    FINDS := keys.find_is_the_same_everywhere,
-    REMOVES := keys.removed_key_is_gone,
-    MISSES := keys.missing_key_is_not_found,
-    SHARES := keys.keys_of_one_id_do_not_collide,
-    REFUSES := keys.second_save_of_a_key_fails,
-    FETCHES := handoffs.keys_move_to_a_node_that_joins,
-    STAYS_GONE := handoffs.moved_key_leaves_no_copy,
-    HANDS_OVER := handoffs.keys_move_from_a_node_that_leaves,
+    ROUTES,
+    SAVES,
+    FINDS,
+    REMOVES,
+    MISSES,
+    SHARES,
+    REFUSES,
+    FETCHES,
+    STAYS_GONE,
+    HANDS_OVER,
     handoffs.neighbours_are_told_of_a_leave,
 ]
 OF_TABLES = [
-    ONCE := fingers.fingers_are_listed_once,
+    ONCE,
     fingers.finger_tables_are_right,
     handoffs.finger_tables_follow_a_leave,
 ]
@@ -72,7 +84,7 @@ def test_the_small_rings_have_a_node_at_each_end(m):
         ("elif key not in texts:", 'elif key not in texts and command == "remove":', MISSES, True),
         ("return True, node,", 'return True, node + (command == "find"),', FINDS, False),
         ("return True, node,", 'return True, node + (command == "remove"),', REMOVES, False),
-        ("[node], key.id", '[node], node if command == "find" else key.id', FINDS, True),
+        ("k = key.id", 'k = node if command == "find" else key.id', FINDS, True),
         ("old.pop(key)", "old[key]", STAYS_GONE, True),
         ("old.pop(key)", "old.pop(key)[:1]", FETCHES, True),
         ("key.id, new, heir)", "key.id, new - 1, heir)", FETCHES, True),
@@ -84,9 +96,8 @@ def test_the_small_rings_have_a_node_at_each_end(m):
 def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
     failed = failures(changed(old, new), OF_KEYS + OF_TABLES, read)
     own = failed.pop(check)
-    assert (
-        isinstance(own, Unsafe) == is_harmful and own.certain and not own._labtools_notes.set_up_by
-    )
+    assert isinstance(own, Unsafe) == is_harmful
+    assert own.certain and not own._labtools_notes.set_up_by
     assert len(own.steps) <= 9
     for other, failure in failed.items():
         assert check.__name__ in failure._labtools_notes.set_up_by, (other.__name__, failure.steps)
@@ -106,7 +117,7 @@ def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
     ],
 )
 def test_a_ring_may_lack_what_its_task_lacks(old, new, dropped):
-    kept = [it for it in OF_KEYS + OF_TABLES + OF_SEVERAL_RULES if it is not dropped]
+    kept = [check for check in OF_KEYS + OF_TABLES + OF_SEVERAL_RULES if check is not dropped]
     assert not failures(changed(old, new), kept, dropped=[dropped.__name__])
 
 
@@ -118,19 +129,19 @@ def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():
 def test_a_lookup_that_fails_for_far_keys_costs_save_find_and_remove():
     ring = changed("return route", "return route * 2 if len(route) > 2 else route")
     failed = failures(ring, [SAVES, FINDS, REMOVES])
-    assert [it._labtools_notes.set_up_by for it in failed.values()] == [None] * 3
+    assert [failure._labtools_notes.set_up_by for failure in failed.values()] == [None] * 3
 
 
 def test_a_ring_that_saves_nothing_earns_nothing_for_keys_and_fails_the_example():
     failed = failures(changed("if key in texts:", "if True:"), OF_KEYS + OF_SEVERAL_RULES)
-    assert [
-        it for it in failed if not failed[it]._labtools_notes.set_up_by
-    ] == OF_KEYS + OF_SEVERAL_RULES
-    assert [it.harm for it in failed.values() if it.harm] == [model.EXAMPLE_FAILS]
+    charged = [check for check, failure in failed.items() if not failure._labtools_notes.set_up_by]
+    assert charged == OF_KEYS + OF_SEVERAL_RULES
+    assert [failure.harm for failure in failed.values() if failure.harm] == [model.EXAMPLE_FAILS]
 
 
 def answer(command, success, time=0, text="one", took=0.1, **more):
-    step, times = Ask(command, KEY, 16), {"called": time, "returned": time + took}
+    step = Ask(command, KEY, 16)
+    times = {"called": time, "returned": time + took}
     return Answer(step, "key", success, text, frozenset([16]), (16,), **times, **more)
 
 

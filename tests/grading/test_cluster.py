@@ -49,7 +49,8 @@ def test_udp_peers_know_each_other_by_their_addresses_and_meet_the_faults(scene)
     nodes[0].ask("2", "welcome from 2", "an answer")
     nodes[2].expect("hello from 0")
     wait(lambda: cut.caught, timeout=20)
-    seen = {(it.sender, it.receiver, it.lost) for it in scene.history.of(Datagram)}
+    datagrams = scene.history.of(Datagram)
+    seen = {(datagram.sender, datagram.receiver, datagram.lost) for datagram in datagrams}
     assert seen == {("udp 0", "udp 1", True), ("udp 0", "udp 2", False), ("udp 2", "udp 0", False)}
 
 
@@ -57,7 +58,7 @@ def test_a_program_that_is_started_again_has_its_files_and_its_links(scene):
     nodes = Cluster(scene, "udp", 2, "udp", config="peers.txt")
     nodes[1].kill()
     nodes.start(1)
-    assert [each.expect(r"starts 1 (\d)")[1] for each in nodes] == ["1", "2"]
+    assert [node.expect(r"starts 1 (\d)")[1] for node in nodes] == ["1", "2"]
     assert nodes[0].ask("1", r"welcome from (\d)", "an answer")[1] == "1"
     assert scene.tried[3:5] == ["kill udp 1", "restart udp 1"]
 
@@ -129,7 +130,10 @@ def test_a_data_folder_outlives_a_kill_and_waits_for_no_sync(scene):
 def test_a_subclass_keeps_its_own_members_under_names_that_came_later(scene):
     class Nodes(Cluster):
         def __init__(self):
-            self.alive = self.data = self._data = self.kill_at = "mine"
+            self.alive = "mine"
+            self.data = "mine"
+            self._data = "mine"
+            self.kill_at = "mine"
             super().__init__(scene, "tcp", 1, "tcp")
 
         def operations(self):

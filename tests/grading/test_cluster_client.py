@@ -18,8 +18,11 @@ class FakeCluster(list):
     """Nodes that give these totals in turn. None fails the call, and 0 stands for a refusal."""
 
     def __init__(self, scene, *totals):
-        self.alive, self.lanes, self.operations = [0, 1], ["node 0", "node 1"], []
-        self.ports, answers = [scene.new_port(), scene.new_port()], iter(totals)
+        self.alive = [0, 1]
+        self.lanes = ["node 0", "node 1"]
+        self.operations = []
+        self.ports = [scene.new_port(), scene.new_port()]
+        answers = iter(totals)
 
         def answer(call):
             total = next(answers, 0)
@@ -56,13 +59,14 @@ def test_a_call_fails_at_its_timeout_with_the_last_answer(scene):
 
 def test_an_attempt_without_an_answer_may_count_once_but_not_twice(scene):
     nodes = FakeCluster(scene, None, 11, 22)
-    one, other = ClusterClient(scene, nodes), ClusterClient(scene, nodes, lane="other")
-    assert one.attempt("Add", 0, n=10) is None
+    client = ClusterClient(scene, nodes)
+    other = ClusterClient(scene, nodes, lane="other")
+    assert client.attempt("Add", 0, n=10) is None
     other.call("Add", n=1)
-    one.require_order(add, "totals add up")
+    client.require_order(add, "totals add up")
     other.call("Add", n=1)
     with pytest.raises(Unsafe) as unsafe:
-        one.require_order(add, "totals add up")
+        client.require_order(add, "totals add up")
     assert unsafe.value.seen.endswith(
         "explains: other calls Add(n=1) at node 0 -> n=22\n"
         "The right answer comes from the state 11, left by: other calls Add(n=1) at node 0 -> n=11"
@@ -80,9 +84,9 @@ def test_an_attempt_without_an_answer_may_count_once_but_not_twice(scene):
     ],
 )
 def test_only_the_first_answers_that_conflict_are_named(history, named):
-    one = SimpleNamespace(n=1)
-    operations = [
-        SimpleNamespace(called=begin, returned=end, request=one, reply=n and SimpleNamespace(n=n))
-        for begin, end, n in history
-    ]
-    assert [it.called for it in conflicting(operations, add)] == named
+    request = SimpleNamespace(n=1)
+    operations = []
+    for begin, end, total in history:
+        reply = None if total is None else SimpleNamespace(n=total)
+        operations.append(SimpleNamespace(called=begin, returned=end, request=request, reply=reply))
+    assert [operation.called for operation in conflicting(operations, add)] == named

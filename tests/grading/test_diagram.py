@@ -24,7 +24,8 @@ def test_among_hundreds_of_datagrams_the_lost_ack_and_the_silence_stand_out():
 
 def test_folds_keep_every_event_in_order_and_add_none():
     rows = [inner for row in Diagram(lost_ack()).rows for inner in row.folded or [row]]
-    assert [row.text for row in rows if row.kind != "silence"] == [e.text for e in lost_ack()]
+    texts = [row.text for row in rows if row.kind != "silence"]
+    assert texts == [event.text for event in lost_ack()]
 
 
 def elections():
@@ -41,7 +42,10 @@ def elections():
 
 def test_marked_events_are_never_folded():
     votes = [row for row in Diagram(elections()).rows if row.blamed]
-    assert [(row.text, row.start, row.end) for row in votes] == [("vote 50", 0, n) for n in (2, 1)]
+    assert [(row.text, row.start, row.end) for row in votes] == [
+        ("vote 50", 0, 2),
+        ("vote 50", 0, 1),
+    ]
 
 
 def test_the_evidence_alone_has_only_its_lanes_and_claims_no_silence():

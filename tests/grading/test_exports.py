@@ -83,8 +83,10 @@ def submissions_of(tmp_path, files):
 def test_each_student_of_an_export_has_a_name_an_id_and_a_lab(tmp_path, export, form):
     files, students = EXPORTS[export]
     subs = FORMS[form](tmp_path / "subs", files)
-    roster, again = collect(subs, tmp_path / "scratch"), collect(subs, tmp_path / "other")
-    assert {one.ids: one.title for one in roster.submissions.values()} == students
+    roster = collect(subs, tmp_path / "scratch")
+    again = collect(subs, tmp_path / "other")
+    titles = {submission.ids: submission.title for submission in roster.submissions.values()}
+    assert titles == students
     assert (len(roster.submissions), roster.strays) == (2, [])
     for name, submission in roster.submissions.items():
         folder = unpack(submission.path, tmp_path / name).folder
@@ -157,13 +159,15 @@ def test_a_file_that_cannot_be_unpacked_concerns_only_its_student(tmp_path):
     files |= {f"Cy_3_assignsubmission_file/{'deep/' * 50}a.py": ""}
     files |= lab_files(1, "Bob_2_assignsubmission_file/")
     found = submissions_of(tmp_path, {"all.zip": zipped(files)}).values()
-    assert {one.title: bool(one.fault) for one in found} == {"Ann": True, "Bob": False, "Cy": True}
+    has_fault = {submission.title: bool(submission.fault) for submission in found}
+    assert has_fault == {"Ann": True, "Bob": False, "Cy": True}
 
 
 def test_canvas_s_names_give_the_id_in_any_script_and_tell_who_was_late(tmp_path):
     files = {"शर्माप्रिया_12_34_lab.zip": zipped(LAB), "roeal_LATE_13_35_lab.zip": zipped(LAB)}
     found = submissions_of(tmp_path, files).values()
-    assert {one.ids: one.receipt.late for one in found} == {"12": False, "13": True}
+    is_late = {submission.ids: submission.receipt.late for submission in found}
+    assert is_late == {"12": False, "13": True}
 
 
 def test_a_download_of_one_known_student_is_an_export_under_any_name(tmp_path):

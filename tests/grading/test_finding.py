@@ -30,9 +30,8 @@ def test_every_lab_is_found_with_all_its_programs(layout, tmp_path):
     found = find(tmp_path)
     if layout == "as here":
         assert found.pop(REPLICATION).folder == found.pop(DURABILITY).folder == found[6].folder
-    assert {lab: hit.folder.parent.name for lab, hit in found.items()} == {
-        lab: f"Week {lab}" for lab in REQUIRED
-    }
+    weeks = {lab: hit.folder.parent.name for lab, hit in found.items()}
+    assert weeks == {lab: f"Week {lab}" for lab in REQUIRED}
     for lab, hit in found.items():
         assert set(hit.scripts) == set(LABS[lab].roles)
 
@@ -87,7 +86,10 @@ def test_programs_in_a_folder_each_are_one_lab(tmp_path, server, client):
 
 @pytest.mark.parametrize("others, folder", [({}, "."), (lab_files(1, "udp/"), "app")])
 def test_a_proto_beside_the_programs_folder_belongs_to_the_only_lab(tmp_path, others, folder):
-    files = {f"{'protos' if '.proto' in n else 'app'}/{n}": t for n, t in lab_files(4).items()}
+    files = {}
+    for name, text in lab_files(4).items():
+        parent = "protos" if ".proto" in name else "app"
+        files[f"{parent}/{name}"] = text
     found = find(put(tmp_path, files | others))[4]
     assert found.folder == tmp_path / folder
     assert found.folder / found.scripts["server"] == tmp_path / "app/server.py"
@@ -174,7 +176,7 @@ def test_a_folder_that_is_named_for_an_optional_lab_needs_no_word_of_it(tmp_path
 @pytest.mark.parametrize("name", ["lab6", "week7", "replication"])
 def test_lab_6b_is_found_with_other_names_for_its_rpcs(tmp_path, name):
     files = lab_files(6, "lab6/") | lab_files(REPLICATION, f"{name}/")
-    put(tmp_path, {n: re.sub("(?i)([sg]et)_?val", r"\1", text) for n, text in files.items()})
+    put(tmp_path, {path: re.sub("(?i)([sg]et)_?val", r"\1", text) for path, text in files.items()})
     assert folders(tmp_path) == {6: "lab6", REPLICATION: name}
 
 
@@ -183,9 +185,11 @@ def test_lab_6b_is_found_with_other_names_for_its_rpcs(tmp_path, name):
 def test_lab_6_is_found_beside_an_unfinished_6b_of_the_next_week(tmp_path, week, has_tasks):
     names = {6: f"week{week}_raft_election", REPLICATION: f"week{week + 1}_raft_log"}
     for lab, name in names.items():
-        files = {n: gaps.solved(text, 9 if lab == 6 else 1) for n, text in lab_files(lab).items()}
-        task = (TASKS / f"lab{label(lab)}.md").read_bytes()
-        put(tmp_path / name, files | ({"TASK.md": task} if has_tasks else {}))
+        milestone = 9 if lab == 6 else 1
+        files = {path: gaps.solved(text, milestone) for path, text in lab_files(lab).items()}
+        if has_tasks:
+            files["TASK.md"] = (TASKS / f"lab{label(lab)}.md").read_bytes()
+        put(tmp_path / name, files)
     assert folders(tmp_path) == names
 
 
@@ -264,7 +268,7 @@ def test_the_number_in_a_name_is_read_whole(name, lab):
 def test_the_plain_solutions_in_a_full_one_are_no_part_of_it(tmp_path):
     for folder in ROOT.glob("lab0*"):
         copy = shutil.copytree(folder, tmp_path / f"{folder.name} of mine")
-        assert not [it for it in work_files(copy) if it.parent.name.startswith("plain")]
+        assert not [path for path in work_files(copy) if path.parent.name.startswith("plain")]
     for lab, found in find(tmp_path).items():
         assert (found.folder.parent, found.notes) == (tmp_path, [])
         assert find_lab(plain_folder(lab), lab).folder == plain_folder(lab)

@@ -6,7 +6,8 @@ from tests.grading import test_own_lines
 from tests.grading.samples import put
 from tests.grading.test_own_lines import planted
 
-folders, unhurried = test_own_lines.folders, test_own_lines.unhurried
+folders = test_own_lines.folders
+unhurried = test_own_lines.unhurried
 
 CHECKS = """
 from labtools.author import *

@@ -19,7 +19,8 @@ from tests.support.marks import seeds
 FAILED = Outcome("failed", "a line", "none", certain=True)
 HARM = Failure(harm="two leaders", steps=["Vote(2)"])
 UNSAFE = Outcome("unsafe", "one vote", "two", certain=True, failure=HARM)
-PRINTS, VOTES = "server_prints_the_required_lines", "one_vote_in_a_term"
+PRINTS = "server_prints_the_required_lines"
+VOTES = "one_vote_in_a_term"
 
 
 def graded(lab, outcomes):
@@ -38,15 +39,16 @@ def to_review(lab):
 @pytest.mark.parametrize("lab", [1, 6, REPLICATION, DURABILITY])
 def test_a_further_bug_never_raises_the_mark(lab, seed):
     """A bug shows in the walk, or fails a check and some set-ups that take the same step."""
-    rng, names = random.Random(seed), list(known.get(lab).checks)
+    rng = random.Random(seed)
+    names = list(known.get(lab).checks)
     found = replace(UNSAFE, failure=replace(HARM, causes=[rng.choice(names)]))
     bugs = [{WALK: found}]
     for name in rng.sample(names, 5):
-        stopped = dict.fromkeys(
-            rng.sample(names, 2), replace(FAILED, failure=Failure(set_up_by=[name]))
-        )
+        failed_set_up = replace(FAILED, failure=Failure(set_up_by=[name]))
+        stopped = dict.fromkeys(rng.sample(names, 2), failed_set_up)
         bugs.append(stopped | {name: rng.choice([FAILED, FAILED, UNSAFE])})
-    marks, outcomes = [], {}
+    marks = []
+    outcomes = {}
     for bug in bugs:
         outcomes = bug | outcomes
         marks.append(graded(lab, outcomes).score)

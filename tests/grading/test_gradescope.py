@@ -26,7 +26,8 @@ def stored(tmp_path):
 def test_the_file_is_valid_from_the_start_and_grows_with_each_test(machine, arguments, stored):
     def run(job, *_, **__):
         if job.test == "gate":
-            assert (stored()["score"], sum(t["max_score"] for t in stored()["tests"])) == (0, 25)
+            assert stored()["score"] == 0
+            assert sum(test["max_score"] for test in stored()["tests"]) == 25
         if job.test == "file_is_saved":
             wait_until(lambda: stored()["score"] == 8 + 5, "the other two tests are stored")
         return Outcome("passed")

@@ -89,7 +89,11 @@ def test_a_submission_may_have_the_name_of_a_report(machine, arguments, subs, ou
 
 
 def test_the_rubric_is_read_once(machine, arguments, rubric, out):
-    machine.run = lambda *_, **__: rubric.write_text("[]") and Outcome("passed")
+    def run(*_, **__):
+        rubric.write_text("[]")
+        return Outcome("passed")
+
+    machine.run = run
     assert grading.main(arguments) == 0
     assert scores(out) == {"ann": 25, "bob": 25}
 

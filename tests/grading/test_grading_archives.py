@@ -43,7 +43,8 @@ def test_a_folder_and_an_archive_of_one_name_are_two_submissions(tmp_path):
 
 @pytest.mark.slow
 def test_what_cannot_be_read_is_named_and_not_judged(tmp_path):
-    subs, out = tmp_path / "subs", tmp_path / "out"
+    subs = tmp_path / "subs"
+    out = tmp_path / "out"
     whole = shutil.make_archive(str(tmp_path / "whole"), "gztar", plain_folder("6c"))
     put(subs, {"gil.tar.gz": Path(whole).read_bytes()[:4000]})
     put(subs, dict.fromkeys(["dora.rar", "mia_server.py", ".hidden"], "Rar!"))
@@ -63,7 +64,8 @@ def unpack_file(tmp_path, name, content):
 
 
 def listing(folder):
-    return sorted(p.relative_to(folder).as_posix() for p in folder.rglob("*") if p.is_file())
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    return sorted(path.relative_to(folder).as_posix() for path in files)
 
 
 @pytest.mark.parametrize("name", ["old.rar", "cut.zip"])

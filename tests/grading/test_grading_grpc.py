@@ -75,7 +75,8 @@ def test_enums_and_bytes_are_read_as_words(services):
 
 def test_the_term_is_found_wherever_a_message_has_it(services):
     (vote,) = services.methods
-    ballot, reply = build(vote.input_type, 7, 2), build(vote.output_type, 7, True)
+    ballot = build(vote.input_type, 7, 2)
+    reply = build(vote.output_type, 7, True)
     assert (show(ballot), show(reply)) == ("id=2 term=7", "ok=True term=7")
     assert (numbers(ballot), numbers(reply), agrees(reply)) == ([7, 2], [7], True)
 
@@ -103,10 +104,10 @@ def test_no_message_class_is_ever_collected_since_a_relay_s_thread_would_crash(t
     nested = "message Outer { message Inner {} map<string, Inner> pairs = 1; }"
     (tmp_path / "raft.proto").write_text(PROTO + nested)
     outer = described(Services(tmp_path), "Outer")
-    classes = [weakref.ref(GetMessageClass(it)) for it in (outer, *outer.nested_types)]
+    classes = [weakref.ref(GetMessageClass(kind)) for kind in (outer, *outer.nested_types)]
     del outer
     gc.collect()
-    assert len(classes) == 3 and all(it() for it in classes)
+    assert len(classes) == 3 and all(reference() for reference in classes)
 
 
 def test_a_value_that_is_cut_short_ends_with_dots(services):
@@ -122,7 +123,8 @@ def test_a_mistake_in_a_proto_is_reported_with_its_line(tmp_path):
 def test_a_relay_draws_what_it_passes_on_and_what_it_loses(scene, services):
     (vote,) = services.methods
     reply = build(vote.output_type, 7, True).SerializeToString()
-    scene.services, port = services, free_port()
+    scene.services = services
+    port = free_port()
     serve(scene, port, {vote: grpc.unary_unary_rpc_method_handler(lambda *_: reply)})
     relay = Relay(scene, free_port(), port, "a", "b")
     relay.loses_request = lambda call: call.request.term == 8

@@ -37,8 +37,11 @@ def test_a_denial_in_any_words_is_understood(words):
     "line", ["{n} is {no}prime", "{yes}", "Is {n} prime?\n{yes}", "{n}: {yes:d}"]
 )
 def test_the_results_of_lab_2_are_read_in_any_form(line):
-    wanted = {n: primes.is_prime(n) for n in primes.TWELVE}
-    lines = [line.format(n=n, yes=yes, no="not " * (not yes)) for n, yes in wanted.items()]
+    wanted = {number: primes.is_prime(number) for number in primes.TWELVE}
+    lines = []
+    for number, is_prime in wanted.items():
+        negation = "" if is_prime else "not "
+        lines.append(line.format(n=number, yes=is_prime, no=negation))
     assert results("\n".join(["Connected to 127.0.0.1:5555", *lines])) == [*wanted.values()]
 
 

@@ -106,7 +106,8 @@ def test_the_server_sees_the_caller_s_deadline(connect, timeout, least, most):
 
 
 def test_the_server_sees_that_the_caller_has_cancelled(connect):
-    has_begun, has_ended = threading.Event(), threading.Event()
+    has_begun = threading.Event()
+    has_ended = threading.Event()
 
     def answer(request, context):
         context.add_callback(has_ended.set)
@@ -127,7 +128,12 @@ def test_no_call_waits_for_another(connect):
 
 def test_a_held_request_and_its_duplicate_arrive_whole_after_the_caller_has_left(scene):
     arrived = queue.Queue()
-    relay = relayed(scene, lambda _, context: arrived.put(context.invocation_metadata()) or b"")
+
+    def answer(request, context):
+        arrived.put(context.invocation_metadata())
+        return b""
+
+    relay = relayed(scene, answer)
     scene.network.disturb(duplicate=1)
     held = scene.network.hold(lambda call: True)
     call = stub(scene, relay.port)(b"", metadata=METADATA)
@@ -138,7 +144,8 @@ def test_a_held_request_and_its_duplicate_arrive_whole_after_the_caller_has_left
 
 @pytest.mark.parametrize("name", ["loses_request", "loses_reply"])
 def test_a_relay_s_own_predicate_outlasts_heal_and_is_asked_once(scene, name):
-    relay, asked = relayed(scene, lambda request, context: request), []
+    relay = relayed(scene, lambda request, context: request)
+    asked = []
 
     def is_lost(call):
         asked.append(call)

@@ -21,7 +21,8 @@ from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.test_own_lines import ASYNCIO, planted
 
-folders, unhurried = test_own_lines.folders, test_own_lines.unhurried
+folders = test_own_lines.folders
+unhurried = test_own_lines.unhurried
 with_signals = pytest.mark.skipif(sys.platform == "win32", reason="Windows gives no stacks")
 
 TABLE = """
@@ -75,7 +76,8 @@ def nothing(scene):
 @with_signals
 def test_stacks_are_folded_and_do_not_disturb_the_next_row(folders, tmp_path, unhurried):
     put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": POOL})
-    out = unhurried(*folders, "--report", page := tmp_path / "a.html")
+    page = tmp_path / "a.html"
+    out = unhurried(*folders, "--report", page)
     assert STACKS in out and "1 of 2 test cases pass" in out
     assert "server.py:10 in &lt;module&gt;" in page.read_text()
 
@@ -150,7 +152,8 @@ def test_a_server_that_does_not_start_says_why(folders, tmp_path, unhurried, sou
 
 def test_a_remark_has_no_traceback(folders, tmp_path, unhurried):
     rows_of(tmp_path, "0", points="0")
-    assert "Expected: right. Seen: 0\n" in (out := unhurried(*folders, "-v")) and "File" not in out
+    out = unhurried(*folders, "-v")
+    assert "Expected: right. Seen: 0\n" in out and "File" not in out
 
 
 @pytest.mark.slow
@@ -163,7 +166,8 @@ def test_a_task_that_its_deadline_has_cancelled_is_traced(folders, tmp_path, unh
 def test_a_program_that_ignores_the_request_fails_without_stacks(folders, tmp_path, unhurried):
     deaf = POOL.replace("jobs = ", "signal.signal(signal.SIGURG, signal.SIG_IGN)\njobs = ")
     put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": deaf})
-    assert "Stack trace" not in (out := unhurried(*folders)) and "0 of 1 points" in out
+    out = unhurried(*folders)
+    assert "Stack trace" not in out and "0 of 1 points" in out
 
 
 def test_a_narrow_terminal_keeps_a_wrapped_frame_clear_of_its_label():
@@ -191,13 +195,17 @@ def test_only_a_failure_that_has_had_all_its_tries_is_not_repeated(first, second
         def run(self, *job, is_needed, tell):
             return super().run(*job) if is_needed() else Outcome("unjudged")
 
-    grader = Grader(machine := Machine(a=list(first), b=[second] * 3), Options([1], []))
-    _, outcome = (grader.attempt(Job(1, name, ""), name, 0) for name in "ab")
+    machine = Machine(a=list(first), b=[second] * 3)
+    grader = Grader(machine, Options([1], []))
+    grader.attempt(Job(1, "a", ""), "a", 0)
+    outcome = grader.attempt(Job(1, "b", ""), "b", 0)
     assert (outcome.status, outcome.tries, len(machine.jobs["b"])) == ("failed", tries, tries)
 
 
 def test_a_batch_takes_a_dead_set_up_once():
-    scene, taken, known = empty_scene(), [], {}
+    scene = empty_scene()
+    taken = []
+    known = {}
     scene.known = lambda kind: known
     for size in 6, 6, 1:
         scene.tried.clear()

@@ -11,7 +11,9 @@ from labtools.compat.udp.invariants import Ended, GaveUp, Saved
 from labtools.compat.udp.trials import Schedule
 from labtools.grading.harness.network import Network
 
-START, FIRST, SECOND = b"s | 0 | a | 4", b"d | 1 | ab", b"d | 2 | cd"
+START = b"s | 0 | a | 4"
+FIRST = b"d | 1 | ab"
+SECOND = b"d | 2 | cd"
 
 
 def up(data, lane="client", **more):
@@ -110,5 +112,6 @@ def test_the_schedule_needs_at_most_four_sends_and_loses_the_last_ack_once(seed)
     def sends(message):
         return next(k for k in range(1, 9) if passes(up(message)) and passes(down(b"a")))
 
-    counts = [sends(message) for message in [START, *(b"d | %d | x" % k for k in range(1, 10))]]
+    pieces = [b"d | %d | x" % k for k in range(1, 10)]
+    counts = [sends(message) for message in [START, *pieces]]
     assert (counts[0], sorted(counts[1:-1]), counts[-1]) == (3, [1] * 5 + [2, 3, 4], 2)

@@ -20,7 +20,8 @@ def greets(scene):
 def test_the_report_s_command_repeats_a_failure_where_the_class_was_graded(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     put(tmp_path, {"week 7/checks.py": CHECKS, "subs/ann/greeter/server.py": "print('bye')"})
-    folder, work = tmp_path / "week 7", tmp_path / "subs/ann/greeter"
+    folder = tmp_path / "week 7"
+    work = tmp_path / "subs/ann/greeter"
     python("labtools", "grade", tmp_path / "subs", tmp_path / "out", "--labs", folder)
     report = (tmp_path / "out/ann/report.md").read_text("utf-8")
     assert "week 7" not in report

@@ -18,7 +18,8 @@ from tests.grading.samples import put
 from tests.support.releases import unpacked
 from tests.tools.commands import labs, score
 
-V1_3, V1_4 = "4223893", "16cfb94"
+V1_3 = "4223893"
+V1_4 = "16cfb94"
 KIT_RUBRIC = "labtools/grading/rubric/rubric.json"
 
 
@@ -101,7 +102,8 @@ def test_only_a_class_that_had_the_sentence_pays(demand, starter, rubric, costs,
     work = breaking(demand, tmp_path / "work", starter and kit_of(starter))
     more = ["--rubric", kit_of(rubric) / KIT_RUBRIC] if rubric else []
     done = labs("check", label(demand.lab), work, "--only", demand.check, *more)
-    (points, most), said = score(done), " ".join(done.stdout.split())
+    points, most = score(done)
+    said = " ".join(done.stdout.split())
     assert points == (0 if costs else most), done.stdout
     assert (f'was not charged: "{demand.words}"' in said) != costs
 
@@ -130,7 +132,8 @@ def test_a_translation_waives_a_rule_in_the_open_until_the_edition_is_set(tmp_pa
 @pytest.mark.slow
 @pytest.mark.parametrize("demand", DEMANDS, ids=lambda demand: demand.check)
 def test_an_older_edition_waives_a_rule_whatever_the_wording(demand, tmp_path):
-    work, more = breaking(demand, tmp_path / "work"), ["--task-edition", "1.3.0"]
+    work = breaking(demand, tmp_path / "work")
+    more = ["--task-edition", "1.3.0"]
     done = labs("check", label(demand.lab), work, "--only", demand.check, *more)
     assert done.returncode == 0, done.stdout
     assert f'your task did not have: "{demand.words}"' in " ".join(done.stdout.split())
@@ -138,7 +141,8 @@ def test_an_older_edition_waives_a_rule_whatever_the_wording(demand, tmp_path):
 
 def lacking(path, lab=6, edition=""):
     """Return how many rules a rubric waives, and its edition."""
-    task = tasks.of_class(lab, path, [t for t in read_rubric(path) if t.lab == lab], edition)
+    tests = [test for test in read_rubric(path) if test.lab == lab]
+    task = tasks.of_class(lab, path, tests, edition)
     return len(task.lacking), task.edition
 
 

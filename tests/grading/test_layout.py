@@ -27,33 +27,53 @@ def statements(node):
             yield from statements(child)
 
 
+def module_name(path):
+    parts = path.relative_to(PACKAGE.parent).with_suffix("").parts
+    return ".".join(parts).removesuffix(".__init__")
+
+
+def imported_by(statement, modules):
+    """Yield the modules that a statement imports. In `from a import b`, b may be one of them."""
+    if isinstance(statement, ast.Import):
+        for alias in statement.names:
+            yield alias.name
+    elif isinstance(statement, ast.ImportFrom):
+        for alias in statement.names:
+            name = f"{statement.module}.{alias.name}"
+            yield name if name in modules else statement.module
+
+
 @functools.cache
 def imports():
     """Return the modules that each module imports: anywhere, also only for a type."""
     trees = {
-        ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts).removesuffix(
-            ".__init__"
-        ): (ast.parse(path.read_bytes()))
+        module_name(path): ast.parse(path.read_bytes())
         for path in PACKAGE.rglob("*.py")
         if "examples" not in path.parent.relative_to(PACKAGE).parts
     }
-
-    def named(node):
-        if isinstance(node, ast.ImportFrom):
-            inner = (f"{node.module}.{alias.name}" for alias in node.names)
-            return [name if name in trees else node.module for name in inner]
-        return [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
-
-    return {
-        module: {name for node in statements(tree) for name in named(node) if "labtools" in name}
-        for module, tree in trees.items()
-    }
+    found = {}
+    for module, tree in trees.items():
+        names = {name for node in statements(tree) for name in imported_by(node, trees)}
+        found[module] = {name for name in names if "labtools" in name}
+    return found
 
 
 def below(package):
-    return {
-        name for module in imports() if module.startswith(package) for name in imports()[module]
-    }
+    """Return the modules that those of a package import."""
+    found = set()
+    for module, names in imports().items():
+        if module.startswith(package):
+            found |= names
+    return found
+
+
+def users_of(package):
+    """Return the modules that import something of a package."""
+    users = set()
+    for module, names in imports().items():
+        if any(package in name for name in names):
+            users.add(module)
+    return users
 
 
 @functools.cache
@@ -72,15 +92,22 @@ def test_the_map_names_every_folder_and_no_module_lies_between_them():
 def test_a_layer_imports_only_those_below_it_in_the_map():
     def depth(module):
         path = module.replace("labtools.author", "labtools.grading.harness").split(".")
-        return layers().index(path[2]) if path[1:2] == ["grading"] and path[2:] else None
+        if len(path) > 2 and path[1] == "grading":
+            return layers().index(path[2])
+        return None
+
+    def goes_up(importer, imported):
+        start = depth(importer)
+        end = depth(imported)
+        return start is not None and end is not None and start > end
 
     pairs = [(module, name) for module, names in imports().items() for name in names]
-    depths = {pair: tuple(map(depth, pair)) for pair in pairs}
-    assert not [pair for pair, its in depths.items() if None not in its and its[0] > its[1]]
+    assert not [pair for pair in pairs if goes_up(*pair)]
 
 
 def test_no_modules_import_each_other():
-    graphlib.TopologicalSorter({m: names - {m} for m, names in imports().items()}).prepare()
+    graph = {module: names - {module} for module, names in imports().items()}
+    graphlib.TopologicalSorter(graph).prepare()
 
 
 def test_our_code_uses_no_module_by_an_earlier_name():
@@ -89,16 +116,15 @@ def test_our_code_uses_no_module_by_an_earlier_name():
 
 
 def test_only_the_list_of_known_labs_and_the_tools_for_one_lab_import_a_lab():
-    users = {module for module, names in imports().items() for name in names if CHECKS in name}
-    outside = {module for module in users if not module.startswith((CHECKS, COMPAT))}
+    outside = {module for module in users_of(CHECKS) if not module.startswith((CHECKS, COMPAT))}
     # These are about labs 5 and 6, and follow their gates' command lines and read their messages.
     about_a_lab = "labtools.launcher.", "labtools.rules.", "labtools.simulation.raft."
     assert all(user.startswith(("labtools.grading.loader.known", *about_a_lab)) for user in outside)
 
 
 def test_no_live_code_needs_what_is_kept_for_earlier_releases():
-    users = {module for module, names in imports().items() for name in names if COMPAT in name}
-    assert {it for it in users if not it.startswith(COMPAT)} == {"labtools", "labtools.author"}
+    outside = {module for module in users_of(COMPAT) if not module.startswith(COMPAT)}
+    assert outside == {"labtools", "labtools.author"}
 
 
 def test_our_labs_import_only_the_module_for_authors():
@@ -110,9 +136,10 @@ def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_lab
     page = (PACKAGE.parent / "docs/authoring-reference.md").read_text("utf-8")
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
     assert {name for name in author.__all__ if f"`{name}`" not in page} == {"wait_for"}
-    assert all(it.__doc__ for it in vars(author).values() if callable(it))
+    assert all(member.__doc__ for member in vars(author).values() if callable(member))
     used = set(re.findall(r"\bscene\.([a-z]\w+)", code)) - {"waives"}  # It is for our own tasks.
-    listed = re.findall(r"`(?:scene)?\.(\w+)", re.search(r"(?s)## Members.*?\n## ", page)[0])
+    section = re.search(r"(?s)## Members.*?\n## ", page)[0]
+    listed = re.findall(r"`(?:scene)?\.(\w+)", section)
     helps = pydoc.plaintext.document(author.Scene) + pydoc.plaintext.document(Network)
     assert used <= set(listed) <= set(re.findall(r"(?m)(?:^ \| +|, )(\w+)(?=[(:,]|$)", helps))
     assert "wait_for" not in code and "scene.until" not in code

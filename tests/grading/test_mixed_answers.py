@@ -27,7 +27,9 @@ def turn(client, number, reply, verdict):
     ],
 )
 def test_lab_2_knows_a_foreign_answer_by_its_number_or_its_verdict(turns, is_mixed):
-    records = [each for one in [("a", 1009, b"Y", True), *turns] for each in turn(*one)]
+    records = turn("a", 1009, b"Y", True)
+    for client, number, reply, verdict in turns:
+        records += turn(client, number, reply, verdict)
     assert bool(answers_are_the_clients_own(History(records))) == is_mixed
 
 
@@ -59,9 +61,10 @@ def test_lab_4_knows_a_foreign_reply_by_its_word_or_its_number(second, is_mixed)
 
 
 def test_answers_to_one_client_or_of_an_unknown_form_leave_nothing_to_judge():
-    one, unread = turn("a", 1009, b"Y", True), turn("b", 1002, b"?", None)
-    assert isinstance(answers_are_the_clients_own(History(one + unread)), NothingToJudge)
-    assert answers_are_the_clients_own(History(one + turn("b", 1002, b"N", False))) is None
+    first = turn("a", 1009, b"Y", True)
+    unread = turn("b", 1002, b"?", None)
+    assert isinstance(answers_are_the_clients_own(History(first + unread)), NothingToJudge)
+    assert answers_are_the_clients_own(History(first + turn("b", 1002, b"N", False))) is None
     calls = [call("a", 1009, "1009 is prime"), call("b", 1002, "no")]
     assert isinstance(replies_are_the_clients_own(History(calls)), NothingToJudge)
     assert replies_are_the_clients_own(History([*calls, call("b", "w1abcdz", "zdcba1w")])) is None

@@ -4,7 +4,9 @@ from labtools.author import Record
 from labtools.grading.common import trace
 from labtools.grading.harness.network import Network
 
-THERE, BACK, OTHER = (Record(sender=a, receiver=b) for a, b in ("ab", "ba", "ac"))
+THERE = Record(sender="a", receiver="b")
+BACK = Record(sender="b", receiver="a")
+OTHER = Record(sender="a", receiver="c")
 
 
 def network(seed="1"):
@@ -14,7 +16,7 @@ def network(seed="1"):
 def test_a_cut_loses_both_directions_of_one_link_until_it_is_lifted():
     net = network()
     cut = net.cut("a", "b")
-    assert [net.fate(each).lost for each in (THERE, BACK, OTHER)] == [True, True, False]
+    assert [net.fate(message).lost for message in (THERE, BACK, OTHER)] == [True, True, False]
     assert net.fate(THERE, is_reply=True).lost
     cut.lift()
     assert not net.fate(THERE).lost
@@ -33,11 +35,17 @@ def test_a_seed_repeats_the_fates_of_a_link_whatever_goes_over_the_others():
     def fates(seed, others):
         net = network(seed)
         net.disturb(loss=0.3, duplicate=0.3, delay=0.1)
-        return [[net.fate(each) for each in [*others, THERE]][-1] for _ in range(50)]
+        found = []
+        for _ in range(50):
+            for message in others:
+                net.fate(message)
+            found.append(net.fate(THERE))
+        return found
 
     drawn = fates("1", [])
     assert drawn == fates("1", [OTHER, BACK]) != fates("2", [])
-    assert 5 < sum(fate.lost for fate in drawn) < 30 and any(fate.copies for fate in drawn)
+    assert 5 < sum(fate.lost for fate in drawn) < 30
+    assert any(fate.copies for fate in drawn)
 
 
 def test_evidence_from_the_middle_of_a_long_run_is_kept_and_marked():

@@ -10,8 +10,10 @@ from labtools.grading.common.results import Result
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.loader import basic_jobs, known
 
-PAIR, CORNER = "own_programs_survive_a_bad_network", "data_without_a_session_is_survived"
-SENDS, ACKS = "client_sends_file", "data_is_acked"
+PAIR = "own_programs_survive_a_bad_network"
+CORNER = "data_without_a_session_is_survived"
+SENDS = "client_sends_file"
+ACKS = "data_is_acked"
 
 
 def failed(name, passed=0, **fields):

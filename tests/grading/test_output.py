@@ -12,9 +12,12 @@ FRAMES = ["    at Server.onError (server.js:1:1)", "main.handleError(0x1)", "pan
 
 
 def last_lines(*lines):
-    (out, to_out), (err, to_err), ended = os.pipe(), os.pipe(), threading.Event()
+    out, to_out = os.pipe()
+    err, to_err = os.pipe()
     os.write(to_err, "".join(f"{line}\n" for line in lines).encode())
-    os.close(to_out), os.close(to_err)
+    os.close(to_out)
+    os.close(to_err)
+    ended = threading.Event()
     output = Output(os.fdopen(out, "rb", 0), os.fdopen(err, "rb", 0), str, ended.set)
     assert ended.wait(5)
     return output.last_lines()

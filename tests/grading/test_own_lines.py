@@ -124,7 +124,8 @@ def graded(folders, tmp_path):
 )
 def test_a_wrong_reply_shows_prints_and_lines_in_a_teachers_lab(folders, tmp_path, server, words):
     put(tmp_path, {"work/server.py": server})
-    text, page = tmp_path / "report.md", tmp_path / "report.html"
+    text = tmp_path / "report.md"
+    page = tmp_path / "report.html"
     options = "-x", "--only", "overwrites", "--report", text, "--report", page
     out = python("labtools", "check", *folders, *options).stdout
     for report, margin in (out, "  "), (text.read_text(), "    "):
@@ -149,9 +150,12 @@ def test_a_wrong_reply_shows_prints_and_lines_in_a_teachers_lab(folders, tmp_pat
 )
 def test_the_second_run_changes_only_the_lines_and_only_if_it_is_alike(graded, second, step):
     lab, runs = graded(failed(), second)
-    (own,), (plain,) = lab.results, graded(failed(), hurried=True)[0].results
+    (own,) = lab.results
+    untraced_lab, _ = graded(failed(), hurried=True)
+    (plain,) = untraced_lab.results
     assert runs == [False, True] and replace(own, failure=plain.failure) == plain
-    assert [it.step for it in own.failure.code] == ([] if step is None else [step])
+    wanted_steps = [] if step is None else [step]
+    assert [excerpt.step for excerpt in own.failure.code] == wanted_steps
     assert ("did not come again" in reports.markdown("", [lab])) == (step is None)
 
 
@@ -172,7 +176,8 @@ def test_what_a_hidden_check_has_seen_is_in_no_report(graded):
     assert reports.markdown("ann", [lab]).count("secret") == 2
     hidden = replace(own, test=replace(own.test, test="other", visibility="hidden"))
     lab.results = [replace(own, status="unsafe", witness="other"), hidden]
-    shown = [it for it in reports.gradescope([lab], "")["tests"] if it["visibility"] == "visible"]
+    tests = reports.gradescope([lab], "")["tests"]
+    shown = [test for test in tests if test["visibility"] == "visible"]
     assert "secret" not in f"{shown}{reports.markdown('ann', [lab])}{reports.html('ann', [lab])}"
 
 
@@ -183,12 +188,13 @@ def test_results_open_with_their_lines_also_from_format_6(graded):
     (row,) = stored["labs"][0]["results"]
     del row["failure"]
     function = {"file": "a.py", "name": "f", "first": 7, "text": ["one = 1", "two = 2", "unused"]}
-    ran, origin = ({"file": "a.py", "number": number} for number in (8, 7))
+    ran = {"file": "a.py", "number": 8}
+    origin = {"file": "a.py", "number": 7}
     row["lines"] = {"ran": [ran], "origins": [origin], "functions": [function]}
     row.update(steps=["Put"], printed=[["said"]], stacks=["a frame"], harm="a loss")
     (older,) = from_json(stored)
     kept = "1. Put", "| said", "a frame", "8  two = 2", "7  one = 1"
-    assert all(it in reports.markdown("ann", [older]) for it in kept)
+    assert all(text in reports.markdown("ann", [older]) for text in kept)
     assert older.results[0].failure.harm == "a loss" and "unused" in reports.html("ann", [older])
 
 
@@ -256,7 +262,8 @@ class Store:
 
 def test_lines_come_from_decorators_and_other_threads(folders, tmp_path, unhurried):
     put(tmp_path, {"work/server.py": re.sub("(?s)values = .*(?=def main)", INDIRECT, THREADS)})
-    ran, _, earlier = unhurried(*folders, "-x").rpartition("What server")[2].partition("comes")
+    code_part = unhurried(*folders, "-x").rpartition("What server")[2]
+    ran, _, earlier = code_part.partition("comes")
     assert "reply.text[:9]" in ran and 'if "k" not in values' in earlier
     assert "beats" not in earlier
 

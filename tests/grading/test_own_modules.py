@@ -14,6 +14,8 @@ from labtools.grading.submissions import Submission, own_modules
 from tests.grading.samples import lab, lab_files, put, result
 from tests.grading.scripted import ScriptedMachine, lab1
 
+STARTER_MODULES = {path.stem for path in ROOT.glob("lab0*/plain*/*.py") if "_pb2" not in path.name}
+
 
 def told(top, module):
     """Return the teacher's reasons, the student's next step, the packages, and if it is judged."""
@@ -31,9 +33,7 @@ def assert_is_named(top, module, file):
     assert "--with" not in reasons and not packages
 
 
-@pytest.mark.parametrize(
-    "module", sorted({it.stem for it in ROOT.glob("lab0*/plain*/*.py") if "_pb2" not in it.name})
-)
+@pytest.mark.parametrize("module", sorted(STARTER_MODULES))
 def test_no_file_of_our_starters_is_a_package(tmp_path, module):
     assert_is_named(tmp_path, module, f"{module}.py")
 

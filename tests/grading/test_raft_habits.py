@@ -46,9 +46,10 @@ DISPUTED = (1, -1), (-1, 1), (0, 1), (1, 1), (1, 0)
 
 
 def subsets(ends):
-    return [
-        set(part) for size in range(len(ends) + 1) for part in itertools.combinations(ends, size)
-    ]
+    found = []
+    for size in range(len(ends) + 1):
+        found += [set(part) for part in itertools.combinations(ends, size)]
+    return found
 
 
 @pytest.mark.parametrize("more, later", ENDS)
@@ -154,7 +155,8 @@ def test_a_leader_that_counts_from_0_is_blamed_if_its_follower_counts_as_the_tas
 ):
     def scenario(scene):
         wire = scene.known(Dialect).wire
-        wire.empty_heartbeat = wire.empty_at_follower = -1, 0
+        wire.empty_heartbeat = -1, 0
+        wire.empty_at_follower = -1, 0
         with mock.patch.object(gate, "passes", lambda *_: wire.empty_at_follower == follower_takes):
             log_gate._prove_counting_of_entries(scene, wire)
         assert wire.empty_at_follower == written

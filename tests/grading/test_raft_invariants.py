@@ -23,7 +23,11 @@ RULES = [
     log.no_write_is_lost,
     log.one_order,
 ]
-A, B, C, D = ((letter * 7, str(k) * 7) for k, letter in enumerate("abcd", 1))
+# Pairs of a key and its value.
+A = "aaaaaaa", "1111111"
+B = "bbbbbbb", "2222222"
+C = "ccccccc", "3333333"
+D = "ddddddd", "4444444"
 A2 = A[0], "9999999"
 PROTO = (plain_folder("6b") / "raft.proto").read_text("utf-8")
 
@@ -32,7 +36,8 @@ class Story:
     """Writes a history of three servers, each step after the one before."""
 
     def __init__(self, methods):
-        self.methods, self.clock = methods, itertools.count(1e-3, 1e-3)
+        self.methods = methods
+        self.clock = itertools.count(1e-3, 1e-3)
         names = {method: name for name, method in methods.items()}
         self.history = History([Formed(3, names, time=next(self.clock))])
 
@@ -42,12 +47,15 @@ class Story:
         sender = "grader" if sender is None else f"server {sender}"
         call = Call(method, next(self.clock), sender=sender, receiver=f"server {receiver}")
         call.requests.append(message_factory.GetMessageClass(method.input_type)(**request))
-        return self.history.add(self.answer(call, reply) if reply else call)
+        if reply:
+            self.answer(call, reply)
+        return self.history.add(call)
 
     def answer(self, call, reply):
         call.replies.append(message_factory.GetMessageClass(call.method.output_type)(**reply))
-        call.delivered, call.answered, call.returned = itertools.islice(self.clock, 3)
-        return call
+        call.delivered = next(self.clock)
+        call.answered = next(self.clock)
+        call.returned = next(self.clock)
 
     def vote(self, candidate, voter, term, result=True, last=(0, 0)):
         request = {"term": term, "candidate_id": candidate}
@@ -58,7 +66,9 @@ class Story:
     def append(self, leader, follower, term, after=(0, 0), entries=(), success=True):
         request = {"term": term, "leader_id": leader}
         request |= {"prev_log_index": after[0], "prev_log_term": after[1]}
-        request["entries"] = [{"term": t, "key": k, "value": v} for t, (k, v) in entries]
+        request["entries"] = [
+            {"term": entry_term, "key": key, "value": value} for entry_term, (key, value) in entries
+        ]
         reply = None if success is None else {"term": term, "success": success}
         return self.call("AppendEntries", leader, follower, request, reply)
 
@@ -77,8 +87,9 @@ class Story:
         self.answer(asked, {"success": True})
 
     def read(self, server, pair, is_there=True):
-        reply = {"success": is_there, "value": pair[1] * is_there}
-        self.call("GetVal", None, server, {"key": pair[0]}, reply)
+        key, value = pair
+        reply = {"success": is_there, "value": value if is_there else ""}
+        self.call("GetVal", None, server, {"key": key}, reply)
 
     def commit(self, leader, follower, term, after, pair):
         asked = self.ask(leader, pair)

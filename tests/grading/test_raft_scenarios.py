@@ -47,7 +47,9 @@ def failures(lab, kind, seed=0, link=MemoryLink):
 
 
 def told(found):
-    return "\n".join(f"{name}: {it.expected}; {it.seen}; {it.steps[-4:]}" for name, it in found)
+    return "\n".join(
+        f"{name}: {failed.expected}; {failed.seen}; {failed.steps[-4:]}" for name, failed in found
+    )
 
 
 @pytest.mark.parametrize("seed", seeds(8))
@@ -57,8 +59,10 @@ def told(found):
 def test_a_right_server_passes_every_scenario_and_the_walk(lab, edits, seed):
     kind = core(*edits)
     assert len(list(scenarios(lab))) > 20
-    assert not (found := failures(lab, kind, seed)), told(found)
-    assert not (failed := failure_of(known.get(lab).lab.walk, kind, seed)), told([("walk", failed)])
+    found = failures(lab, kind, seed)
+    assert not found, told(found)
+    failed = failure_of(known.get(lab).lab.walk, kind, seed)
+    assert not failed, told([("walk", failed)])
 
 
 @pytest.mark.parametrize("seed", seeds(20))
@@ -76,12 +80,16 @@ def test_a_grader_that_is_held_up_is_never_certain_of_a_right_server_s_fault(lab
             return super().receive(timeout)
 
         def stall(self, chance):
-            for _ in range(rng.randrange(8, 90) if rng.random() < chance else 0):
-                self._pass(0.01)
+            if rng.random() < chance:
+                for _ in range(rng.randrange(8, 90)):
+                    self._pass(0.01)
+
+    def is_final(failed):
+        return failed and (failed.certain or isinstance(failed, Unsafe))
 
     walked = "walk", failure_of(known.get(lab).lab.walk, RIGHT, seed, Late)
     found = [*failures(lab, RIGHT, seed, Late), walked]
-    final = [(name, it) for name, it in found if it and (it.certain or isinstance(it, Unsafe))]
+    final = [(name, failed) for name, failed in found if is_final(failed)]
     assert not final, told(final)
 
 
@@ -146,7 +154,7 @@ def test_a_grader_that_is_held_up_is_never_certain_of_a_right_server_s_fault(lab
 def test_a_bug_of_elections_fails_its_check_alone(old, new, check, is_harmful):
     found = failures(6, core((old, new)))
     assert {name for name, _ in found} == {check}, told(found)
-    assert any(isinstance(it, Unsafe) for _, it in found) == is_harmful
+    assert any(isinstance(failed, Unsafe) for _, failed in found) == is_harmful
 
 
 @pytest.mark.parametrize(
@@ -194,7 +202,7 @@ def test_a_bug_of_elections_fails_its_check_alone(old, new, check, is_harmful):
 def test_a_bug_of_the_log_shows_its_harm_in_its_check(old, new, check):
     kind = core((old, new))
     found = [failure_of(steps, kind) for name, steps in scenarios(REPLICATION) if name == check]
-    assert any(isinstance(it, Unsafe) for it in found)
+    assert any(isinstance(failed, Unsafe) for failed in found)
 
 
 @pytest.mark.parametrize(
@@ -210,9 +218,9 @@ def test_a_role_that_never_ends_can_be_excused_in_every_check_of_the_log(old, ro
     new = f"if self.role is Role.{role}: return {refusal}\n        {old}"
     found = dict(failures(REPLICATION, core((old, new))))
     assert found.pop(ELECTIONS) and found
-    assert all(ELECTIONS in (it._labtools_notes.set_up_by or ()) for it in found.values()), told(
-        found.items()
-    )
+    for failed in found.values():
+        excuses = failed._labtools_notes.set_up_by or ()
+        assert ELECTIONS in excuses, told(found.items())
 
 
 def test_a_wrong_refusal_is_left_to_the_check_of_r7_if_going_back_repairs_the_log():
@@ -261,7 +269,8 @@ def test_two_refusals_must_not_take_the_next_index_below_1(least, is_right):
         ),
     )
     found = failures(REPLICATION, kind)
-    assert [name for name, _ in found] == ([] if is_right else ["lagging_log_is_repaired"])
+    wanted = [] if is_right else ["lagging_log_is_repaired"]
+    assert [name for name, _ in found] == wanted
 
 
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
@@ -311,11 +320,10 @@ def test_a_used_server_s_failure_counts_only_in_a_deciding_step(is_set_up):
         server.follow()
 
     failed = failure_of(lambda scene: table(scene, Subject, [row, row]), RIGHT)
-    assert (
-        not failed
-        if is_set_up
-        else failed.steps[1:] == ["other test cases pass, and leave it as a follower of term 2"]
-    )
+    if is_set_up:
+        assert not failed
+    else:
+        assert failed.steps[1:] == ["other test cases pass, and leave it as a follower of term 2"]
 
 
 def test_no_row_fails_after_one_that_cannot_be_judged():

@@ -13,12 +13,12 @@ from labtools.grading.checks.lab06b.spec import Entry
 
 def learned(form, terms=(732, 732, 734)):
     """Return the template from entries of these terms. As in protobuf, a 0 is left out."""
-    entries = {(i + 1, Entry(t, f"x90{i}", f"590{i}")): i for i, t in enumerate(terms)}
-    texts = {
-        it: form.format(i=i, t=it[1].term, k=it[1].key, v=it[1].value, u=f"a{i}" * 4)
-        for it, i in entries.items()
-    }
-    return Template({it: text.replace(" index: 0", "") for it, text in texts.items()})
+    texts = {}
+    for i, term in enumerate(terms):
+        entry = Entry(term, f"x90{i}", f"590{i}")
+        text = form.format(i=i, t=term, k=entry.key, v=entry.value, u=f"a{i}" * 4)
+        texts[i + 1, entry] = text.replace(" index: 0", "")
+    return Template(texts)
 
 
 @pytest.mark.parametrize(
@@ -66,15 +66,18 @@ def test_a_further_field_is_filled_as_the_server_fills_it(kind, own, wanted):
     fields = [dict(name=f"n{i}", number=i, type="TYPE_INT64") for i in range(1, 6)]
     fields.append(dict(name="more", number=7, type=kind))
     file = descriptor_pb2.FileDescriptorProto(name="a", message_type=[dict(name="M", field=fields)])
-    pool, extras = descriptor_pool.DescriptorPool(), Extras()
+    pool = descriptor_pool.DescriptorPool()
     pool.Add(file)
+    extras = Extras()
 
     def sample(count, address):
         request = AppendEntries(9, 1, count * count, entries=(Entry(9),) * count)
         return Sample(build(pool.FindMessageTypeByName("M"), 9), request, address)
 
     for count, value in zip((0, 1, 3), own, strict=True):
-        (sent := sample(count, "host:1")).message.more = value
+        sent = sample(count, "host:1")
+        sent.message.more = value
         extras.learn(sent)
-    extras.fill(written := sample(2, "host:2"))
+    written = sample(2, "host:2")
+    extras.fill(written)
     assert written.message.more == wanted

@@ -32,7 +32,8 @@ def test_the_teacher_sees_what_needs_a_look_and_clicks_through_to_a_diagram(
     assert texts(browser, "#review dt") == ["ed", "cy", "di"]
     assert texts(browser, "#packages pre") == ["--with pillow"]
     assert texts(browser, ".rate > :last-child") == ["50 % (1 of 2)", "0 % (0 of 2)"]
-    bar, whole = (element(browser, part).rect["width"] for part in (".bar i", ".bar"))
+    bar = element(browser, ".bar i").rect["width"]
+    whole = element(browser, ".bar").rect["width"]
     assert bar == pytest.approx(whole / 2, abs=1)
     for _ in range(2):
         element(browser, "th:nth-child(2)").click()

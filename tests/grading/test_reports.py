@@ -24,7 +24,8 @@ ed;1;;12;;
 def student_texts(files, name):
     """Return each report that a student gets; of results.json, what Gradescope shows."""
     data = json.loads(files[f"{name}/results.json"])
-    shown = [data["output"], *(str(t) for t in data["tests"] if t["visibility"] == "visible")]
+    visible = [str(test) for test in data["tests"] if test["visibility"] == "visible"]
+    shown = [data["output"], *visible]
     return [files[f"{name}/report.md"], files[f"{name}/report.html"], "\n".join(shown)]
 
 
@@ -148,7 +149,8 @@ def test_control_characters_are_escaped_and_tabs_are_not():
 @pytest.mark.parametrize("empty", ["", "''", "b''", "[]", " \n"])
 def test_an_empty_observation_is_called_nothing(empty):
     failed = result("acks", "failed", seen=empty)
-    assert all(reports.explain(failed, it).endswith("Seen:     nothing") for it in (True, False))
+    for brief in True, False:
+        assert reports.explain(failed, brief).endswith("Seen:     nothing")
 
 
 def test_a_gap_of_a_starter_is_explained_once():
@@ -167,7 +169,8 @@ def test_a_report_says_when_its_points_are_not_final(tmp_path):
 
 
 def test_the_first_thing_to_do_is_in_the_earliest_milestone():
-    later, sooner = result("saves", "failed", milestone=3), result("acks", "failed", milestone=2)
+    later = result("saves", "failed", milestone=3)
+    sooner = result("acks", "failed", milestone=2)
     report = reports.terminal(lab(later, sooner, result("mixes", "teacher")))
     assert report.endswith('make "It acks" pass (milestone 2, R1 in the task).')
     assert "Run by the teacher: 1 more check, for 10 points\nLab 1: 0 of 20 points" in report
@@ -180,7 +183,8 @@ def test_the_first_thing_to_do_is_in_the_earliest_milestone():
 def test_junit_has_a_class_for_each_student_and_lab(tmp_path):
     write_reports(tmp_path, a_class())
     cases = ElementTree.parse(tmp_path / "junit.xml").iter("testcase")
-    assert {case.get("classname") for case in cases} == {f"{name}.lab1" for name in a_class()}
+    classes = {case.get("classname") for case in cases}
+    assert classes == {f"{name}.lab1" for name in a_class()}
 
 
 def test_fractions_of_points_add_up_as_on_paper(tmp_path):

@@ -74,7 +74,8 @@ def site(tmp_path):
     shutil.copytree(PACKAGE, real / "labtools", symlinks=True)
     shutil.copytree(plain_folder(1), real / "labtools/labs/lab01_udp/plain")  # as a wheel has it
     shutil.copy(typing_extensions.__file__, real)
-    shutil.rmtree(package := real / "labtools/grading/checks/lab01")
+    package = real / "labtools/grading/checks/lab01"
+    shutil.rmtree(package)
     package.mkdir()
     (package / "__init__.py").write_text(CHECKS)
     (tmp_path / "link").symlink_to(real)
@@ -112,7 +113,8 @@ def test_a_submission_reads_and_changes_nothing_and_leaves_no_process(site, befo
             (path.read_bytes(), path.stat().st_mode, path.parent.stat().st_mode) for path in paths
         ]
 
-    untouched, mark = state(), uuid.uuid4().hex
+    untouched = state()
+    mark = uuid.uuid4().hex
     outcome = outcome_of(CURIOUS.format(paths=list(map(str, paths)), mark=mark), site, before)
     assert outcome["remarks"] == ["nothing\n" * 2]
     assert state() == untouched

@@ -60,7 +60,8 @@ class ByScenario(ScriptedMachine):
 @pytest.fixture
 def graded(tmp_path):
     put(tmp_path, {"lab/checks.py": CHECKS, "work/server.py": "print()"})
-    lab, work = known.load(tmp_path / "lab"), tmp_path / "work"
+    lab = known.load(tmp_path / "lab")
+    work = tmp_path / "work"
 
     def run(machine, listener=None, chosen=slice(None), **options):
         grader = grade.Grader(machine, grade.Options([lab.id], lab.rubric(), **options), listener)
@@ -94,7 +95,8 @@ def test_only_the_late_scenario_is_repeated_and_none_of_a_later_milestone_runs(g
 def test_a_teacher_s_walk_fails_the_check_that_it_names_and_only_a_hunt_varies_it(
     graded, hunts, seed
 ):
-    lab = graded(machine := ByScenario(**{WALK: [FOUND]}), seed=5, hunts=hunts)
+    machine = ByScenario(**{WALK: [FOUND]})
+    lab = graded(machine, seed=5, hunts=hunts)
     assert lab.capped_by.test.test == "rule" and machine.jobs[WALK][0].seed == seed
     assert to_repeat(lab, lab.capped_by) == f"labs check several --repeat 1 --seed {seed}"
 
@@ -130,14 +132,18 @@ def test_a_set_up_does_no_harm_and_the_innermost_names_its_excuses():
 
 @pytest.mark.parametrize("most, shown, failed", [(0, 3, 3), (2, 3, 3), (1, 1, 2)])
 def test_a_table_counts_its_rows_and_shows_the_steps_of_the_gravest(most, shown, failed):
-    scene, count = empty_scene(), RowCount()
-    scene.known, scene.tried = lambda kind: count, ["start"]
+    scene = empty_scene()
+    count = RowCount()
+    scene.known = lambda kind: count
+    scene.tried = ["start"]
 
     def take(row):
         scene.tried.append(f"row {row}")
         expect(row == 1, False)  # A wrong answer never ends a table.
-        if kind := {2: Failed, 3: Unsafe}.get(row):
-            raise kind("an ack", "none")
+        if row == 2:
+            raise Failed("an ack", "none")
+        if row == 3:
+            raise Unsafe("an ack", "none")
 
     with pytest.raises(Failed) as raised:
         each_row(scene, range(5), take, most)
@@ -193,12 +199,13 @@ def test_a_row_that_relies_on_another_check_is_excused_or_left_out_and_the_other
     tmp_path, bugs, dropped, status, shown
 ):
     put(tmp_path, {"lab/checks.py": RELYING, "work/server.py": f"# {bugs}"})
-    lab, work = known.load(tmp_path / "lab"), tmp_path / "work"
-    options = grade.Options([lab.id], [it for it in lab.rubric() if it.test != dropped])
+    lab = known.load(tmp_path / "lab")
+    work = tmp_path / "work"
+    options = grade.Options([lab.id], [row for row in lab.rubric() if row.test != dropped])
     with Machine(4) as machine:
         result = grade.Grader(machine, options).grade(work)[0].results[-1]
     assert (result.status, result.expected) == (status, shown)
-    assert result.scenarios["all"] == 3 - bool(dropped)
+    assert result.scenarios["all"] == (2 if dropped else 3)
 
 
 LEFT_OUT = """

@@ -52,7 +52,8 @@ def test_no_line_of_a_failed_grpc_call_is_an_answer(scene):
 
 
 def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
-    server, client = start(scene, "server", "1 / 0"), start(scene, "client", "input()")
+    server = start(scene, "server", "1 / 0")
+    client = start(scene, "client", "input()")
     with pytest.raises(Failed):
         scene.until(lambda: False, "a file", NEVER, server)
     with pytest.raises(Failed) as failure:

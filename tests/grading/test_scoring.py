@@ -16,7 +16,8 @@ from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.reports import words
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
 
-OK, FAILED = Outcome("passed"), Outcome("failed", "an ack", "none")
+OK = Outcome("passed")
+FAILED = Outcome("failed", "an ack", "none")
 OWN = replace(FAILED, excusable=False)
 IN_A_GAP = Outcome("failed", "an ack", "NotImplementedError: milestone 2")
 BREAKS = Outcome("passed", violations={"rule": Outcome("unsafe", "one leader", "two")})
@@ -41,10 +42,13 @@ def row(name, points=25, **fields):
 
 def tallied(outcomes, **rows):
     """Return the lab's result, which must be the same in whatever order the tests end."""
-    tests, labs = [rows.get(name, row(name)) for name in outcomes], []
+    tests = [rows.get(name, row(name)) for name in outcomes]
+    labs = []
     for order in itertools.permutations(tests):
         tally = WalkTally(CHECKS, tests)
-        told = [r for test in order for r in tally.add(test, replace(outcomes[test.test]))]
+        told = []
+        for test in order:
+            told += tally.add(test, replace(outcomes[test.test]))
         assert len(told) == len(tests)
         labs.append(results.LabResult(1, "", "", [tally.results[name] for name in outcomes]))
     assert all(lab == labs[0] for lab in labs)
@@ -99,7 +103,8 @@ def test_a_check_without_points_excuses_nothing():
 def test_a_violation_in_any_check_costs_the_check_of_its_rule_and_caps_the_lab(cap, score):
     rule = row("rule", 5, cap=cap, outcome="two leaders")
     lab = tallied({"save": BREAKS, "rule": OK}, save=row("save", 95), rule=rule)
-    assert ([r.status for r in lab.results], lab.score) == (["passed", "unsafe"], score)
+    assert [result.status for result in lab.results] == ["passed", "unsafe"]
+    assert lab.score == score
     assert lab.results[1].seen == "two (in the check: save)"
     assert ("have seen two leaders" in words.capped(lab)) == (cap is not None)
 
@@ -137,7 +142,8 @@ def test_only_a_rubric_that_names_a_cap_has_one(tmp_path):
 
 
 def test_a_row_that_says_nothing_of_harm_has_the_cap_that_the_rubric_gives_its_harm(tmp_path):
-    first, *others = (it for it in read_rubric(DEFAULT_RUBRIC) if it.outcome == "a corrupt file")
+    rubric = read_rubric(DEFAULT_RUBRIC)
+    first, *others = [test for test in rubric if test.outcome == "a corrupt file"]
     rows = [{"lab": 1, "test": test.test, "points": 5} for test in (first, *others[:2])]
     rows[0] |= {"outcome": first.outcome, "cap": 50}
     rows[2] |= {"outcome": first.outcome}

@@ -48,8 +48,9 @@ def test_one_bug_leaves_its_step_its_function_the_mark_and_one_command(spawn, tm
 
 
 def test_a_failure_shows_at_once_makes_way_for_a_simpler_one_and_goes_if_a_retry_passes(capsys):
-    lines, printed = Lines(ScriptedMachine(), False), []
+    lines = Lines(ScriptedMachine(), False)
     lines.is_live = True
+    printed = []
 
     def screen():
         printed.append(capsys.readouterr().out)
@@ -79,8 +80,8 @@ def test_other_failures_get_a_row_each_and_leave_the_first_on_the_screen(
 
 
 def test_checks_that_end_for_one_reason_share_a_row():
-    gaps = [result(it, "failed", seen="NotImplementedError: milestone 1") for it in "abc"]
-    late = [result(it, "unjudged", seen="the deadline has passed") for it in "de"]
+    gaps = [result(name, "failed", seen="NotImplementedError: milestone 1") for name in "abc"]
+    late = [result(name, "unjudged", seen="the deadline has passed") for name in "de"]
     text = reports.terminal(lab(*gaps, *late), 1)
     assert "2 more checks, at a TODO" in text and "2 checks not judged: the deadline" in text
 

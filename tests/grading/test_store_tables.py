@@ -41,7 +41,7 @@ def read(time, value):
 
 def store_with(*steps):
     store = Store.__new__(Store)
-    store.cluster = Fake(operations=[it for it in steps if isinstance(it, Step)])
+    store.cluster = Fake(operations=[step for step in steps if isinstance(step, Step)])
     store.scene = Fake(tried=list(map(str, steps)), is_in_doubt=False, is_attached=False)
     store.scene.steps = Fake(end_last=lambda: None)
     store.scene.known = cache(lambda kind: kind())
@@ -104,5 +104,6 @@ def test_only_a_disturbed_row_is_repeated():
         if taken == [*"aab"]:
             raise Spoiled("calm", "an election")
 
-    (store := store_with()).each([["a"], ["b"], ["c"]], steps)
+    store = store_with()
+    store.each([["a"], ["b"], ["c"]], steps)
     assert taken == [*"aabbc"] and not store.scene.is_in_doubt

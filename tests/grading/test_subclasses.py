@@ -27,19 +27,19 @@ SETTINGS |= {"author.Failed.spans", "author.Unsafe.spans"}
 PRIVATE = "raft_client.AsyncClient._", "chord_client.AsyncClient._"
 
 
+def members_in(root):
+    return json.loads(subprocess.check_output([sys.executable, members.__file__], cwd=root))
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("release", since("1.4.0"))
 def test_a_class_neither_guards_nor_uses_a_name_that_was_free_in_a_release(release):
-    old, new = (
-        json.loads(subprocess.check_output([sys.executable, members.__file__], cwd=root))
-        for root in (unpacked(release), ROOT)
-    )
-    taken = {
-        f"{kind}.{name}"
-        for kind in old
-        for name in new[kind]["claimed"]
-        if name not in old[kind]["all"]
-    }
+    old = members_in(unpacked(release))
+    new = members_in(ROOT)
+    taken = set()
+    for kind in old:
+        newly_claimed = set(new[kind]["claimed"]) - set(old[kind]["all"])
+        taken |= {f"{kind}.{name}" for name in newly_claimed}
     assert not {name for name in taken - SETTINGS if not name.startswith(MADE_BY_US + PRIVATE)}, (
         "use `replaceable` for a property, `Class.method(self)` for a call, and `__name` for state"
     )

@@ -30,8 +30,9 @@ def titles_in(release):
 
 
 def named(title, lab, tests):
+    override = Override()
     try:
-        apply_row({"test": title, "points": "0"}, override := Override(), lab, tests)
+        apply_row({"test": title, "points": "0"}, override, lab, tests)
     except ValueError:
         return None
     return next(iter(override.points))
@@ -42,15 +43,16 @@ def named(title, lab, tests):
 @pytest.mark.parametrize("variation", ["", "our-raft"])
 @pytest.mark.parametrize("release", since("1.0.1"))  # The first one had no grader.
 def test_old_and_new_titles_lead_to_their_check_with_an_old_or_a_new_rubric(release, variation):
-    then, rubric = titles_in(release), read_rubric(DEFAULT_RUBRIC)
+    then = titles_in(release)
+    rubric = read_rubric(DEFAULT_RUBRIC)
     now = {(row.lab, row.test): row.name for row in rubric}
     old_rubric = [replace(row, name=then.get((row.lab, row.test), row.name)) for row in rubric]
-    lost = {
-        title: check
-        for titles, rows in ((then, rubric), (now, old_rubric))
-        for (lab, check), title in titles.items()
-        if named(title, variation or lab, [row for row in rows if row.lab == lab]) != check
-    }
+    lost = {}
+    for titles, rows in (then, rubric), (now, old_rubric):
+        for (lab, check), title in titles.items():
+            rows_of_lab = [row for row in rows if row.lab == lab]
+            if named(title, variation or lab, rows_of_lab) != check:
+                lost[title] = check
     assert not lost, f"add to submissions/titles.py: {lost}"
 
 

@@ -12,10 +12,12 @@ from tests.grading.test_lab1_invariants import WRONG_FILES
 
 CHECKS = known.get(1).checks
 NEED_PROCESSES = {"command_lines", "own_programs_survive_a_bad_network"}
-AWAITED, HEARS = "int(seqno) == session.next_seqno", "if client in sessions:"
+AWAITED = "int(seqno) == session.next_seqno"
+HEARS = "if client in sessions:"
 OPENS = "client not in sessions or sessions[client].start != message"
 IS_NEW = "int(message.split(b'|')[1]) == sessions[client].next_seqno"
-STORES, REMOVES = "session.data += data", "del sessions[client]"
+STORES = "session.data += data"
+REMOVES = "del sessions[client]"
 ANY_FINISHED = "any(it.is_finished for it in sessions.values())"
 OWN_ACK = 'ack[:2] == [b"a", b"%d" % (seqno + 1)]'
 
@@ -138,7 +140,8 @@ def test_a_bug_costs_the_check_of_its_rule(monkeypatch, name, edit, is_harmful):
 def test_a_stall_is_one_that_the_duplicates_have_caused(monkeypatch, edit, stalls):
     """The second bug stalls only a transfer beside others, and so only the row of the first."""
     forgets = OPENS, f"{OPENS} or len(sessions) > 2 and sessions[client].next_seqno == 3"
-    failed = failure_of(monkeypatch, "files_survive_a_bad_network", edit, *[forgets] * stalls)
+    edits = [edit, forgets] if stalls else [edit]
+    failed = failure_of(monkeypatch, "files_survive_a_bad_network", *edits)
     assert failed.harm == (STALLED if stalls else "")
 
 

@@ -24,7 +24,8 @@ class Model:
     def after(self, total, amount, seen):
         if seen is None:
             raise Wrong(self.cases(total, amount)[-1], "an answer", "none", certain=False)
-        if seen != (total := total + max(amount, 0)):
+        total += max(amount, 0)
+        if seen != total:
             harm = "a lost update" if seen < total else ""
             raise Wrong(self.cases(total, amount)[-1], str(total), str(seen), harm=harm)
         return total
@@ -39,11 +40,13 @@ class Counter:
     starts: int = 0
 
     def start(self, state):
-        self.total, self.starts = state, self.starts + 1
+        self.total = state
+        self.starts += 1
 
     def take(self, amount):
         answer = self.add(self.total, amount)
-        self.total = self.total if answer is None else answer
+        if answer is not None:
+            self.total = answer
         return answer
 
 
@@ -58,7 +61,8 @@ class World:
 
 
 def walked(counter, without=(), expects_failure=False):
-    rng, walk = random.Random(1), Walk(empty_scene())
+    rng = random.Random(1)
+    walk = Walk(empty_scene())
     walk.scene.expects_failure = expects_failure
 
     def scenario(world):
@@ -76,7 +80,8 @@ def verdict(walk, *rules):
 
 
 def test_a_right_program_is_started_once_and_every_step_is_counted():
-    walk = walked(counter := Counter())
+    counter = Counter()
+    walk = walked(counter)
     assert verdict(walk, ADDS, REFUSES, LARGE) is None and counter.starts == 1
     assert walk.scene.counts[ADDS.sentence] + walk.scene.counts[REFUSES.sentence] == 300
 
@@ -97,9 +102,12 @@ def test_a_second_bug_is_found_behind_the_first():
 def test_a_miss_that_does_not_come_again_is_no_failure():
     misses = iter([None])
     right = Counter().add
-    walk = walked(
-        Counter(lambda total, n: next(misses, right(total, n)) if total > 50 else right(total, n))
-    )
+
+    def misses_once(total, amount):
+        answer = right(total, amount)
+        return next(misses, answer) if total > 50 else answer
+
+    walk = walked(Counter(misses_once))
     assert verdict(walk, ADDS, REFUSES, LARGE) is None
 
 
@@ -107,7 +115,7 @@ def test_a_miss_that_does_not_come_again_is_no_failure():
 def test_a_miss_that_comes_again_fails_and_is_retried_only_on_a_busy_machine(is_busy, monkeypatch):
     monkeypatch.setattr(Delays, "matter", lambda self, pids: is_busy)
     right = Counter().add
-    walk = walked(Counter(lambda total, n: right(total, n) if n else None))
+    walk = walked(Counter(lambda total, amount: right(total, amount) if amount else None))
     failure = verdict(walk, ADDS)
     assert isinstance(failure, Failed) and failure.certain != is_busy
     assert verdict(walk, REFUSES) is None and walk.scene.is_in_doubt == is_busy
@@ -159,7 +167,8 @@ def test_a_program_that_does_not_start_fails_every_rule():
 def test_a_walk_that_expects_a_failure_ends_at_it_and_leaves_other_rules_to_a_retry():
     walk = walked(Counter(lambda total, amount: total + abs(amount)), expects_failure=True)
     assert isinstance(verdict(walk, REFUSES), Failed) and not walk.tried[LARGE]
-    assert isinstance(other := verdict(walk, ADDS), Unobservable) and not other.certain
+    other = verdict(walk, ADDS)
+    assert isinstance(other, Unobservable) and not other.certain
     assert verdict(walked(Counter(), expects_failure=True), ADDS, REFUSES, LARGE) is None
 
 
@@ -183,12 +192,17 @@ def test_a_program_that_ends_after_right_steps_breaks_the_rule_of_its_last_step(
 
 def test_one_crash_has_one_name_under_all_rules_that_it_breaks():
     walk = walked(Fragile(ends=lambda total, amount: total > 50 and amount in (-1, 0)))
-    one, other = verdict(walk, ADDS), verdict(walk, REFUSES)
-    assert one.fault and one.fault == other.fault and one.has_held and other.has_held
+    first = verdict(walk, ADDS)
+    second = verdict(walk, REFUSES)
+    assert first.fault and first.fault == second.fault
+    assert first.has_held and second.has_held
 
 
 def test_a_check_names_a_crash_that_it_has_met_beside_a_wrong_answer():
-    counter = Fragile(lambda total, n: total + abs(n), ends=lambda total, n: total > 50 and n == 0)
+    counter = Fragile(
+        add=lambda total, amount: total + abs(amount),
+        ends=lambda total, amount: total > 50 and amount == 0,
+    )
     failure = verdict(walked(counter), ADDS, REFUSES)
     assert (failure.fault, failure.faults, failure.has_held) == ("", ("it has ended at ",), False)
 
@@ -199,7 +213,8 @@ def test_the_end_of_a_server_has_one_name_also_where_it_shows_as_a_wrong_answer(
     walk.scene.programs.append(server)
     scenarios = [lambda world: [1, -1, 60, -1], lambda world: [60, 0]]
     counter = Fragile(
-        lambda total, n: total + max(n, 0) + (total > 50), ends=lambda *it: it[1] == 0
+        add=lambda total, amount: total + max(amount, 0) + (total > 50),
+        ends=lambda total, amount: amount == 0,
     )
     walk.leg(Model(), counter, lambda ignored: World(), scenarios)
     assert verdict(walk, ADDS).fault == verdict(walk, REFUSES).fault == "it has ended"
@@ -223,7 +238,8 @@ def test_a_start_that_fails_after_right_steps_costs_one_check():
 
 
 def test_a_rule_has_not_held_unless_the_rule_that_it_needs_has():
-    walk, needing = walked(Counter(), without=[REFUSES]), Rule("It waits.", needs=REFUSES)
+    walk = walked(Counter(), without=[REFUSES])
+    needing = Rule("It waits.", needs=REFUSES)
     walk.tried[needing] = 5
     assert isinstance(verdict(walk, needing), Unobservable)
 

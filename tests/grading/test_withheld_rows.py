@@ -20,7 +20,8 @@ def secret(status, visibility="after_due_date", **fields):
 
 
 def shown(*rows, **fields):
-    data = reports.gradescope([graded := lab(*without_unsafe_parts(list(rows)), **fields)], "")
+    graded = lab(*without_unsafe_parts(list(rows)), **fields)
+    data = reports.gradescope([graded], "")
     assert data["score"] == sum(test["score"] for test in data["tests"]) == graded.score
     return data["output"], [test for test in data["tests"] if test["visibility"] == "visible"]
 
@@ -54,7 +55,8 @@ def test_a_rule_that_is_broken_in_a_withheld_check_does_not_name_it():
 
 
 def test_the_points_of_withheld_rows_are_in_no_visible_total():
-    blocked, capping = row("acks", "blocked"), row("acks", "unsafe", rubric={"cap": 70})
+    blocked = row("acks", "blocked")
+    capping = row("acks", "unsafe", rubric={"cap": 70})
     assert shown(blocked, secret("blocked"), fault="no") == shown(blocked, fault="no")
     assert shown(capping, secret("passed")) == shown(capping, secret("passed"), secret("passed"))
     assert "At most 70% of the points" in shown(capping, secret("passed"))[0]

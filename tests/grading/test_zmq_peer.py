@@ -32,13 +32,14 @@ def start(scene, kind, verb, port, source):
     return scene.start("node", kind, verb, port)
 
 
-def pair(scene, kind, its_kind, source, binds=True, **options):
+def pair(scene, kind, program_kind, source, binds=True, **options):
     """Return a peer with a program at its other end."""
     if not binds:
-        program = start(scene, its_kind, "bind", port := scene.new_port(), source)
+        port = scene.new_port()
+        program = start(scene, program_kind, "bind", port, source)
         return ZmqPeer(scene, kind, program, port=port, **options)
     peer = ZmqPeer(scene, kind, **options)
-    peer.program = start(scene, its_kind, "connect", peer.port, source)
+    peer.program = start(scene, program_kind, "connect", peer.port, source)
     return peer
 
 
@@ -49,7 +50,7 @@ def test_requests_and_replies_are_in_the_history_and_the_diagram(scene, binds):
     messages = scene.history.of(ZmqMessage)
     drawn = [event for event in scene.trace.events(messages[1].events) if event.kind == "message"]
     assert [message.data for message in messages] == [b"abc", b"bc", b"a", b""]
-    assert [(e.lane, e.receiver, e.text, e.marked) for e in drawn[:2]] == [
+    assert [(event.lane, event.receiver, event.text, event.marked) for event in drawn[:2]] == [
         ("user", "node", "abc", False),
         ("node", "user", "bc", True),
     ]
@@ -108,7 +109,8 @@ def test_a_message_of_another_topic_is_shown_as_lost_and_fails_nothing(scene):
 
 
 def test_subscriptions_come_and_go_with_each_program(scene):
-    peer = pair(scene, "PUB", "SUB", source := f"s.subscribe('t')\n{PRINTS}")
+    source = f"s.subscribe('t')\n{PRINTS}"
+    peer = pair(scene, "PUB", "SUB", source)
     peer.join()
     second = start(scene, "SUB", "connect", peer.port, source)
     wait(lambda: peer.subscriptions() == [b"t", b"t"], second, timeout=20, expected="two")
@@ -123,23 +125,22 @@ def test_after_joining_a_sub_peer_has_subscribed_to_its_topics(scene, binds):
     peer.join()
     peer.program.expect("x01temp")
     assert peer.receive() == b"temp 21"
-    assert wait(lambda: peer.listen(0.05), peer.program, timeout=20, expected="more") == [
-        b"temp 22"
-    ]
+    later = wait(lambda: peer.listen(0.05), peer.program, timeout=20, expected="more")
+    assert later == [b"temp 22"]
     assert peer.listen(0.05) == []
 
 
 @pytest.mark.parametrize(
-    "kind, its_kind, step, expected",
+    "kind, program_kind, step, expected",
     [
         ("SUB", "PUB", lambda peer: peer.receive(NEVER), "a message on port"),
         ("PUB", "PUSH", lambda peer: peer.send(b"x"), "connects a SUB socket"),
         ("REQ", "PUSH", lambda peer: peer.ask(b"x"), "has a REP socket"),
     ],
 )
-def test_a_failure_has_the_last_lines_of_the_program(scene, kind, its_kind, step, expected):
+def test_a_failure_has_the_last_lines_of_the_program(scene, kind, program_kind, step, expected):
     with pytest.raises(Failed, match=expected) as failure:
-        step(pair(scene, kind, its_kind, "print('last words')"))
+        step(pair(scene, kind, program_kind, "print('last words')"))
     assert "last words" in failure.value.seen and failure.value.lane == "node"
 
 
@@ -175,7 +176,8 @@ def test_a_weather_station_takes_five_lines(scene):
         "while s.recv(): s.send(last.split()[1])"
     )
     sensor = ZmqPeer(scene, "PUB", lane="sensor")
-    server = sensor.program = scene.serve_tcp("server", KIND="REP", SENSOR=sensor.port)
+    server = scene.serve_tcp("server", KIND="REP", SENSOR=sensor.port)
+    sensor.program = server
     client = ZmqPeer(scene, "REQ", server, lane="client")
     sensor.send(b"temp 21")
     assert wait(lambda: client.ask(b"temp?") == b"21", server, timeout=20)

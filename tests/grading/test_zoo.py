@@ -19,7 +19,8 @@ ALL = [*REQUIRED, *OPTIONAL]
 )
 def test_each_lab_has_100_points_of_tests_that_exist(path, labs):
     rubric = read_rubric(path)
-    assert {sum(test.points for test in rubric if test.lab == lab) for lab in labs} == {100}
+    for lab in labs:
+        assert sum(test.points for test in rubric if test.lab == lab) == 100, lab
 
 
 @pytest.mark.parametrize("lab", ALL)
@@ -42,11 +43,15 @@ def test_each_lab_has_a_fake_and_bugs_that_spare_unrelated_tests(lab):
 def test_every_check_is_the_target_of_a_bug(lab):
     rows = [specimen.row for specimen in specimens.edited([lab])]
     targets = {name for specimen in specimens.edited([lab]) for name in specimen.failing()}
-    remarked = {name for row in rows if "remark" in row for name in row.get("tests", [])}
+    with_remark = [row for row in rows if "remark" in row]
+    remarked = {name for row in with_remark for name in row.get("tests", [])}
+
+    def is_covered(test):
+        """Tell whether a bug fails the check. For one without points, a remark is enough."""
+        return test.test in targets or (not test.points and test.test in remarked)
+
     tests = [test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == lab]
-    assert not [
-        t.test for t in tests if t.test not in (targets if t.points else targets | remarked)
-    ]
+    assert not [test.test for test in tests if not is_covered(test)]
 
 
 @pytest.mark.parametrize("lab", ALL)
@@ -54,7 +59,7 @@ def test_every_common_mistake_of_a_task_is_a_bug_that_costs_points(lab):
     section = starter(lab)["TASK.md"].partition("## Common mistakes\n")[2].partition("\n## ")[0]
     mistakes = [" ".join(bullet.split()) for bullet in section.split("\n- ")[1:]]
     paid = {test.test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == lab and test.points}
-    bugs = [each.row for each in specimens.edited([lab]) if each.failing() & paid]
+    bugs = [specimen.row for specimen in specimens.edited([lab]) if specimen.failing() & paid]
     named = tuple(bug["mistake"] for bug in bugs if "mistake" in bug)
     assert mistakes and not [mistake for mistake in mistakes if not mistake.startswith(named)]
 
@@ -87,14 +92,20 @@ def test_the_zoo_checks_all_labs_or_the_named_ones(arguments, labs):
 
 def test_only_the_seed_decides_a_sample():
     def drawn(*options):
-        return [each.title for each in zoo.choose(zoo.parse_args(["--sample", "10", *options]))]
+        args = zoo.parse_args(["--sample", "10", *options])
+        return [specimen.title for specimen in zoo.choose(args)]
 
     assert drawn() == drawn() != drawn("--seed", "2")
 
 
 def test_a_miss_is_not_retried_and_the_last_line_repeats_it(monkeypatch, capsys):
     examined = []
-    monkeypatch.setattr(zoo, "examine", lambda it, *_: (bool(examined.append(it)), it.title))
+
+    def examine(specimen, *_):
+        examined.append(specimen)
+        return False, specimen.title
+
+    monkeypatch.setattr(zoo, "examine", examine)
     assert zoo.main(["--sample", "1", "--seed", "7", "-k", "bug:"])
     arguments = shlex.split(capsys.readouterr().out.splitlines()[-1])[3:]
     assert zoo.choose(zoo.parse_args(arguments)) == examined

@@ -29,7 +29,7 @@ from pathlib import Path
 
 from labtools.catalog import DURABILITY, full_folder, label, plain_folder
 from labtools.course import gaps
-from labtools.grading.common.results import LOST, PASSED
+from labtools.grading.common.results import LOST, PASSED, LabResult
 from labtools.grading.reports.words import by_urgency
 from tests.support.releases import plain_of, unpacked
 
@@ -42,8 +42,11 @@ _solved = functools.cache(gaps.solved)  # Hundreds of rows share a few sources.
 def read(kind: str, labs: Iterable[int]) -> list[dict]:
     """Return the rows of one kind for these labs."""
     files = {lab: HERE / kind / f"lab{label(lab)}.json" for lab in labs}
-    lists = {lab: json.loads(file.read_bytes()) for lab, file in files.items() if file.exists()}
-    return [row | {"lab": lab} for lab, rows in lists.items() for row in rows]
+    rows = []
+    for lab, file in files.items():
+        if file.exists():
+            rows += [row | {"lab": lab} for row in json.loads(file.read_bytes())]
+    return rows
 
 
 def plant(row: dict, folder: Path) -> Path:
@@ -60,7 +63,8 @@ def plant(row: dict, folder: Path) -> Path:
     if "folder" in row:
         shutil.copytree(HERE / row["folder"], target, dirs_exist_ok=True)
     for edit in row.get("edits", []):
-        path, text = target / edit["file"], edit["new"]
+        path = target / edit["file"]
+        text = edit["new"]
         if "old" in edit:
             source = path.read_text("utf-8")
             if source.count(edit["old"]) != 1:
@@ -106,32 +110,53 @@ class Specimen:
         named = self.failing() | self.passing(tests)
         unnamed_loss = self.row.get("expect") == "loses points" and not self.failing()
         is_whole = self.row.keys() & {"at_most", "at_least", "first", "keeps"}
-        return named | tests if unnamed_loss or is_whole or not named else named
+        if unnamed_loss or is_whole or not named:
+            return named | tests
+        return named
 
     def misses(self, lab, is_partial: bool = False) -> Iterator[str]:
         """Yield what is wrong with the grader's result, perhaps of only some tests."""
-        row, status = self.row, {result.test.test: result.status for result in lab.results}
-        if lab.fault and ("at_most" not in row or not lab.judged):
+        if lab.fault and ("at_most" not in self.row or not lab.judged):
             yield "the gate failed"
             return
+        yield from self._wrong_statuses(lab, is_partial)
+        yield from self._wrong_mark(lab)
+        yield from self._wrong_advice(lab)
+
+    def _wrong_statuses(self, lab: LabResult, is_partial: bool) -> Iterator[str]:
+        """Yield each test whose status the row does not allow."""
+        status = {result.test.test: result.status for result in lab.results}
         good = set(PASSED) - {"excused"} if self.is_right else PASSED
         wanted = dict.fromkeys(self.passing(set(status)), good)
         wanted |= dict.fromkeys(self.failing(), LOST)
-        wanted |= dict.fromkeys(row.get("keeps", []), (*PASSED, "unjudged"))
-        for test in sorted(status if is_partial else wanted.keys() | status.keys()):
-            if status.get(test) not in wanted.get(test, (*PASSED, *LOST, "blocked")):
+        wanted |= dict.fromkeys(self.row.get("keeps", []), (*PASSED, "unjudged"))
+        tests = status.keys() if is_partial else wanted.keys() | status.keys()
+        for test in sorted(tests):
+            allowed = wanted.get(test, (*PASSED, *LOST, "blocked"))
+            if status.get(test) not in allowed:
                 yield f"{test}: {status.get(test, 'no such test')}"
+
+    def _wrong_mark(self, lab: LabResult) -> Iterator[str]:
+        """Yield what is wrong with the points and the cap."""
+        row = self.row
         if not row.get("at_least", 0) <= lab.score <= row.get("at_most", math.inf):
             yield f"{lab.score:g} points"
         if row.get("expect") == "loses points" and lab.score == lab.most:
             yield "all points"
-        if row.get("capped", bool(lab.capped_by)) != bool(lab.capped_by):
+        if "capped" in row and row["capped"] != bool(lab.capped_by):
             yield "a cap" if lab.capped_by else "no cap"
+
+    def _wrong_advice(self, lab: LabResult) -> Iterator[str]:
+        """Yield what is wrong with the report's first step and with its remarks."""
+        row = self.row
         first = [result.test.requirement for result in by_urgency(lab)[:1]]
         if "first" in row and not set(first) & set(row["first"]):
             yield f"the first step is about {first}"
-        remarks = [*lab.remarks, *(text for result in lab.results for text in result.remarks)]
-        yield from (text for text in remarks if self.is_right and "breaks the rule of" in text)
+        remarks = list(lab.remarks)
+        for result in lab.results:
+            remarks += result.remarks
+        if self.is_right:
+            yield from (text for text in remarks if "breaks the rule of" in text)
         if "remark" in row and not any(re.search(row["remark"], text) for text in remarks):
             yield f"no remark matches {row['remark']!r}"
 
