@@ -68,7 +68,9 @@ def with_header(source: Path, root: Path = ROOT) -> str:
     if text.startswith(begin):
         text = text.partition("\n")[2]
     header = f"{begin} edit {source.relative_to(root).as_posix()}, then run `make copies`."
-    return f"{header if len(header) <= LINE_LENGTH else header.replace(' then', '')}\n{text}"
+    if len(header) > LINE_LENGTH:
+        header = header.replace(" then", "")
+    return f"{header}\n{text}"
 
 
 def attributes(root: Path = ROOT) -> str:
@@ -85,8 +87,10 @@ def attributes(root: Path = ROOT) -> str:
 
 def refresh(root: Path = ROOT) -> None:
     (root / ".gitattributes").write_bytes(attributes(root).encode())
-    for source in {source for source, _ in pairs(root) if source.exists()}:
-        if (text := with_header(source, root)) != source.read_text("utf-8"):
+    sources = {source for source, _ in pairs(root) if source.exists()}
+    for source in sources:
+        text = with_header(source, root)
+        if text != source.read_text("utf-8"):
             source.write_bytes(text.encode())
     for source, copy in stale(root):
         if source.exists():

@@ -51,7 +51,8 @@ def pytest_timeout_cancel_timer():
 @pytest.hookimpl(trylast=True)
 def pytest_exception_interact(node):
     """Limit the teardown of a failed test too: pytest-timeout has just stopped its timer."""
-    if (limit := node.stash.get(LIMIT, None)) and not limit.func_only:
+    limit = node.stash.get(LIMIT, None)
+    if limit and not limit.func_only:
         node.ihook.pytest_timeout_set_timer(item=node, settings=limit)
 
 
@@ -62,13 +63,13 @@ def pytest_testnodedown(node, error):
         return
     import psutil
 
-    its_own = {
+    worker_variables = {
         "PYTEST_XDIST_TESTRUNUID": node.workerinput["testrunuid"],
         "PYTEST_XDIST_WORKER": node.workerinput["workerid"],
     }
     for process in psutil.process_iter():
         with contextlib.suppress(psutil.Error):
-            if its_own.items() <= process.environ().items():
+            if worker_variables.items() <= process.environ().items():
                 process.kill()
 
 

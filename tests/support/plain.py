@@ -11,7 +11,8 @@ EXAMPLES = PACKAGE / "course" / "examples"
 
 def compiled(lab, parent):
     """Copy a plain solution, or an example's, into a folder, and run protoc there."""
-    folder, example = parent / f"plain{lab}", EXAMPLES / str(lab)
+    folder = parent / f"plain{lab}"
+    example = EXAMPLES / str(lab)
     sources = [example / "given", example / "solution"] if example.is_dir() else [plain_folder(lab)]
     for source in sources:
         shutil.copytree(source, folder, dirs_exist_ok=True)

@@ -33,10 +33,12 @@ class SharedServers:
 
     def check(self):
         """Fail if a server has ended or has printed a traceback; the next test gets new ones."""
-        broken = [each for each in self.scripts if not each.running or "Traceback" in each.err]
+        broken = [
+            script for script in self.scripts if not script.running or "Traceback" in script.err
+        ]
         if broken:
             self.close()
-            transcripts = "\n".join(each.transcript() for each in broken)
+            transcripts = "\n".join(script.transcript() for script in broken)
             raise AssertionError(f"a shared server has ended or failed:\n{transcripts}")
 
     def close(self):

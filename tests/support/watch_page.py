@@ -39,7 +39,8 @@ class Served:
 
 class Page:
     def __init__(self, browser, run):
-        self.browser, self.run = browser, run
+        self.browser = browser
+        self.run = run
         browser.get(run.url)
 
     def text(self, selector):
@@ -53,7 +54,8 @@ class Page:
 
     def click(self, label, row=""):
         """Click the button with this label; of a program, the one in the row with its name."""
-        self._click(f"//tr[th='{row}']" * bool(row) + f"//button[.='{label}']")
+        within = f"//tr[th='{row}']" if row else ""
+        self._click(f"{within}//button[.='{label}']")
 
     def choose(self, **lanes):
         for select, name in lanes.items():
@@ -64,7 +66,10 @@ class Page:
 
         def has_clicked():
             try:
-                return [it.click() for it in self.browser.find_elements("xpath", path)[:1]]
+                elements = self.browser.find_elements("xpath", path)
+                if elements:
+                    elements[0].click()
+                return bool(elements)
             except StaleElementReferenceException:  # The page has just drawn that part anew.
                 return False
 

@@ -38,7 +38,8 @@ def lab1(serve, use, folder):
 def lab2(serve, use, folder):
     server = serve("lab02_tcp_threads/server.py", 0)
     port = server.port()
-    for client in [use("lab02_tcp_threads/client.py", f"127.0.0.1:{port}") for _ in range(2)]:
+    clients = [use("lab02_tcp_threads/client.py", f"127.0.0.1:{port}") for _ in range(2)]
+    for client in clients:
         assert client.wait() == 0
         assert client.out == f"Connected to ('127.0.0.1', {port})\n{ANSWERS}Completed\n"
         server.expect(r"^\('127.0.0.1', \d+\) disconnected$")
@@ -71,11 +72,13 @@ def lab4(serve, use, folder):
 
 def lab5(serve, use, folder):
     home, *addresses = (f"127.0.0.1:{free_port()}" for _ in range(5))
-    registry, nodes = serve("lab05_chord/Registry.py", home, 5), {}
+    registry = serve("lab05_chord/Registry.py", home, 5)
     registry.expect("^Registry listens")
     members = dict(zip(EXAMPLE, addresses, strict=False))
+    nodes = {}
     for id, address in members.items():
-        nodes[id] = (use if id == 26 else serve)("lab05_chord/Node.py", home, address)
+        start = use if id == 26 else serve
+        nodes[id] = start("lab05_chord/Node.py", home, address)
         nodes[id].expect(f"^assigned node_id={id}, ")
 
     def ask(address, *commands):

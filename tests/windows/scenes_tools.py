@@ -65,7 +65,7 @@ def test_both_pages_are_served_show_their_servers_and_act(labs):
         assert do(ring, "save", {"key": "Казань", "text": "a city", "at": 24})[1]["success"]
         events.until(lambda event: event["nodes"][0]["own"] == 1)
     with contextlib.closing(Events(raft)) as events:
-        events.until(lambda event: "leader" in [each.get("role") for each in event["servers"]])
+        events.until(lambda event: "leader" in [server.get("role") for server in event["servers"]])
         assert do(raft, "suspend", {"server": 0, "period": 5})[0] == 200
         launcher.expect("Sleeping for 5 seconds")
     stop(launcher)

@@ -82,7 +82,8 @@ def _start(arguments: list[str], cwd: Path) -> subprocess.Popen[bytes]:
 def set_up() -> None:
     """Install the package versions that this Python has, unless that is done; raise SetupFailed."""
     packages = [f"{name}=={metadata.version(name)}" for name in PACKAGES] + list(WINDOWS_ONLY)
-    stamp, wanted = HOME / "installed.txt", "\n".join([VERSION, *packages])
+    stamp = HOME / "installed.txt"
+    wanted = "\n".join([VERSION, *packages])
     is_installed = stamp.exists() and stamp.read_text() == wanted
     _require(["wine"] if is_installed else list(PROGRAMS))
     if not is_installed:
@@ -109,7 +110,8 @@ def _install(packages: list[str]) -> None:
 
 
 def _require(programs: list[str]) -> None:
-    if missing := [f"{name} ({PROGRAMS[name]})" for name in programs if not shutil.which(name)]:
+    missing = [f"{name} ({PROGRAMS[name]})" for name in programs if not shutil.which(name)]
+    if missing:
         raise SetupFailed(f"install {' and '.join(missing)}")
 
 
