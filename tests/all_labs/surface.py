@@ -51,7 +51,8 @@ def modules_in(folder):
         return [module.name for module in modules if not module.name.startswith("_")]
     version = getattr(importlib.import_module("labtools"), "__version__", "1.1.0")
     if tuple(map(int, version.split("."))) >= (1, 3):
-        # The older names are compared with the older releases. 1.3.0 has no clients to look up.
+        # From 1.3.0 on, only these two are promised; the comparison with the earlier releases
+        # covers the other modules. 1.3.0 lacks labtools.clients, so `look_up` leaves it out.
         return ["labtools.author", "labtools.clients"]
     modules = pkgutil.walk_packages([str(folder)], "labtools.")
     return ["labtools", *(module.name for module in modules)]

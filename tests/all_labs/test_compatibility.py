@@ -45,7 +45,7 @@ def takes_every_call(old, new):
     """Tell whether a function with the new parameters takes every call that the old ones took."""
     if old is None or new is None:
         return True
-    # What took the withdrawn Threads takes the host that replaces it.
+    # The class Threads was withdrawn, so each parameter `threads` has become `host`.
     old = [("host" if name == "threads" else name, *rest) for name, *rest in old]
     before = positional(old)
     after = positional(new)
