@@ -151,7 +151,7 @@ def graded_class(root: Path) -> Run:
                 right = {"lab": lab, "base": LATEST}
                 row = specimens.read("bugs", [lab])[0] if student % 3 == 0 else right
                 work = specimens.plant(row, subs / f"student{student:03}")
-                (work / "NAME").write_text(str(student))  # or the grader could skip a twin
+                (work / "NAME").write_text(str(student))  # or the grader could skip a copy
         run = labs(root, "grade", subs, out, sample_memory=True)
         paths = sorted(out.glob("student*/results.json"))
         marks = [json.loads(path.read_bytes())["score"] for path in paths]

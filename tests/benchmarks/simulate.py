@@ -1,6 +1,6 @@
 """`labs simulate` on the plain solutions, beside the same servers in real time.
 
-One worker plays the first seeds of a search, with all their faults and with the judges. The real
+One worker runs the first seeds of a search, with all their faults and with the judges. The real
 servers have no fault, no client and no judge. The steps of `--watch` are timed as the page makes
 them: a request that moves, and one for the new view.
 """
@@ -103,7 +103,7 @@ def searching(lab: str) -> Iterator[Search]:
             yield Search(workers, lab)
 
 
-def play(search: Search, seeds: int) -> float:
+def run_seeds(search: Search, seeds: int) -> float:
     """Return the virtual seconds of so many runs."""
     return sum(search.play(search.plan(Seed(seed))).seconds for seed in range(1, seeds + 1))
 
@@ -111,12 +111,12 @@ def play(search: Search, seeds: int) -> float:
 def simulated_speed(lab: str) -> float:
     with one_core(), searching(lab) as search:
         began = time.monotonic()
-        return play(search, SEEDS) / (time.monotonic() - began)
+        return run_seeds(search, SEEDS) / (time.monotonic() - began)
 
 
 def memory(seeds: int) -> float:
     with searching("6c") as search:
-        play(search, seeds)
+        run_seeds(search, seeds)
         return max(child.memory_info().rss for child in psutil.Process().children()) / 1e6
 
 

@@ -1,7 +1,7 @@
 """Lab 6 through its library, beside PySyncObj, etcd through aetcd, and the latest release.
 
 The rounds are many and short. A machine's speed and load change within seconds, and a change
-between two contestants' turns spoils the ratio of that round.
+between two contestants' turns distorts the ratio of that round.
 """
 
 import asyncio
