@@ -71,9 +71,9 @@ class Ring:
         while new in self.texts:
             new = self.rng.randint(0, 2**self.m - 1)
         self.texts[new] = {}
-        heir = self.successor(new + 1)
-        old = self.texts[heir]
-        moved = [key for key in old if not between(key.id, new, heir)]
+        successor = self.successor(new + 1)
+        old = self.texts[successor]
+        moved = [key for key in old if not between(key.id, new, successor)]
         self.texts[new] = {key: old.pop(key) for key in moved}
         return new
 

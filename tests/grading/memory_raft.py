@@ -183,7 +183,7 @@ def empty_scene(seed=0):
 
 
 def failure_of(scenario, kind, seed=0, link=MemoryLink, remarks=None):
-    """Take a scenario with a server of this class; return its failure, or None.
+    """Run a scenario with a server of this class; return its failure, or None.
 
     The scenario's remarks are appended to the list `remarks`.
     """

@@ -36,28 +36,28 @@ class Program:
         self._world = world
         self._timeout = 0.1
         self._inbox = SimpleQueue()
-        self._rests = SimpleQueue()
+        self._yields = SimpleQueue()  # gets an item whenever the script waits, or has ended
         names = {"__name__": __name__, "print": lambda *_: None, "time": world}
         exec(world.code[role], names)
         names.update(Path=world.path, traceback=Mock())
         main = names["serve" if role == "server" else "send_file"]
         threading.Thread(target=self._run, args=(main, arguments), daemon=True).start()
-        self._rests.get()
+        self._yields.get()
 
     def _run(self, main, arguments):
         with contextlib.suppress(Exception, SystemExit):
             main(self, *arguments)
         self.running = False
-        self._rests.put(None)
+        self._yields.put(None)
 
     def wake(self, event):
         if self.running:
             self._inbox.put(event)
-            self._rests.get()
+            self._yields.get()
 
     def recvfrom(self, size):
         self.due = self._world.now + self._timeout + 1e-6
-        self._rests.put(None)
+        self._yields.put(None)
         event = self._inbox.get()
         if isinstance(event, BaseException):
             raise event
@@ -117,7 +117,7 @@ class World:
         monkeypatch.setattr(disk.Target, "_files", lambda _: [*map(PurePath, self.files)])
 
     def run(self, scenario, dropped=()):
-        """Take a scenario in a new scene, as after the gate of a right lab."""
+        """Run a scenario in a new scene, as after the gate of a right lab."""
         habits = Habits(
             buf_size=1024, acks_a_file=True, saved_as=OWN_NAME, client_sends_a_file=True
         )

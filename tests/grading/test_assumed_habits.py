@@ -1,4 +1,7 @@
-"""A habit that the gate has assumed, perhaps because of a bug, never fails the task's answer."""
+"""The answer that the task asks for always passes, whatever habit the gate has assumed.
+
+The gate may mistake a bug for a habit of the program.
+"""
 
 from types import SimpleNamespace
 from unittest.mock import Mock

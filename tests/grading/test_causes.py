@@ -107,7 +107,7 @@ def test_of_long_logs_the_mark_and_the_ends_are_shown_in_short_lines():
 
 
 @pytest.mark.parametrize("picture", [ring([], nodes=[]), ring([7]), logs(), {"kind": "newer"}])
-def test_an_empty_or_unknown_picture_spoils_no_report(picture):
+def test_an_empty_or_unknown_picture_breaks_no_report(picture):
     for text in every_form(lab(result("acks", "failed", seen="no ack", picture=picture))):
         assert "no ack" in text
 
@@ -157,7 +157,7 @@ def test_a_violation_is_repeated_with_the_check_that_saw_it():
         assert "labs check 1 --only votes --only storm --seed 7" in re.sub("</?span>", "", text)
 
 
-def test_a_test_that_falls_with_its_part_is_repeated_with_the_cause():
+def test_a_test_that_fails_with_its_part_is_repeated_with_the_cause():
     cause = result("votes", "unsafe", trace=[Event(0, "fact", "a", "b")], witness="votes")
     graded = lab(*(worth(row, 5, part="safety") for row in (result("elects", "unsafe"), cause)))
     assert words.to_repeat(graded, graded.results[0]) == "labs check 1 --only elects --only votes"

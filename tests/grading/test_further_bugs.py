@@ -57,9 +57,9 @@ def test_a_further_bug_never_raises_the_mark(lab, seed):
 
 def test_an_excuse_that_can_have_raised_the_mark_is_listed_for_review():
     cheap = graded(6, {PRINTS: FAILED, VOTES: replace(FAILED, failure=Failure(set_up_by=[PRINTS]))})
-    dear = graded(6, {VOTES: FAILED, PRINTS: replace(FAILED, failure=Failure(set_up_by=[VOTES]))})
-    assert (cheap.score, dear.score) == (97, 93)
-    assert "may hide other bugs" in to_review(cheap) and not to_review(dear)
+    costly = graded(6, {VOTES: FAILED, PRINTS: replace(FAILED, failure=Failure(set_up_by=[VOTES]))})
+    assert (cheap.score, costly.score) == (97, 93)
+    assert "may hide other bugs" in to_review(cheap) and not to_review(costly)
 
 
 def test_of_two_checks_whose_set_ups_name_each_other_one_pays():

@@ -164,8 +164,8 @@ def test_a_task_that_its_deadline_has_cancelled_is_traced(folders, tmp_path, unh
 
 @with_signals
 def test_a_program_that_ignores_the_request_fails_without_stacks(folders, tmp_path, unhurried):
-    deaf = POOL.replace("jobs = ", "signal.signal(signal.SIGURG, signal.SIG_IGN)\njobs = ")
-    put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": deaf})
+    ignoring = POOL.replace("jobs = ", "signal.signal(signal.SIGURG, signal.SIG_IGN)\njobs = ")
+    put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": ignoring})
     out = unhurried(*folders)
     assert "Stack trace" not in out and "0 of 1 points" in out
 

@@ -1,4 +1,4 @@
-"""Lab 1 of version 1.2.0: its invariants accuse only with proof; its schedule can be survived."""
+"""Lab 1 of version 1.2.0: its invariants fail only with proof, and its losses can be survived."""
 
 import random
 from types import SimpleNamespace

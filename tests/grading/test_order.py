@@ -1,4 +1,4 @@
-"""Which failure a student is told to mend first."""
+"""Which failure a student is told to fix first."""
 
 from dataclasses import replace
 

@@ -107,24 +107,24 @@ def failing_for(seconds, starts_its_timer_late=True):
     return Late
 
 
-class StandsOnce(RIGHT):
+class CampaignsOnce(RIGHT):
     def tick(self, now):
         if self.voted_for != ME:
             super().tick(now)
 
 
-class NeverStands(RIGHT):
+class NeverCampaigns(RIGHT):
     def tick(self, now):
         pass
 
 
 @pytest.mark.parametrize("seconds", [0.7, 3])
-@pytest.mark.parametrize("kind", [RIGHT, StandsOnce, NeverStands])
+@pytest.mark.parametrize("kind", [RIGHT, CampaignsOnce, NeverCampaigns])
 def test_a_late_start_is_learned_whatever_the_server_does_after_it(kind, seconds):
     habits = habits_of(kind, failing_for(seconds))
     assert habits.starts_late
     assert habits.start_delay == pytest.approx(seconds, abs=0.1)
-    assert habits.asks_for_votes == (kind is not NeverStands)
+    assert habits.asks_for_votes == (kind is not NeverCampaigns)
 
 
 def test_requests_that_fail_while_the_timer_runs_are_no_late_start():

@@ -42,7 +42,7 @@ class Story:
         self.history = History([Formed(3, names, time=next(self.clock))])
 
     def call(self, name, sender, receiver, request, reply=None):
-        """Add a call; without a reply it is lost, or still under way."""
+        """Add a call; without a reply it is lost, or still in flight."""
         method = self.methods[name]
         sender = "grader" if sender is None else f"server {sender}"
         call = Call(method, next(self.clock), sender=sender, receiver=f"server {receiver}")
@@ -145,13 +145,13 @@ def test_a_candidate_has_voted_for_itself_once_it_leads_by_that_vote(story, lead
     assert story.broken() == ({"one_vote"} if leads else set())
 
 
-def test_a_vote_whose_reply_is_lost_elects_nobody(story):
+def test_a_vote_whose_reply_is_lost_elects_no_leader(story):
     story.vote(0, 1, 1).returned = 0
     story.lead(0, 1)
     assert story.broken() == {"elected_by_a_majority"}
 
 
-def test_a_stray_heartbeat_of_a_leader_that_steps_down_is_no_reign(led):
+def test_a_stray_heartbeat_of_a_leader_that_steps_down_is_no_second_leadership(led):
     led.elect(1, 2, 2, last=(1, 1))
     led.append(0, 2, 2, (1, 1))
     assert led.broken() == set()

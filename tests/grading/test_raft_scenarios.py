@@ -46,7 +46,7 @@ def failures(lab, kind, seed=0, link=MemoryLink):
     return [(name, failed) for name, failed in found if failed]
 
 
-def told(found):
+def summary(found):
     return "\n".join(
         f"{name}: {failed.expected}; {failed.seen}; {failed.steps[-4:]}" for name, failed in found
     )
@@ -60,14 +60,14 @@ def test_a_right_server_passes_every_scenario_and_the_walk(lab, edits, seed):
     kind = core(*edits)
     assert len(list(scenarios(lab))) > 20
     found = failures(lab, kind, seed)
-    assert not found, told(found)
+    assert not found, summary(found)
     failed = failure_of(known.get(lab).lab.walk, kind, seed)
-    assert not failed, told([("walk", failed)])
+    assert not failed, summary([("walk", failed)])
 
 
 @pytest.mark.parametrize("seed", seeds(20))
 @pytest.mark.parametrize("lab", [6, REPLICATION])
-def test_a_grader_that_is_held_up_is_never_certain_of_a_right_server_s_fault(lab, seed):
+def test_a_grader_that_is_delayed_is_never_certain_of_a_right_server_s_fault(lab, seed):
     rng = random.Random(seed)
 
     class Late(MemoryLink):
@@ -90,7 +90,7 @@ def test_a_grader_that_is_held_up_is_never_certain_of_a_right_server_s_fault(lab
     walked = "walk", failure_of(known.get(lab).lab.walk, RIGHT, seed, Late)
     found = [*failures(lab, RIGHT, seed, Late), walked]
     final = [(name, failed) for name, failed in found if is_final(failed)]
-    assert not final, told(final)
+    assert not final, summary(final)
 
 
 @pytest.mark.parametrize(
@@ -153,7 +153,7 @@ def test_a_grader_that_is_held_up_is_never_certain_of_a_right_server_s_fault(lab
 )
 def test_a_bug_of_elections_fails_its_check_alone(old, new, check, is_harmful):
     found = failures(6, core((old, new)))
-    assert {name for name, _ in found} == {check}, told(found)
+    assert {name for name, _ in found} == {check}, summary(found)
     assert any(isinstance(failed, Unsafe) for _, failed in found) == is_harmful
 
 
@@ -220,7 +220,7 @@ def test_a_role_that_never_ends_can_be_excused_in_every_check_of_the_log(old, ro
     assert found.pop(ELECTIONS) and found
     for failed in found.values():
         excuses = failed._labtools_notes.set_up_by or ()
-        assert ELECTIONS in excuses, told(found.items())
+        assert ELECTIONS in excuses, summary(found.items())
 
 
 def test_a_wrong_refusal_is_left_to_the_check_of_r7_if_going_back_repairs_the_log():

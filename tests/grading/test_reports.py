@@ -1,4 +1,4 @@
-"""What the reports say, and to whom."""
+"""What the student's and the teacher's reports say."""
 
 import json
 from pathlib import Path

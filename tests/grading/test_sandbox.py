@@ -63,7 +63,7 @@ sys.exit(os.environ.get("SECRET", "nothing"))
 def before(request):
     before, trial = SETTINGS[request.param]
     if subprocess.run(["env", *before, *trial], capture_output=True).returncode:
-        pytest.skip(f"this machine cannot play the setting: {request.param}")
+        pytest.skip(f"this machine cannot provide the setting: {request.param}")
     return before
 
 

@@ -80,7 +80,7 @@ def graded(tmp_path):
         ({"rule": [SET_UP], "rule1": [OWN], "basic": [OWN]}, "failed", "own"),
     ],
 )
-def test_the_gravest_scenario_decides(graded, outcomes, status, expected):
+def test_the_most_severe_scenario_decides(graded, outcomes, status, expected):
     result = graded(ByScenario(**outcomes)).results[-1]
     assert (result.status, result.expected) == (status, expected)
 
@@ -131,7 +131,7 @@ def test_a_set_up_does_no_harm_and_the_innermost_names_its_excuses():
 
 
 @pytest.mark.parametrize("most, shown, failed", [(0, 3, 3), (2, 3, 3), (1, 1, 2)])
-def test_a_table_counts_its_rows_and_shows_the_steps_of_the_gravest(most, shown, failed):
+def test_a_table_counts_its_rows_and_shows_the_steps_of_the_most_severe(most, shown, failed):
     scene = empty_scene()
     count = RowCount()
     scene.known = lambda kind: count

@@ -149,12 +149,14 @@ def test_a_check_that_cannot_observe_does_not_pass(scene):
     )
 
 
-@pytest.mark.parametrize("obeys", [True, False])
-def test_the_gate_notices_a_port_that_it_has_not_given(scene, job, obeys):
-    server = start(scene, "server", LISTENS, scene.port(5555) if obeys else 0)
-    assert (scene.wait_for_port(server, scene.port(5555), "a port") == {scene.port(5555)}) == obeys
+@pytest.mark.parametrize("uses_port", [True, False])
+def test_the_gate_notices_a_port_that_it_has_not_given(scene, job, uses_port):
+    port = scene.port(5555)
+    server = start(scene, "server", LISTENS, port if uses_port else 0)
+    listening = scene.wait_for_port(server, port, "a port")
+    assert (listening == {port}) == uses_port
     server.stop()
-    assert job.findings.fixed_port != obeys
+    assert job.findings.fixed_port != uses_port
 
 
 @pytest.mark.parametrize("has_proc", {ports.HAS_PROC, False})

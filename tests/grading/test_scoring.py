@@ -46,10 +46,10 @@ def tallied(outcomes, **rows):
     labs = []
     for order in itertools.permutations(tests):
         tally = WalkTally(CHECKS, tests)
-        told = []
+        final = []
         for test in order:
-            told += tally.add(test, replace(outcomes[test.test]))
-        assert len(told) == len(tests)
+            final += tally.add(test, replace(outcomes[test.test]))
+        assert len(final) == len(tests)
         labs.append(results.LabResult(1, "", "", [tally.results[name] for name in outcomes]))
     assert all(lab == labs[0] for lab in labs)
     return labs[0]
@@ -196,7 +196,7 @@ def crash(place="server.py, line 7", has_held=True):
         (crash("elsewhere"), crash(), ["save", "find"]),
     ],
 )
-def test_one_crash_costs_the_dearest_check_and_those_whose_rules_never_held(save, find, lost):
+def test_one_crash_costs_the_most_valuable_check_and_those_whose_rules_never_held(save, find, lost):
     outcomes = {"save": save, "find": replace(find, excusable=False)}
     lab = tallied(outcomes, find=row("find", points=30))
     assert [result.test.test for result in lab.results if not result.score] == lost

@@ -90,7 +90,7 @@ def test_a_failure_shows_the_faults_and_its_own_key_up_to_the_wrong_answer():
     assert raised.value.steps == list(map(str, own))
 
 
-def test_a_wrong_answer_after_an_unplanned_retry_accuses_nobody():
+def test_a_wrong_answer_after_an_unplanned_retry_blames_no_server():
     with pytest.raises(Spoiled):
         store_with(swap(1, None, "a", False, tries=2)).judge("k", "a rule", "a harm")
 

@@ -138,7 +138,7 @@ def test_a_bug_costs_the_check_of_its_rule(monkeypatch, name, edit, is_harmful):
     ],
 )
 def test_a_stall_is_one_that_the_duplicates_have_caused(monkeypatch, edit, stalls):
-    """The second bug stalls only a transfer beside others, and so only the row of the first."""
+    """The bug `forgets` stalls only concurrent transfers: the test case that `edit` also fails."""
     forgets = OPENS, f"{OPENS} or len(sessions) > 2 and sessions[client].next_seqno == 3"
     edits = [edit, forgets] if stalls else [edit]
     failed = failure_of(monkeypatch, "files_survive_a_bad_network", *edits)
@@ -170,7 +170,7 @@ def test_a_file_that_may_still_be_written_is_not_corrupt(
     assert isinstance(caught.value, Unsafe) == is_corrupt
 
 
-def test_a_session_that_a_busy_grader_has_let_run_out_accuses_no_server(monkeypatch):
+def test_a_session_that_a_busy_grader_has_let_expire_blames_no_server(monkeypatch):
     def scenario(scene):
         client = FakeClient(Server(scene))
         client.send(START)
