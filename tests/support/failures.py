@@ -1,7 +1,7 @@
 """A plugin of pytest that ends every hang, and closes a failed run with the command to repeat it.
 
 At a test's time limit, pytest-timeout raises an exception in it, so that its fixtures clean up. But
-a test can hang on, as when it then joins a thread that is stuck. Such a test ends its whole worker
+a test can still hang, as when it then joins a stuck thread. Such a test ends its whole worker
 a little later; xdist reports it as failed, and starts another worker for the remaining tests.
 Without workers it ends pytest, and without pytest-timeout there is no limit.
 """

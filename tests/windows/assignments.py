@@ -102,13 +102,13 @@ def lab6(serve, use, folder):
     for server, port in zip(servers, ports, strict=True):
         server.expect(f"^The server starts at 127.0.0.1:{port}\nI am a follower. Term: 0$")
     client = raft_client(use, ports[0])
-    insist(client, "setval city Казань", "True")
-    first = int(insist(client, "getleader", r"(\d) 127\.0\.0\.1:\d+")[1])
+    retry(client, "setval city Казань", "True")
+    first = int(retry(client, "getleader", r"(\d) 127\.0\.0\.1:\d+")[1])
     client.write(f"connect 127.0.0.1 {ports[first]}\nsuspend 60\n")
     servers[first].expect("^Sleeping for 60 seconds$")
     client.send(f"connect 127.0.0.1 {ports[first - 1]}")
-    insist(client, "getleader", rf"[^{first}] 127\.0\.0\.1:\d+")
-    insist(client, "getval city", "Казань")
+    retry(client, "getleader", rf"[^{first}] 127\.0\.0\.1:\d+")
+    retry(client, "getval city", "Казань")
     stop(client, *servers)
     assert client.lines[-1] == "The client ends"
 
@@ -128,8 +128,8 @@ def raft_client(start, port):
     return client
 
 
-def insist(client, command, wanted):
-    """Repeat a command until its answer matches, since an election may be under way."""
+def retry(client, command, wanted):
+    """Repeat a command until its answer matches, since an election may be in progress."""
 
     def ask():
         client.send(command)

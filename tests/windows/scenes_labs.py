@@ -4,7 +4,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
-from tests.windows.assignments import ASSIGNMENTS, insist, raft_client, stop, write_config
+from tests.windows.assignments import ASSIGNMENTS, raft_client, retry, stop, write_config
 
 SCRIPTS = [
     path.relative_to(ROOT).as_posix()
@@ -53,12 +53,12 @@ def test_lab6_has_its_values_after_all_servers_were_killed(spawn, tmp_path):
     servers = [start(id) for id in range(3)]
     client = raft_client(spawn, ports[0])
     for k in range(20):
-        insist(client, f"setval key{k} value{k}", "True")
+        retry(client, f"setval key{k} value{k}", "True")
     for server in servers:
         server.kill()
     servers = [start(id) for id in range(3)]
     terms = [int(server.expect(r"Term: (\d+)")[1]) for server in servers]
     assert sorted(terms)[1] > 0
     for k in range(20):
-        insist(client, f"getval key{k}", f"value{k}")
+        retry(client, f"getval key{k}", f"value{k}")
     stop(*servers)
