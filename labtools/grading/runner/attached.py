@@ -60,8 +60,11 @@ def _listening() -> set[int]:
 def _owner(port: int, home: Path) -> psutil.Process | None:
     """Return the process that listens on a port. It may get killed, so it must run in `home`."""
     kind = socket.SOCK_STREAM if port in ports.listening_ports() else socket.SOCK_DGRAM
-    near = (it for it in psutil.process_iter(["cwd"]) if home in Path(it.info["cwd"] or "").parents)
-    return next((it for it in near if port in ports.of_processes([it], kind)), None)
+    for process in psutil.process_iter(["cwd"]):
+        runs_in_home = home in Path(process.info["cwd"] or "").parents
+        if runs_in_home and port in ports.of_processes([process], kind):
+            return process
+    return None
 
 
 class _Server(Program):
@@ -89,7 +92,8 @@ class _Server(Program):
 
     def press_ctrl_c(self) -> None:
         self.scene.note_step(f"press Ctrl-C in the {self.role}")
-        self.interrupted = bool(self._own())
+        self._own()  # Without the process, the check could not see whether it ends.
+        self.interrupted = True
         self.scene._say(_CTRL_C)
         wait(lambda: not self.running, self, idle=ANSWER_TIME)
 
@@ -115,7 +119,8 @@ class _Server(Program):
     def pause(self, *args: object) -> NoReturn:
         raise Unobservable("it freezes the server or types into it, which only your debugger can")
 
-    expect, type = _refuse, pause  # type: ignore[assignment]
+    expect = _refuse
+    type = pause  # type: ignore[assignment]
     out = property(_refuse)
 
 
@@ -128,8 +133,10 @@ class _Scene(Scene):
         lab = judge.lab_of(job)
         launchers = lab.recipe.launchers if lab.recipe else None
         super().__init__(Sandbox(job), job, lab.lab.programs, launchers)
-        self._say, self._told = say, ""
-        self._has_asked = self._has_enter = False  # in this step
+        self._say = say
+        self._told = ""
+        self._has_asked = False  # in this step
+        self._has_enter = False  # the student has pressed Enter since the question
         threading.Thread(target=self._read_keys, daemon=True).start()
 
     def _read_keys(self) -> None:
@@ -159,13 +166,7 @@ class _Scene(Scene):
         if role == "client":
             return super().start(role, *args, lane=lane, folder=folder)
         self.tell_answer()
-        servers = [it for it in self.programs if isinstance(it, _Server)]
-        if any(it.lane != lane and it.running for it in servers):  # The usual run ended before.
-            raise Unobservable("it now needs a second server beside yours")
-        if old := {it.served for it in servers} & _listening():
-            self._await_end(
-                old, f"Stop your {role}, by force if need be: the check needs a new one."
-            )
+        self._await_earlier_servers(role, lane)
         if taken := set(self._job.ports) & _listening():
             raise Unobservable(f"the lab needs port {min(taken)}: end the program that uses it")
         free = {*self._ports.values(), *self._job.ports} - _listening()
@@ -175,16 +176,29 @@ class _Scene(Scene):
         process = self.sandbox.start(["-c", "import sys; sys.stdin.read()"], self.folder)
         server = _Server(self, role, f"the {role}", lane or self._lane(role), process)
         self.programs.append(server)
-        self._has_asked, self._has_enter = True, False
+        self._has_asked = True
+        self._has_enter = False
         while not (served := free & _listening()):
             require(not self._has_enter, f"the {role} listens on the check's port", "it does not")
             time.sleep(_LOOK)
-        server.served, server.owner = min(served), _owner(min(served), self.sandbox.home.resolve())
+        server.served = min(served)
+        server.owner = _owner(min(served), self.sandbox.home.resolve())
         if not server.owner:
             self._say(f"Your {role} does not seem to run in that directory. Steps may fail for it.")
         self.trace.add("start", server.lane, role)
         self.tried.append(f"your {role} listens on port {server.served}")
         return server
+
+    def _await_earlier_servers(self, role: str, lane: str) -> None:
+        """Have the student stop the server that a new one replaces; only one can be attached."""
+        servers = [program for program in self.programs if isinstance(program, _Server)]
+        # The usual run had ended before it needed a second one.
+        if any(server.lane != lane and server.running for server in servers):
+            raise Unobservable("it now needs a second server beside yours")
+        old_ports = {server.served for server in servers} & _listening()
+        if old_ports:
+            request = f"Stop your {role}, by force if need be: the check needs a new one."
+            self._await_end(old_ports, request)
 
     def _await_end(self, served: set[int], request: str) -> None:
         self._say(f"\n{request}")
@@ -196,7 +210,8 @@ class _Scene(Scene):
         own = Path(self._job.folder) / cwd.relative_to(folder)
         if launcher[0].endswith(".py"):  # The breakpoints are in the student's own file.
             original = self.folder / cwd.relative_to(folder)
-            if any(it.read_bytes() != (cwd / it.name).read_bytes() for it in original.glob("*.py")):
+            scripts = original.glob("*.py")
+            if any(path.read_bytes() != (cwd / path.name).read_bytes() for path in scripts):
                 own = cwd  # Only this copy has the check's port in place of a fixed one.
             launcher = ["python", str(own / launcher[0])]
             self._add_stubs(cwd, own)
@@ -208,7 +223,8 @@ class _Scene(Scene):
                 return path.suffix == ".py"
             return path.suffix != ".py" and path.read_bytes() != (own / path.name).read_bytes()
 
-        if made := sorted(path.name for path in cwd.iterdir() if path.is_file() and differs(path)):
+        made = sorted(path.name for path in cwd.iterdir() if path.is_file() and differs(path))
+        if made:
             self._say(
                 f"That directory has the check's {', '.join(made)}. If your {role} looks for a"
                 " file beside its script instead, copy it there first."
@@ -228,9 +244,12 @@ class _Scene(Scene):
         super().begin_again(why)
 
     def _begin_step(self, step: str) -> None:
-        if (line := f"  {len(self.tried) + 1}. {step}") != self._told:  # A check may poll.
+        line = f"  {len(self.tried) + 1}. {step}"
+        if line != self._told:  # A check may poll.
             self.tell_answer()
-            self._told, self._has_asked, self._has_enter = line, False, False
+            self._told = line
+            self._has_asked = False
+            self._has_enter = False
             self._say(line)
 
     def tell_answer(self) -> None:

@@ -19,7 +19,8 @@ from pathlib import Path
 import psutil
 
 # Checks at a time. On Windows, starting a process and looking at ports cost far more.
-LEAST_PER_CORE, MOST_PER_CORE = (1, 1) if sys.platform == "win32" else (2, 8)
+LEAST_PER_CORE = 1 if sys.platform == "win32" else 2
+MOST_PER_CORE = 1 if sys.platform == "win32" else 8
 MEMORY_PER_TEST = 200 << 20  # bytes
 _OWN_MEMORY = 100 << 20  # bytes that the grader itself takes of a container's limit
 _MEMORY_LIMITS = (  # of a container, in versions 2 and 1 of Linux's control groups
@@ -27,7 +28,8 @@ _MEMORY_LIMITS = (  # of a container, in versions 2 and 1 of Linux's control gro
     Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"),
 )
 INTERVAL = 0.1  # s between two looks at the processors
-_SAMPLE, _SAMPLES = 1.0, 600  # s between two looks at other processes, and how many are kept
+_SAMPLE_INTERVAL = 1.0  # s between two samples of the load of other processes
+_SAMPLES_KEPT = 600
 _BUSY_SHARE = 0.15  # of all processors; beside the checks, spinning processes may get only 0.25
 
 
@@ -61,8 +63,11 @@ def idle_cores() -> int:
 
 def times_of_others() -> dict[int, float]:
     """Return the processor time of each process outside the grader. Id 0 has what a host stole."""
-    times, own = {0: getattr(psutil.cpu_times(), "steal", 0.0)}, psutil.Process()
-    for pid in set(psutil.pids()) - {0, own.pid, *(it.pid for it in own.children(recursive=True))}:
+    times = {0: getattr(psutil.cpu_times(), "steal", 0.0)}
+    grader = psutil.Process()
+    all_pids = set(psutil.pids())
+    descendants = {child.pid for child in grader.children(recursive=True)}
+    for pid in all_pids - {0, grader.pid, *descendants}:
         with contextlib.suppress(psutil.Error):
             times[pid] = sum(psutil.Process(pid).cpu_times()[:2])
     return times
@@ -72,19 +77,24 @@ class OtherLoad:
     """Watches what other processes take, since the checks by themselves fill the processors."""
 
     def __init__(self, closed: threading.Event) -> None:
-        self._shares: deque[tuple[float, float]] = deque(maxlen=_SAMPLES)  # each with its time
+        self._shares: deque[tuple[float, float]] = deque(maxlen=_SAMPLES_KEPT)  # (time, share)
         threading.Thread(target=self._watch, args=[closed], daemon=True).start()
 
     def _watch(self, closed: threading.Event) -> None:
-        began, before = time.monotonic(), times_of_others()
-        while not closed.wait(_SAMPLE):
-            now, times = time.monotonic(), times_of_others()
+        began = time.monotonic()
+        before = times_of_others()
+        while not closed.wait(_SAMPLE_INTERVAL):
+            now = time.monotonic()
+            times = times_of_others()
             taken = sum(max(times[pid] - before.get(pid, 0), 0) for pid in times)
-            self._shares.append((now, taken / (now - began) / (os.cpu_count() or 1)))
-            began, before = now, times
+            share = taken / (now - began) / (os.cpu_count() or 1)
+            self._shares.append((now, share))
+            began = now
+            before = times
 
     def is_high_since(self, begun: float) -> bool:
-        shares = [share for at, share in self._shares.copy() if at > begun - 2 * _SAMPLE]
+        since = begun - 2 * _SAMPLE_INTERVAL
+        shares = [share for sampled_at, share in self._shares.copy() if sampled_at > since]
         return statistics.fmean(shares or [0]) > _BUSY_SHARE
 
 

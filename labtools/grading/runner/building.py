@@ -35,7 +35,8 @@ def clean(folder: Path, recipe: Recipe) -> None:
         return
     started = {folder / words[-1] for words in recipe.launchers.values()}
     products = started - {folder / name for name in recipe.files}
-    for path in [path for path in folder.rglob("*") if not is_library(path.relative_to(folder))]:
+    paths = [path for path in folder.rglob("*") if not is_library(path.relative_to(folder))]
+    for path in paths:
         if path.is_file() and (path in products or languages.is_compiled(path)):
             path.unlink()
 
@@ -43,9 +44,10 @@ def clean(folder: Path, recipe: Recipe) -> None:
 def install(folder: Path, recipe: Recipe, job: Job) -> None:
     """Add what the build has made to a copy, and let the files that commands start be run."""
     for name, (mode, data) in job.findings.built.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(zlib.decompress(base64.b64decode(data)))
-        (folder / name).chmod(mode)
+        path = folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(zlib.decompress(base64.b64decode(data)))
+        path.chmod(mode)
     for word in recipe.first_words(job.arguments.values()):
         path = (folder / word).resolve()
         if path.is_file() and path.is_relative_to(folder.resolve()):
@@ -101,7 +103,8 @@ def _shell(scene: Scene, line: str, seconds: float) -> Program:
 def _try_tool(scene: Scene, tool: str) -> None:
     """Raise Unobservable unless programs can run a tool."""
     tried = _shell(scene, f"{tool} --version", _TOOL_TIME)
-    status, path = tried.process.returncode, shutil.which(tool)
+    status = tried.process.returncode
+    path = shutil.which(tool)
     if not path and (status in NOT_RUNNABLE or _SHELL[0] == "cmd"):
         raise Unobservable(f"the lab needs {tool}, which is not installed here, or not in PATH")
     # Some tools know no --version, and fail outside of the sandbox too.
@@ -118,11 +121,14 @@ def _works_outside(path: str) -> bool:
 
 
 def _judge(program: Program) -> None:
-    if not (status := program.process.returncode):
+    status = program.process.returncode
+    if not status:
         return
     said = "\n".join([program.out, *program.out_stream.traceback])
     # A Makefile names tools of its own, and make reports the shell's status as "Error 127".
-    if (lacking := _NO_TOOL.search(said)) and (status == 127 or "] Error 127" in said):
+    is_not_found = status == 127 or "] Error 127" in said
+    lacking = _NO_TOOL.search(said)
+    if lacking and is_not_found:
         raise Unobservable(f"the build needs {lacking[1]}, which programs cannot run here")
     seen = _excerpt(said) or f"it printed nothing, and ended with status {status}"
     raise Failed("a build without errors", seen, certain=True)
@@ -131,8 +137,8 @@ def _judge(program: Program) -> None:
 def _excerpt(output: str) -> str:
     """Return a compiler's output from its first error on, since that often causes the others."""
     lines = [line[:200] for line in output.splitlines() if line.strip()]
-    first = next((n for n, line in enumerate(lines) if _ERROR.search(line)), len(lines))
-    begin = max(0, min(first - 1, len(lines) - _SHOWN))
+    first_error = next((i for i, line in enumerate(lines) if _ERROR.search(line)), len(lines))
+    begin = max(0, min(first_error - 1, len(lines) - _SHOWN))
     shown = lines[begin : begin + _SHOWN]
     if left := len(lines) - len(shown):
         shown.append(f"({left} more lines)")
@@ -141,18 +147,22 @@ def _excerpt(output: str) -> str:
 
 def _states(top: Path) -> dict[Path, tuple[int, int, int]]:
     """Return what tells a change of each file. A link that the build has made may lead anywhere."""
-    files = (p for p in top.rglob("*") if p.is_file() and p.resolve().is_relative_to(top))
-    return {p: ((s := p.stat()).st_mtime_ns, s.st_size, s.st_mode) for p in files}
+    states = {}
+    for path in top.rglob("*"):
+        if path.is_file() and path.resolve().is_relative_to(top):
+            stat = path.stat()
+            states[path] = (stat.st_mtime_ns, stat.st_size, stat.st_mode)
+    return states
 
 
 def _packed(top: Path, paths: Collection[Path]) -> dict[str, tuple[int, str]]:
     if sum(path.stat().st_size for path in paths) > MAX_COPY:
         seen = f"it has made more than {MAX_COPY >> 20} MB of files"
         raise Failed("a build that keeps within the limits", seen, certain=True)
-    return {
-        path.relative_to(top).as_posix(): (
-            0o755 if path.stat().st_mode & 0o100 else 0o644,
-            base64.b64encode(zlib.compress(path.read_bytes(), 1)).decode(),
-        )
-        for path in paths
-    }
+    packed = {}
+    for path in paths:
+        name = path.relative_to(top).as_posix()
+        mode = 0o755 if path.stat().st_mode & 0o100 else 0o644
+        compressed = zlib.compress(path.read_bytes(), 1)
+        packed[name] = (mode, base64.b64encode(compressed).decode())
+    return packed

@@ -17,7 +17,7 @@ def explain(failure: Outcome, programs: list[Program]) -> None:
     """Add the open gaps and the crashes of programs to a failure."""
     programs = [program for program in programs if not program.stopped]
     if programs:
-        wait(lambda: any(p.crashed or GAP.search(p.err) for p in programs), timeout=_DYING_TIME)
+        wait(lambda: any(map(_shows_a_cause, programs)), timeout=_DYING_TIME)
     for program in programs:
         tail = program.tail()
         if gap := GAP.search(program.err):
@@ -26,7 +26,8 @@ def explain(failure: Outcome, programs: list[Program]) -> None:
             continue
         if not program.crashed:
             continue
-        failure.failure.kind, failure.failure.error = Kind.CRASH, program.out_stream._error
+        failure.failure.kind = Kind.CRASH
+        failure.failure.error = program.out_stream._error
         if tail not in failure.seen and program.out_stream.last_lines():
             failure.seen += f"\n{tail}"
         if signal := program.fatal_signal:
@@ -34,6 +35,12 @@ def explain(failure: Outcome, programs: list[Program]) -> None:
             failure.certain |= any(name in signal for name in _OWN_FAULTS)
             failure.delayed &= not failure.certain
         elif program.process.returncode in NOT_RUNNABLE and failure.status == "failed":
-            failure.status, failure.certain = "unjudged", True
+            failure.status = "unjudged"
+            failure.certain = True
             failure.seen = f"{UNOBSERVED}: a tool or a library is missing here\n{tail}"
             return
+
+
+def _shows_a_cause(program: Program) -> bool:
+    """Tell whether a program has crashed, or has reached an open gap."""
+    return bool(program.crashed or GAP.search(program.err))

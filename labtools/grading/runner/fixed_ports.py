@@ -29,18 +29,22 @@ def run(
         while not _lock(file) and not is_stopped():
             time.sleep(_INTERVAL)
         served = listening_ports() | listening_ports(socket.SOCK_DGRAM)
-        if taken := [port for port in ports if port in served]:
+        taken = [port for port in ports if port in served]
+        if taken:
             return _not_judged(taken[0])
-        lingering = [port for port in ports if not _can_bind(port)]
+        lingering = _unbindable(ports)
         outcome = attempt()
         # Only a program without SO_REUSEADDR has to wait for the connections of an earlier check.
-        if not lingering or not any(it.lacked_port for it in (outcome, *outcome.batch.values())):
+        lacked_port = any(part.lacked_port for part in (outcome, *outcome.batch.values()))
+        if not lingering or not lacked_port:
             return outcome
         deadline = time.monotonic() + _LINGER_TIME
-        while (taken := [port for port in ports if not _can_bind(port)]) and not is_stopped():
+        lingering = _unbindable(ports)
+        while lingering and not is_stopped():
             if time.monotonic() > deadline:
-                return _not_judged(taken[0])
+                return _not_judged(lingering[0])
             time.sleep(_INTERVAL)
+            lingering = _unbindable(ports)
         return attempt()
 
 
@@ -55,6 +59,10 @@ def _lock(file: BinaryIO) -> bool:
     except OSError:
         return False
     return True
+
+
+def _unbindable(ports: Sequence[int]) -> list[int]:
+    return [port for port in ports if not _can_bind(port)]
 
 
 def _can_bind(port: int) -> bool:

@@ -70,7 +70,8 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
             return probe(SANDBOXES[job.isolation](job))
         lab = lab_of(job)
         launchers = lab.recipe.launchers if lab.recipe else None
-        with Scene(SANDBOXES[job.isolation](job), job, lab.lab.programs, launchers) as scene:
+        box = SANDBOXES[job.isolation](job)
+        with Scene(box, job, lab.lab.programs, launchers) as scene:
             return observe(scene, job, tell)
     except Exception as error:
         seen = f"a fault of the grader or of its machine: {error!r}"
@@ -84,10 +85,10 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
 def probe(box: Sandbox) -> Outcome:
     """See whether Python starts in a sandbox."""
     box.seal()
-    out, err = box.start(["-c", "import sitecustomize; print('up')"], box.home).communicate()
-    return Outcome(
-        "passed" if out.strip() == b"up" else "failed", seen=err.decode(errors="replace")
-    )
+    process = box.start(["-c", "import sitecustomize; print('up')"], box.home)
+    out, err = process.communicate()
+    status = "passed" if out.strip() == b"up" else "failed"
+    return Outcome(status, seen=err.decode(errors="replace"))
 
 
 def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
@@ -95,10 +96,16 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
     lab = lab_of(job)
     scene.exceptions_are_final = lab.lab.exceptions_are_final
     _lay_out(scene, job, lab)
-    leads = Leads(scene, job, lab, lambda it: tell and tell(with_leads(_outcome_of(scene, it), it)))
+
+    def tell_failure(failure: Failed) -> None:
+        if tell:
+            tell(with_leads(_outcome_of(scene, failure), failure))
+
+    leads = Leads(scene, job, lab, tell_failure)
     scene.sandbox.seal()
     delays = Delays()
-    if job.test == BUILD and (recipe := lab.recipe):
+    recipe = lab.recipe
+    if job.test == BUILD and recipe:
         outcome = _observed(scene, job, lambda _: building.build(scene, recipe, job), delays)
         return replace(outcome, findings=job.findings, trace=[])
     if job.test == GATE:
@@ -109,31 +116,40 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
         return _observed(scene, job, lab.lab.walk, delays)
     outcomes = {}
     for name in job.batch or [job.test]:
-        scene.counts.clear()
-        scene.known(RowCount).clear()
-        scene.steps.forget_spans()  # The check before may be a hidden one.
-        scene.is_in_doubt = False
-        scene._missed.clear()
-        tested_before = tested.count()
-        steps = lab.checks[name].steps(job.scenario)
-        outcome = outcomes[name] = _observed(scene, job, steps, delays, leads)
-        outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
-        outcome.counts = {name: dict(scene.counts)}
-        outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
-        if outcome.status == "passed" and tested.count() == tested_before:
-            outcome.left_out_for = sorted(scene._missed)
-        outcome.servers = scene._most_servers
-        unknown = set(outcome.failure.set_up_by or ()) - lab.checks.keys()
-        if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.
-            raise ValueError(f"the set-up of {name} names {min(unknown)}, which is no check")
-        _judge_history(scene, lab, name, outcome, leads)
-        leads.add()
+        outcome = _observe_check(scene, job, lab, name, delays, leads)
+        outcomes[name] = outcome
         if job.batch and tell:
             tell(Outcome("passed", batch={name: outcome}))
         if job.batch and outcome.status != "passed":
             scene.stop_programs()  # The next check must not inherit what has gone wrong.
             scene.tried.clear()
     return Outcome("passed", batch=outcomes) if job.batch else outcomes[job.test]
+
+
+def _observe_check(
+    scene: Scene, job: Job, lab: known.KnownLab, name: str, delays: Delays, leads: Leads
+) -> Outcome:
+    """Run one check in a scene that earlier checks may have used, and judge the invariants."""
+    scene.counts.clear()
+    scene.known(RowCount).clear()
+    scene.steps.forget_spans()  # The check before may be a hidden one.
+    scene.is_in_doubt = False
+    scene._missed.clear()
+    tested_before = tested.count()
+    steps = lab.checks[name].steps(job.scenario)
+    outcome = _observed(scene, job, steps, delays, leads)
+    outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
+    outcome.counts = {name: dict(scene.counts)}
+    outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
+    if outcome.status == "passed" and tested.count() == tested_before:
+        outcome.left_out_for = sorted(scene._missed)
+    outcome.servers = scene._most_servers
+    unknown = set(outcome.failure.set_up_by or ()) - lab.checks.keys()
+    if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.
+        raise ValueError(f"the set-up of {name} names {min(unknown)}, which is no check")
+    _judge_history(scene, lab, name, outcome, leads)
+    leads.add()
+    return outcome
 
 
 def _observed(
@@ -147,35 +163,43 @@ def _observed(
     outcome = verdict(scene, function, leads)
     outcome.seconds = round(time.monotonic() - begun, 1)
     if outcome.status not in LOST:
-        outcome.tried = [without_folders(scene, it) for it in scene.tried]
-    outcome.remarks, outcome.notes = list(scene.remarks), list(scene.notes)
+        outcome.tried = [without_folders(scene, step) for step in scene.tried]
+    outcome.remarks = list(scene.remarks)
+    outcome.notes = list(scene.notes)
     if scene.sandbox.overrun and outcome.status != "unsafe":
-        outcome.status, outcome.certain, outcome.excusable = "failed", True, False
+        outcome.status = "failed"
+        outcome.certain = True
+        outcome.excusable = False
         outcome.expected = "programs that keep within the limits"
         outcome.seen = f"they took {scene.sandbox.overrun} and were ended\n{outcome.seen}"
         outcome.trace = outcome.trace or scene.trace.events()
     if outcome.status in LOST:
-        pids = [program.pid for program in scene.programs if program.running]
-        is_late = delays.matter(pids)
-        outcome.starved = delays.starve(pids)
-        has_raised = any(program.has_own_error for program in scene.programs)
-        outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
-        outcome.delayed &= is_late and not has_raised
-        if lab_of(job).recipe:
-            crashes.explain(outcome, scene.programs)
-        seen = scene.with_exceptions(outcome.seen)
-        outcome.failure = outcome.failure.with_gaps(seen)
-        if scene.known(RowCount)["failed"] and outcome.failure.kind != Kind.GAP:
-            seen = outcome.seen  # A row has its own exceptions, and the later ones are not its.
-        if job.ports and outcome.failure.kind != Kind.GAP:
-            outcome.lacked_port = bool(
-                set(job.ports).difference(*map(Program.ports, scene.programs))
-            )
-        if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
-            seen = f"protoc says: {complaint.strip()}\n{seen}"
-            outcome.failure.kind = Kind.GAP if outcome.failure.gap else Kind.PROTO
-        outcome.seen = _OUTER_FRAMES.sub(r"\1", without_folders(scene, seen))
+        _add_circumstances(outcome, scene, job, delays)
     return outcome
+
+
+def _add_circumstances(outcome: Outcome, scene: Scene, job: Job, delays: Delays) -> None:
+    """Add to a failure what may have caused it: load, exceptions, open gaps, ports or protoc."""
+    pids = [program.pid for program in scene.programs if program.running]
+    is_late = delays.matter(pids)
+    outcome.starved = delays.starve(pids)
+    has_raised = any(program.has_own_error for program in scene.programs)
+    outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
+    outcome.delayed &= is_late and not has_raised
+    if lab_of(job).recipe:
+        crashes.explain(outcome, scene.programs)
+    seen = scene.with_exceptions(outcome.seen)
+    outcome.failure = outcome.failure.with_gaps(seen)
+    if scene.known(RowCount)["failed"] and outcome.failure.kind != Kind.GAP:
+        seen = outcome.seen  # A row has its own exceptions, and the later ones are not its.
+    if job.ports and outcome.failure.kind != Kind.GAP:
+        unserved = set(job.ports).difference(*map(Program.ports, scene.programs))
+        outcome.lacked_port = bool(unserved)
+    complaint = job.findings.protos.get("complaint")
+    if "_pb2" in seen and complaint:
+        seen = f"protoc says: {complaint.strip()}\n{seen}"
+        outcome.failure.kind = Kind.GAP if outcome.failure.gap else Kind.PROTO
+    outcome.seen = _OUTER_FRAMES.sub(r"\1", without_folders(scene, seen))
 
 
 def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
@@ -185,27 +209,36 @@ def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
         beside = Path()
         building.clean(scene.folder, lab.recipe)
     for name, path in lab.given_with_libraries.items():
-        (scene.folder / beside / name).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(path, scene.folder / beside / name)
-        scene.scripts |= {r: str(beside / name) for r, own in lab.scripts.items() if own == name}
+        copy = scene.folder / beside / name
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(path, copy)
+        roles = [role for role, script in lab.scripts.items() if script == name]
+        scene.scripts |= dict.fromkeys(roles, str(beside / name))
     if scene.sandbox.left_out:
         scene.remark(building.lacks(scene.sandbox.left_out))
     for remark in stray_imports.remove(sources(scene.folder)):
         scene.remark(remark)
-    for path in sources(scene.folder) if job.test == GATE else ():
-        for number in breakpoints(path):
-            place = f"{path.relative_to(scene.folder).as_posix()}:{number}"
-            scene.remark(f"The breakpoint() at {place} was ignored. To stop there, use --attach.")
+    if job.test == GATE:
+        _remark_on_breakpoints(scene)
     compile_protos(scene, job.findings)
     if lab.recipe:
         building.install(scene.folder, lab.recipe, job)
+
+
+def _remark_on_breakpoints(scene: Scene) -> None:
+    """Tell the student of each call of `breakpoint`, since a check ignores them."""
+    for path in sources(scene.folder):
+        for number in breakpoints(path):
+            place = f"{path.relative_to(scene.folder).as_posix()}:{number}"
+            scene.remark(f"The breakpoint() at {place} was ignored. To stop there, use --attach.")
 
 
 class _Watched(History):
     """A history that notes whether an invariant has found any of the records that it asks for."""
 
     def __init__(self, history: History) -> None:
-        self._history, self.has_shown = history, False
+        self._history = history
+        self.has_shown = False
 
     def of(self, kind: type[_Kind]) -> list[_Kind]:
         found = self._history.of(kind)
@@ -221,7 +254,8 @@ def _judge_history(
         for invariant in check.invariants:
             history = _Watched(scene.history)
             found = invariant(history)
-            rule, is_verdict = sentence_of(invariant), not isinstance(found, NothingToJudge)
+            rule = sentence_of(invariant)
+            is_verdict = not isinstance(found, NothingToJudge)
             has_judged = bool(found) or (is_verdict and history.has_shown)
             own.counts.setdefault(name, {})[rule] = int(has_judged)
             if is_verdict:
@@ -229,8 +263,10 @@ def _judge_history(
             if isinstance(found, Failed) and name not in own.violations:
                 found.may_be_late = False
                 outcome = _outcome_of(scene, found, leads)
-                outcome.status, outcome.certain = "unsafe", True
-                outcome.seconds, outcome.witness = own.seconds, test
+                outcome.status = "unsafe"
+                outcome.certain = True
+                outcome.seconds = own.seconds
+                outcome.witness = test
                 own.violations[name] = outcome
 
 
@@ -259,20 +295,30 @@ def verdict(
     except Found as found:
         return _outcome_of(scene, found.args[0], leads)
     except Failed as failure:
-        if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
+        if sys.platform == "win32" and _has_survived_ctrl_c(scene):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
             return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=True)
-        outcome = _outcome_of(scene, failure, leads)
-        others = [_outcome_of(scene, other, leads) for other in failure._labtools_notes.others]
-        # A violation is never tried again, so what load may have caused beside it does not count.
-        others = [it for it in others if it.certain or outcome.status != "unsafe"]
-        outcome.others = [replace(it, seen=without_folders(scene, it.seen)) for it in others]
-        outcome.certain &= all(it.certain for it in others)
-        return outcome
+        return _outcome_with_others(scene, failure, leads)
     except OSError:
         if not scene.sandbox.overrun:  # after that, no program can be started
             raise
     return Outcome("passed")
+
+
+def _has_survived_ctrl_c(scene: Scene) -> bool:
+    return any(program.interrupted and program.running for program in scene.programs)
+
+
+def _outcome_with_others(scene: Scene, failure: Failed, leads: Leads | None) -> Outcome:
+    """Return the outcome of a failure, with those of the check's other failures."""
+    outcome = _outcome_of(scene, failure, leads)
+    others = [_outcome_of(scene, other, leads) for other in failure._labtools_notes.others]
+    if outcome.status == "unsafe":
+        # A violation is never tried again, so what load may have caused beside it does not count.
+        others = [other for other in others if other.certain]
+    outcome.others = [replace(other, seen=without_folders(scene, other.seen)) for other in others]
+    outcome.certain &= all(other.certain for other in others)
+    return outcome
 
 
 def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Outcome:
@@ -281,14 +327,18 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
         event.text = without_folders(scene, event.text)
     notes = failure._labtools_notes
     # The checks of a batch may share a failure, whose programs are gone for the later ones.
-    if not notes.hung and (unanswered := stacks.unanswered(scene)):
-        notes.hung = unanswered[0].method.name
-    is_unsafe, (steps, spans) = isinstance(failure, Unsafe), steps_of(scene, failure)
+    if not notes.hung:
+        unanswered = stacks.unanswered(scene)
+        if unanswered:
+            notes.hung = unanswered[0].method.name
+    is_unsafe = isinstance(failure, Unsafe)
+    steps, spans = steps_of(scene, failure)
+    step_numbers = range(1, len(steps) + 1)
     data = Failure(
         harm=failure.harm,
         steps=[without_folders(scene, step) for step in steps],
         wrong_step=notes.wrong_step,
-        printed=[_printed(scene, spans.get(k + 1, Span())) for k in range(len(steps))],
+        printed=[_printed(scene, spans.get(number, Span())) for number in step_numbers],
         set_up_by=notes.set_up_by,
         causes=list(failure.causes),
         hung=notes.hung,
@@ -297,11 +347,12 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
         faults=list(failure.faults),
         has_held=failure.has_held,
     )
+    tried = [] if failure.steps else scene.tried
     outcome = Outcome(
         "unsafe" if is_unsafe else "failed",
         failure.expected,
         failure.seen,
-        [] if failure.steps else [without_folders(scene, step) for step in scene.tried],
+        [without_folders(scene, step) for step in tried],
         trace=trace,
         certain=is_unsafe or failure.certain,
         delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
@@ -327,7 +378,8 @@ def _printed(scene: Scene, span: Span) -> list[str]:
 
 def without_folders(scene: Scene, text: str) -> str:
     """Shorten the paths in the copies of any check, also the gate, to what the student knows."""
-    homes, sep = re.escape(str(scene.sandbox.home.parent)), re.escape(os.sep)
+    homes = re.escape(str(scene.sandbox.home.parent))
+    sep = re.escape(os.sep)
     return re.sub(rf"{homes}{sep}\w+{sep}\w+{sep}", "", text)
 
 

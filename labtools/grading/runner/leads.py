@@ -29,10 +29,13 @@ def with_leads(outcome: Outcome, failure: Failed) -> Outcome:
     own = outcome.failure
     found = failure._labtools_notes.examined or Failure()
     if own.kind in (Kind.WRONG, Kind.GAP):  # Otherwise the judge knows the cause already.
-        own.error, own.stacks, own.code = found.error, found.stacks, found.code
+        own.error = found.error
+        own.stacks = found.stacks
+        own.code = found.code
         own.wrong_step = own.wrong_step or found.wrong_step
     if own.kind == Kind.WRONG:
-        own.kind, own.untraced = found.kind or own.kind, found.untraced
+        own.kind = found.kind or own.kind
+        own.untraced = found.untraced
     return outcome
 
 
@@ -46,14 +49,19 @@ class Leads:
     def __init__(
         self, scene: Scene, job: Job, lab: KnownLab, tell: Callable[[Failed], object]
     ) -> None:
-        self._scene, self._job, self._tell = scene, job, tell
-        sources, self._lock = Sources(scene.folder, lab.given_with_libraries), threading.Lock()
-        self._stacks, self._log = Stacks(scene, sources), None
+        self._scene = scene
+        self._job = job
+        self._tell = tell
+        sources = Sources(scene.folder, lab.given_with_libraries)
+        self._lock = threading.Lock()
+        self._stacks = Stacks(scene, sources)
+        self._log = None
         self._is_python = ".py" in lab.suffixes
         self.failures: list[tuple[Failed, Outcome]] = []  # that `add` has yet to examine
         if job.is_traced:
             file = scene.enter_context(python.add_probe("tracer", scene.sandbox.environment))
-            self._log = LineLog(file, sources, {it.name for it in scene.services.methods})
+            rpcs = {method.name for method in scene.services.methods}
+            self._log = LineLog(file, sources, rpcs)
         scene._goes_on_after = self._go_on_after
 
     def add(self) -> None:
@@ -80,7 +88,8 @@ class Leads:
         notes = failure._labtools_notes
         if notes.examined or scene.is_attached:
             return notes.examined or Failure()
-        found = notes.examined = Failure(Kind.WRONG)
+        found = Failure(Kind.WRONG)
+        notes.examined = found
         is_wrong = notes.has_a_reply or isinstance(failure, Unsafe) or not failure.may_be_late
         has_waited = scene.steps.duration() > _WAIT and not is_wrong
         has_the_place = False
@@ -91,14 +100,23 @@ class Leads:
             elif crash := self._stacks.of_crash(failure.lane):
                 self._note_crash(crash, failure, found)
                 has_the_place = bool(found.stacks)
-            elif (owed := unanswered(scene, _WAIT)) or has_waited:
-                # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
-                found.stacks, has_the_place = self._stacks.of_threads(owed, failure.lane)
-                has_the_place |= any(it.interrupted and it.running for it in scene.programs)
-                found.kind = Kind.TIMEOUT
+            else:
+                has_the_place = self._note_timeout(failure, found, has_waited)
             if self._is_python and scene.programs and not has_the_place:
                 found.untraced = "no time"  # until the engine has traced it
         return found
+
+    def _note_timeout(self, failure: Failed, found: Failure, has_waited: bool) -> bool:
+        """Take the stacks if a step or a call has timed out; tell whether they show the cause."""
+        scene = self._scene
+        owed = unanswered(scene, _WAIT)
+        if not owed and not has_waited:
+            return False
+        # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
+        found.stacks, is_in_handler = self._stacks.of_threads(owed, failure.lane)
+        ignores_ctrl_c = any(program.interrupted and program.running for program in scene.programs)
+        found.kind = Kind.TIMEOUT
+        return is_in_handler or ignores_ctrl_c
 
     def _note_crash(self, crash: Crash, failure: Failed, found: Failure) -> None:
         steps, spans = steps_of(self._scene, failure)

@@ -30,7 +30,7 @@ class Frame:
 
     def result(self) -> "Row":
         """Return the row that gave its value, or else the last one. A `with` ends after that."""
-        results = (it for it in reversed(self.rows) if it.statement.text.startswith(_RESULT))
+        results = (row for row in reversed(self.rows) if row.statement.text.startswith(_RESULT))
         return next(results, self.rows[-1])
 
 
@@ -50,15 +50,22 @@ class Row:
 
 def before(runs: Runs, time: float) -> list[Row]:
     """Return the last row of each statement before a time, the latest first."""
-    places = ((rows, bisect.bisect_left(rows, time, key=_TIME)) for rows in runs.values())
-    return sorted((rows[place - 1] for rows, place in places if place), key=_TIME, reverse=True)
+    latest = []
+    for rows in runs.values():
+        place = bisect.bisect_left(rows, time, key=_TIME)
+        if place:
+            latest.append(rows[place - 1])
+    latest.sort(key=_TIME, reverse=True)
+    return latest
 
 
 class LineLog:
     """The rows of all programs. `rpcs` has the names of their RPCs."""
 
     def __init__(self, file: IO[bytes], sources: Sources, rpcs: set[str]) -> None:
-        self.sources, self.rpcs, self._file = sources, rpcs, file
+        self.sources = sources
+        self.rpcs = rpcs
+        self._file = file
         self.lanes = defaultdict[str, Runs](lambda: defaultdict(list))
         self.roots: list[Frame] = []
         self._frames: dict[str, Frame] = {}
@@ -69,27 +76,39 @@ class LineLog:
             with contextlib.suppress(ValueError):
                 time, number, file, lane, name, caller = line.decode().split("\t")
                 if statement := self.sources.at(file, int(number)):
-                    self._add(Row(float(time), statement, self._frame(lane, name, caller)))
+                    row = Row(float(time), statement, self._frame(lane, name, caller))
+                    self._add(row)
         return self._file.tell() < _MAX_LOG
 
     def _add(self, row: Row) -> None:
-        frame, statement = row.frame, row.statement
+        frame = row.frame
+        statement = row.statement
         if not frame.rows or frame.rows[-1].statement is not statement:  # It may have many lines.
-            for rows in frame.rows, frame.runs[statement], self.lanes[frame.lane][statement]:
-                rows.append(row)
+            frame.rows.append(row)
+            frame.runs[statement].append(row)
+            self.lanes[frame.lane][statement].append(row)
 
     def _frame(self, lane: str, name: str, caller: str) -> Frame:
         if name not in self._frames:
-            row = self._frames[caller].rows[-1] if caller in self._frames else None
-            self._frames[name] = Frame(lane, row)
-            (row.callees if row else self.roots).append(self._frames[name])
+            calling_row = self._frames[caller].rows[-1] if caller in self._frames else None
+            frame = Frame(lane, calling_row)
+            self._frames[name] = frame
+            if calling_row:
+                calling_row.callees.append(frame)
+            else:
+                self.roots.append(frame)
         return self._frames[name]
 
     def handler_of(self, row: Row) -> list[Frame]:
         """Return the frame in another program that has answered the RPC in a row, if it has one."""
-        names, lane = row.statement.names & self.rpcs, row.frame.lane
-        later = (it for it in self.roots if names and row.time < it.rows[0].time)
-        return next(([it] for it in later if it.lane != lane and self.rpc_of(it) in names), [])
+        names = row.statement.names & self.rpcs
+        if not names:
+            return []
+        for root in self.roots:
+            is_later = row.time < root.rows[0].time
+            if is_later and root.lane != row.frame.lane and self.rpc_of(root) in names:
+                return [root]
+        return []
 
     def requests(self, lane: str, rpc: str, time: float) -> list[Row]:
         """Return the row in which a lane has last named an RPC before a time, if any."""
@@ -98,11 +117,19 @@ class LineLog:
 
     def times_run(self, statement: Statement) -> int:
         """Return how often a program has run a statement. A short loop counts once."""
-        every = (runs.get(statement, ()) for runs in self.lanes.values())
-        return max(len({it.time // _MOMENT for it in rows}) for rows in every)
+        counts = []
+        for runs in self.lanes.values():
+            moments = {row.time // _MOMENT for row in runs.get(statement, ())}
+            counts.append(len(moments))
+        return max(counts)
 
     def rpc_of(self, root: Frame) -> str:
         """Return the RPC that a frame handles, perhaps as a decorator's wrapper."""
         name = root.rows[0].statement.function.name
-        inner = (self.rpc_of(it) for row in root.rows[:_WRAPPER] for it in row.callees[:1])
-        return name if name in self.rpcs else next(filter(None, inner), "")
+        if name in self.rpcs:
+            return name
+        for row in root.rows[:_WRAPPER]:
+            rpc = self.rpc_of(row.callees[0]) if row.callees else ""
+            if rpc:
+                return rpc
+        return ""

@@ -21,14 +21,18 @@ from labtools.grading.harness.verdicts import Failed
 from labtools.grading.runner.line_log import Frame, LineLog, Row, before
 from labtools.grading.runner.source import Function, Statement
 
-_MOST, _FEW = 40, 12  # statements in all, and lines on one screen
-_FUNCTIONS = 4  # on one screen
+_MAX_STATEMENTS = 40  # in all
+_SCREEN_LINES = 12
+_SCREEN_FUNCTIONS = 4
 _SENDS = re.compile(r"send.*|write.*")
 # Distances from the wrong step.
-_HOP, _OWN = 0.25, 1.0  # to a line before; to any line that the handler ran in the step
+_HOP = 0.25  # to a line before
+_OWN = 1.0  # to any line that the handler ran in the step
 _OTHER = 2.0  # to another program, thread or call that bears on the step
-_STEP, _OLD = 0.5, 4  # for each step since a write, up to so many
+_STEP = 0.5  # for each step since a write
+_MAX_STEPS = 4  # An older write is no further away.
 _LONG_AGO = 0.3  # s
+_Age = Callable[[Row], float]  # the distance that a row has by the step in which it ran
 
 
 class _Lead(NamedTuple):
@@ -41,12 +45,12 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
     """Return `Failure.code`."""
     steps, spans = steps_of(scene, failure)
     number = failure._labtools_notes.wrong_step or len(steps)
-    if not log.read() or not (span := spans.get(number)):
+    is_complete = log.read()
+    span = spans.get(number)
+    if not is_complete or not span:
         return []
     span = Span(span.began, min(span.ended, time.perf_counter()))
-    since = round(span.began - scene.trace._begun, 3)  # as the times of events are
-    during = (it for it in scene.trace.events() if it.time >= since)
-    suspect = failure.lane or next((it.lane for it in during if it.kind == "typed"), "")
+    suspect = _suspect(failure, scene, span)
     if scene.history.of(Call):
         starts = _of_calls(failure, steps[number - 1], span, scene, log)
     else:
@@ -54,92 +58,161 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
         if has_timed_out and not any(row.time > span.began for row in starts):
             starts = _last_rows(suspect, span, log) + starts
     starts.sort(key=lambda row: row.frame.lane != suspect)
-    if not (starts := starts or _last_rows(suspect, span, log)):
+    if not starts:
+        starts = _last_rows(suspect, span, log)
+    if not starts:
         return []
 
     def age(row: Row) -> float:
         step = step_at(row.time, spans)
-        return _STEP * (min(abs(number - step), _OLD) if step else _OLD)
+        steps_apart = min(abs(number - step), _MAX_STEPS) if step else _MAX_STEPS
+        return _STEP * steps_apart
 
+    leads = _search(starts, span, log, age)
+    few = _few(leads, log)
+    return _excerpts(leads, few, starts[0].statement.function, spans, number)
+
+
+def _suspect(failure: Failed, scene: Scene, span: Span) -> str:
+    """Return the lane that a failure names, or else the first one that was typed into since."""
+    since = round(span.began - scene.trace._begun, 3)  # as the times of events are
+    during = (event for event in scene.trace.events() if event.time >= since)
+    typed_into = (event.lane for event in during if event.kind == "typed")
+    return failure.lane or next(typed_into, "")
+
+
+def _search(starts: list[Row], span: Span, log: LineLog, age: _Age) -> list[_Lead]:
+    """Return the rows nearest to the starts, of which the first is in the wrong step's handler."""
     first, *others = starts
-    seeds = [_Lead(0, first), *(_Lead(_OTHER, row, "It also ran {}") for row in others)]
-    seeds += [
-        _Lead(_OWN, it) for it in before(first.frame.runs, span.ended) if it.time > span.began
-    ]
+    seeds = [_Lead(0, first)]
+    seeds += [_Lead(_OTHER, row, "It also ran {}") for row in others]
+    in_handler = before(first.frame.runs, span.ended)
+    seeds += [_Lead(_OWN, row) for row in in_handler if row.time > span.began]
     leads = _nearest(seeds, log, age)
-    if not any(age(it.row) for it in leads):  # No line leads to a write that was never made.
-        earlier = before(log.lanes[first.frame.lane], span.began)
-        earlier = [it for it in earlier if not it.statement.is_start]
-        seeds += [_Lead(_OTHER + age(it), it, "Before that, it ran {}") for it in earlier]
-        leads = _nearest(seeds, log, age)
-    few, handler, excerpts = _few(leads, log), first.statement.function, dict[Frame, Excerpt]()
-    for _, row, why in leads:
+    if any(age(lead.row) for lead in leads):
+        return leads
+    # No line leads to a write that was never made.
+    for row in before(log.lanes[first.frame.lane], span.began):
+        if not row.statement.is_start:
+            seeds.append(_Lead(_OTHER + age(row), row, "Before that, it ran {}"))
+    return _nearest(seeds, log, age)
+
+
+def _excerpts(
+    leads: list[_Lead], few: list[Row], handler: Function, spans: dict[int, Span], wrong_step: int
+) -> list[Excerpt]:
+    """Return an excerpt for each frame among the leads, with the numbers of its lines."""
+    excerpts = dict[Frame, Excerpt]()
+    for lead in leads:
+        row = lead.row
         if row.frame not in excerpts:
-            it = row.statement.function
-            why = why.format(it if it.file == handler.file else f"{it} in {it.file}")
-            step = step_at(row.time, spans)
-            step = 0 if why and step == number else step
-            head = [it.first] if not why and it.name != "<module>" else []
-            excerpts[row.frame] = Excerpt(it.file, it.first, [*it.text], why, step, head, head)
-        excerpt, numbers = excerpts[row.frame], row.statement.numbers
-        excerpt.lines = sorted({*excerpt.lines, *numbers})
-        excerpt.few = sorted({*excerpt.few, *(numbers if row in few else ())})
+            excerpts[row.frame] = _new_excerpt(lead, handler, spans, wrong_step)
+        excerpt = excerpts[row.frame]
+        excerpt.lines = sorted({*excerpt.lines, *row.statement.numbers})
+        if row in few:
+            excerpt.few = sorted({*excerpt.few, *row.statement.numbers})
     return list(excerpts.values())
 
 
-def _nearest(seeds: list[_Lead], log: LineLog, age: Callable[[Row], float]) -> list[_Lead]:
+def _new_excerpt(
+    lead: _Lead, handler: Function, spans: dict[int, Span], wrong_step: int
+) -> Excerpt:
+    """Return the excerpt for the function of a lead. Only a handler's shows its `def` line."""
+    function = lead.row.statement.function
+    name = str(function) if function.file == handler.file else f"{function} in {function.file}"
+    why = lead.why.format(name)
+    step = step_at(lead.row.time, spans)
+    if why and step == wrong_step:
+        step = 0
+    head = [function.first] if not why and function.name != "<module>" else []
+    text = list(function.text)
+    return Excerpt(function.file, function.first, text, why, step, lines=head, few=list(head))
+
+
+def _nearest(seeds: list[_Lead], log: LineLog, age: _Age) -> list[_Lead]:
     """Search back from the seeds. Of each function, keep one call, and one earlier write."""
-    ties, seen = itertools.count(), set[Statement]()
+    ties = itertools.count()
+    seen = set[Statement]()
     heap = sorted((seed.distance, next(ties), seed) for seed in seeds)
-    frames, leads = dict[object, Frame](), list[_Lead]()
-    while heap and len(leads) < _MOST:
-        distance, row, why = lead = heapq.heappop(heap)[2]
-        own, is_writer = row.statement, why.startswith("`") and age(row) > 0
-        if own in seen or frames.setdefault((own.function, is_writer), row.frame) != row.frame:
+    frames = dict[object, Frame]()
+    leads = list[_Lead]()
+    while heap and len(leads) < _MAX_STATEMENTS:
+        _, _, lead = heapq.heappop(heap)
+        distance, row, why = lead
+        statement = row.statement
+        is_writer = why.startswith("`") and age(row) > 0
+        if statement in seen:
             continue
-        seen.add(own)
-        # Of other functions, constants and plumbing tell nothing, and main() leads everywhere.
-        is_telling = own.weight > own.is_start and "__name__" not in own.names
-        if not why or (is_telling and not (row.frame is seeds[0].row.frame and age(row))):
+        kept_frame = frames.setdefault((statement.function, is_writer), row.frame)
+        if kept_frame is not row.frame:
+            continue
+        seen.add(statement)
+        is_in_handler = row.frame is seeds[0].row.frame
+        if not why or (_is_informative(statement) and not (is_in_handler and age(row))):
             leads.append(lead)
-        for it in () if why and own.is_start else _causes(row, why, log, age):
-            cause = _Lead(distance + it.distance, it.row, it.why or why)
-            heapq.heappush(heap, (cause.distance, next(ties), cause))
+        if why and statement.is_start:  # main() leads everywhere.
+            continue
+        for cause in _causes(row, why, log, age):
+            further = _Lead(distance + cause.distance, cause.row, cause.why or why)
+            heapq.heappush(heap, (further.distance, next(ties), further))
     return leads
 
 
-def _causes(row: Row, why: str, log: LineLog, age: Callable[[Row], float]) -> Iterator[_Lead]:
+def _is_informative(statement: Statement) -> bool:
+    """Tell whether a line of another function is worth showing; constants and plumbing are not."""
+    least_weight = 2 if statement.is_start else 1
+    return statement.weight >= least_weight and "__name__" not in statement.names
+
+
+def _causes(row: Row, why: str, log: LineLog, age: _Age) -> Iterator[_Lead]:
     """Yield what a row depends on: in its function, its caller, its callees, or any thread."""
-    own, caller = row.statement, row.frame.caller
-    for it in filter(None, [*before(row.frame.runs, row.time), caller]):
-        is_earlier_round = it is not caller and it.statement.loop and age(it) > age(row)
-        # Of what has set a loop up, keep what the handler's own lines use, such as a socket.
-        is_used = not why and own.names & it.statement.names - {"self"}
-        if not is_earlier_round and (it.time > row.time - _LONG_AGO or is_used):
-            yield _Lead(_HOP, it, f"{own.function} is called by {{}}" if it is caller else "")
-    is_idle_guard = why and len(row.frame.rows) == 1 and not own.text.startswith("return")
-    callees = *row.callees[-1:], *row.callees[:1], *log.handler_of(row)
-    for frame in () if is_idle_guard else callees:
-        yield _Lead(_HOP, frame.result(), f"{own.function} calls {{}}")
-    unwritten = set(own.reads)
-    for it in before(log.lanes[row.frame.lane], row.time):
-        if names := unwritten & it.statement.writes:
+    yield from _preceding(row, why, age)
+    statement = row.statement
+    is_idle_guard = why and len(row.frame.rows) == 1 and not statement.text.startswith("return")
+    callees = [*row.callees[-1:], *row.callees[:1], *log.handler_of(row)]
+    if not is_idle_guard:
+        for frame in callees:
+            yield _Lead(_HOP, frame.result(), f"{statement.function} calls {{}}")
+    unwritten = set(statement.reads)
+    for earlier in before(log.lanes[row.frame.lane], row.time):
+        if names := unwritten & earlier.statement.writes:
             unwritten -= names
-            yield _Lead(age(it), it, f"`{min(names)}` comes from {{}}")
+            yield _Lead(age(earlier), earlier, f"`{min(names)}` comes from {{}}")
+
+
+def _preceding(row: Row, why: str, age: _Age) -> Iterator[_Lead]:
+    """Yield the rows that ran before a row in its frame, and the row that called its function."""
+    statement = row.statement
+    caller = row.frame.caller
+    candidates = before(row.frame.runs, row.time)
+    if caller:
+        candidates.append(caller)
+    for earlier in candidates:
+        is_caller = earlier is caller
+        is_earlier_round = not is_caller and earlier.statement.loop and age(earlier) > age(row)
+        is_recent = earlier.time > row.time - _LONG_AGO
+        # Of what has set a loop up, keep what the handler's own lines use, such as a socket.
+        is_used = not why and (statement.names & earlier.statement.names) - {"self"}
+        if not is_earlier_round and (is_recent or is_used):
+            link = f"{statement.function} is called by {{}}" if is_caller else ""
+            yield _Lead(_HOP, earlier, link)
 
 
 def _few(leads: list[_Lead], log: LineLog) -> list[Row]:
     """Choose for one screen the rows that are near, compute something, and run seldom."""
 
     def rank(lead: _Lead) -> float:
-        own = lead.row.statement
-        return lead.distance - own.weight + own.is_start + math.log(log.times_run(own)) / 2
+        statement = lead.row.statement
+        for_set_up = 1 if statement.is_start else 0
+        for_repetition = math.log(log.times_run(statement)) / 2
+        return lead.distance - statement.weight + for_set_up + for_repetition
 
     few = [leads[0].row]
     for lead in sorted(leads[1:], key=rank):
         more = [*few, lead.row]
-        size = sum(len(it.statement.numbers) for it in more)
-        if size <= _FEW and len({it.frame for it in more}) <= _FUNCTIONS:
+        line_count = sum(len(row.statement.numbers) for row in more)
+        frames = {row.frame for row in more}
+        if line_count <= _SCREEN_LINES and len(frames) <= _SCREEN_FUNCTIONS:
             few = more
     return few
 
@@ -147,7 +220,8 @@ def _few(leads: list[_Lead], log: LineLog) -> list[Row]:
 def _last_rows(suspect: str, span: Span, log: LineLog) -> list[Row]:
     """Return the last row of each kind of thread."""
     last: dict[Function, Row] = {}
-    for lane in [suspect] if suspect in log.lanes else log.lanes:
+    lanes = [suspect] if suspect in log.lanes else list(log.lanes)
+    for lane in lanes:
         for row in before(log.lanes[lane], span.ended):
             last.setdefault(row.root.rows[0].statement.function, row)
     # A main thread beside others mostly waits for the next client.
@@ -156,50 +230,64 @@ def _last_rows(suspect: str, span: Span, log: LineLog) -> list[Row]:
 
 def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog) -> list[Row]:
     """Start at both ends of the calls that show the failure, or else at a request that it names."""
-    calls, seeds = [it for it in failure.evidence if isinstance(it, Call)][-2:], list[Row]()
-    for call in reversed(calls or _deciding(scene, failure.expected, step, span)):
+    evidence = [record for record in failure.evidence if isinstance(record, Call)]
+    calls = evidence[-2:] or _deciding(scene, failure.expected, step, span)
+    seeds = list[Row]()
+    for call in reversed(calls):
         seeds += map(Frame.result, _handlers(log, call))
         seeds += log.requests(call.sender, call.method.name, call.began)
-    if not seeds:
-        named = re.findall(r"\w+", f"{failure.seen} {failure.expected} {step}")
-        calls = [it for it in scene.history.of(Call) if it.sender in log.lanes]
-        for call in [it for it in calls if it.method.name in named and it.began < span.ended][-1:]:
-            seeds += log.requests(call.sender, call.method.name, call.began)
-    return seeds
+    if seeds:
+        return seeds
+    words = re.findall(r"\w+", f"{failure.seen} {failure.expected} {step}")
+    sent = [call for call in scene.history.of(Call) if call.sender in log.lanes]
+    named = [call for call in sent if call.method.name in words and call.began < span.ended]
+    if not named:
+        return []
+    last = named[-1]
+    return log.requests(last.sender, last.method.name, last.began)
 
 
 def _deciding(scene: Scene, expected: str, step: str, span: Span) -> list[Call]:
     """Return the call that a failure is about, if any, given the text of its wrong step."""
     history = scene.history.of(Call)
     servers = {call.receiver for call in history}
-    servers |= {it.lane for it in scene.programs if it.ports()}  # Some get no call.
+    servers |= {program.lane for program in scene.programs if program.ports()}  # Some get no call.
     calls = [call for call in history if call.sender not in servers and call.began < span.ended]
     # A step can also be about an earlier call, as in "SetVal(x, 1) returns True". But one that only
     # mentions an RPC, as in "it sends RequestVote", is not about the grader's own last such call.
     calls = [call for call in calls if call.began > span.began or step.startswith(call.method.name)]
-    named = [it for it in calls if it.method.name in re.findall(r"\w+", expected)]
+    words = re.findall(r"\w+", expected)
+    named = [call for call in calls if call.method.name in words]
     return (named or calls)[-1:]
 
 
 def _handlers(log: LineLog, call: Call) -> list[Frame]:
     """Return the frame that has handled a call, and those to which it was passed on."""
-    during = [it for it in log.roots if call.began < it.rows[0].time < (call.answered or math.inf)]
-    named = [it for it in during if log.rpc_of(it) == call.method.name]
+    ended = call.answered or math.inf
+    during = [root for root in log.roots if call.began < root.rows[0].time < ended]
+    named = [root for root in during if log.rpc_of(root) == call.method.name]
     # Handlers of other calls may have begun meanwhile, but those that ran on have not answered it.
-    named = [root for root in named if root.result().time < call.answered] or named
+    finished = [root for root in named if root.result().time < call.answered]
+    if named:
+        return finished or named
     # A decorator may answer without calling the handler.
-    return named or [it for it in during if it.lane == call.receiver and not log.rpc_of(it)][:1]
+    wrappers = [root for root in during if root.lane == call.receiver and not log.rpc_of(root)]
+    return wrappers[:1]
 
 
 def _of_messages(failure: Failed, span: Span, scene: Scene, log: LineLog) -> list[Row]:
     """Start where each program last sent or wrote something, or a client has printed."""
     events = (event for record in failure.evidence for event in record.events)
-    ended = max((scene.trace._begun + it.time for it in events), default=span.ended)
-    roles, starts = {it.lane: it.role for it in scene.programs if not it.stopped}, list[Row]()
+    ended = max((scene.trace._begun + event.time for event in events), default=span.ended)
+    roles = {program.lane: program.role for program in scene.programs if not program.stopped}
+    _own_words, output = apart(failure.seen)
+    starts = list[Row]()
     for lane in roles or list(log.lanes):
         latest = before(log.lanes[lane], ended)
-        if roles.get(lane) == "client" and apart(failure.seen)[1]:  # What it prints may be wrong.
-            prints = [it for it in latest if "print" in it.statement.names]
-            starts += [it for it in prints[:1] if it.time > span.began]
-        starts += [it for it in latest if any(map(_SENDS.fullmatch, it.statement.names))][:1]
+        if roles.get(lane) == "client" and output:  # What it prints may be wrong.
+            prints = [row for row in latest if "print" in row.statement.names]
+            if prints and prints[0].time > span.began:
+                starts.append(prints[0])
+        sends = [row for row in latest if any(map(_SENDS.fullmatch, row.statement.names))]
+        starts += sends[:1]
     return starts

@@ -1,6 +1,7 @@
 """Run jobs on this machine: within its budget, and in the best sandbox that it allows."""
 
 import contextlib
+import functools
 import os
 import socket
 import subprocess
@@ -47,11 +48,12 @@ class _ForkServer:
 
     def fork(self) -> tuple[IO[bytes], IO[bytes]]:
         """Return the pipes to and from a new supervisor."""
-        (its_input, requests), (answers, its_output) = os.pipe(), os.pipe()
+        child_stdin, requests = os.pipe()
+        answers, child_stdout = os.pipe()
         with contextlib.suppress(OSError):  # then the pipes end, as if the supervisor had died
-            socket.send_fds(self._socket, [b"."], [its_input, its_output])
-        os.close(its_input)
-        os.close(its_output)
+            socket.send_fds(self._socket, [b"."], [child_stdin, child_stdout])
+        os.close(child_stdin)
+        os.close(child_stdout)
         return open(requests, "wb"), open(answers, "rb")
 
     def close(self) -> None:
@@ -71,7 +73,8 @@ class Supervisor:
         if nursery:
             self._requests, self._answers = nursery.fork()
         elif self._process and self._process.stdin and self._process.stdout:
-            self._requests, self._answers = self._process.stdin, self._process.stdout
+            self._requests = self._process.stdin
+            self._answers = self._process.stdout
         self.reusable = sys.platform == "linux"
 
     def run(self, job: Job, tell: _Tell | None = None) -> Outcome:
@@ -80,9 +83,11 @@ class Supervisor:
         try:
             self._requests.write(jobs.encode(job))
             self._requests.flush()
-            while (line := self._answers.readline()).startswith(jobs.EARLY):
+            line = self._answers.readline()
+            while line.startswith(jobs.EARLY):
                 if tell:
                     tell(jobs.decode_outcome(line.removeprefix(jobs.EARLY)))
+                line = self._answers.readline()
             return jobs.decode_outcome(line)
         except (OSError, ValueError):
             if self._requests.closed:  # a check bounds each wait, so load is the likely cause
@@ -156,16 +161,16 @@ class Machine(contextlib.ExitStack):
             tell: may get the checks of a batch one by one, before the batch has ended.
         """
         turn = Turn(rank, alone)
-        if shares_network := self.isolation != sandbox.NAMESPACES:
+        shares_network = self.isolation != sandbox.NAMESPACES
+        if shares_network:
             turn.party = owner
             turn.fixed_port = job.test == GATE or job.findings.fixed_port or bool(job.ports)
         with self.budget.turn(turn):
             if not is_needed():
                 return Outcome("unjudged", seen="it was no longer needed", certain=True)
             if shares_network and job.ports:
-                return fixed_ports.run(
-                    job.ports, lambda: self._run(job), lambda: bool(self.stopped)
-                )
+                attempt = functools.partial(self._run, job)
+                return fixed_ports.run(job.ports, attempt, lambda: bool(self.stopped))
             return self._run(job, tell)
 
     def stop(self, why: str) -> None:
@@ -187,16 +192,21 @@ class Machine(contextlib.ExitStack):
 
         def with_load(whole: Outcome) -> Outcome:
             is_busy = self.budget.other_load.is_high_since(begun)
-            for own in whole, *whole.batch.values():
-                own.under_load = is_busy
+            for part in whole, *whole.batch.values():
+                part.under_load = is_busy
             return whole
+
+        def tell_with_load(early: Outcome) -> None:
+            if tell:
+                tell(with_load(early))
 
         with _temporary("", self._top) as home:
             here = replace(job, hidden=hidden, isolation=self.isolation, home=home, jail=jail)
-            outcome = with_load(supervisor.run(here, lambda it: tell and tell(with_load(it))))
+            outcome = with_load(supervisor.run(here, tell_with_load))
             with self._lock:
                 self._busy.remove(supervisor)
-                if is_kept := supervisor.reusable:
+                is_kept = supervisor.reusable
+                if is_kept:
                     self._idle.append(supervisor)
             if not is_kept:
                 supervisor.close()

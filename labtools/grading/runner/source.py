@@ -63,9 +63,14 @@ class Sources:
 
     def __init__(self, folder: Path, given: Collection[str] = ()) -> None:
         # All files are read now, before a program can put a link in the place of one.
-        own = (path for path in sources(folder) if not any(map(path.match, given)))
-        self.files = {path.relative_to(folder).as_posix(): path.read_bytes() for path in own}
-        self._of_file = functools.cache(lambda name: statements(self.files.get(name, b""), name))
+        self.files: dict[str, bytes] = {}
+        for path in sources(folder):
+            if not any(map(path.match, given)):
+                self.files[path.relative_to(folder).as_posix()] = path.read_bytes()
+        self._of_file = functools.cache(self._analyse)
+
+    def _analyse(self, file: str) -> dict[int, Statement]:
+        return statements(self.files.get(file, b""), file)
 
     def at(self, file: str, number: int) -> Statement | None:
         return self._of_file(file).get(number)
@@ -80,74 +85,102 @@ def _parse(code: bytes) -> tuple[ast.Module, list[str]]:
 
 def breakpoints(path: Path) -> list[int]:
     """Return the numbers of the lines that call `breakpoint`."""
-    if b"breakpoint" not in (code := path.read_bytes()):
+    code = path.read_bytes()
+    if b"breakpoint" not in code:
         return []
-    called = (node.func for node in ast.walk(_parse(code)[0]) if isinstance(node, ast.Call))
-    return sorted(it.lineno for it in called if isinstance(it, ast.Name) and it.id == "breakpoint")
+    tree, _ = _parse(code)
+    callees = (node.func for node in ast.walk(tree) if isinstance(node, ast.Call))
+    names = (callee for callee in callees if isinstance(callee, ast.Name))
+    return sorted(name.lineno for name in names if name.id == "breakpoint")
 
 
 def statements(code: bytes, file: str) -> dict[int, Statement]:
     """Return the statement of each line, apart from the heads of definitions."""
     tree, lines = _parse(code)
     found: dict[int, Statement] = {}
-    # An inner function comes after the outer one, and takes its own lines over.
-    functions = [it for it in ast.walk(tree) if isinstance(it, _Function)]
+    functions = [node for node in ast.walk(tree) if isinstance(node, _Function)]
+    top_level = [node for node in tree.body if node not in functions]
     module = Function(file, "<module>", 1, tuple(lines))
-    for outer in *(it for it in tree.body if it not in functions), *functions:
-        nodes, last = list(ast.walk(outer)), outer.end_lineno or 0
-        function, local = module, set[str]()
+    # An inner function comes after the outer one, and takes its own lines over.
+    for outer in *top_level, *functions:
+        nodes = list(ast.walk(outer))
+        function = module
+        local = set[str]()
         if isinstance(outer, _Function):
+            last = outer.end_lineno or 0
             text = tuple(lines[outer.lineno - 1 : last])
-            function, local = Function(file, outer.name, outer.lineno, text), _locals(nodes)
+            function = Function(file, outer.name, outer.lineno, text)
+            local = _locals(nodes)
         loops: dict[int, Statement] = {}
-        for node in (it for it in nodes if isinstance(it, _Node)):
-            if isinstance(node, _Function | ast.ClassDef):
+        for node in nodes:
+            if not isinstance(node, _Node) or isinstance(node, _Function | ast.ClassDef):
                 continue
-            parts, block = list(_expressions(node)), range(node.lineno, (node.end_lineno or 0) + 1)
-            is_compound = hasattr(node, "body") or isinstance(node, ast.Match)
-            ends = [it.end_lineno or 0 for it in (parts if is_compound else [node])]
-            numbers = range(node.lineno, max(ends, default=node.lineno) + 1)
-            changed = [it for it in map(_changed, parts) if it]
-            read = [it for it in parts if isinstance(node, ast.AugAssign) or _changed(it) is not it]
-            statement = Statement(
-                function,
-                numbers,
-                " ".join(_COMMENT.sub("", lines[number - 1]).strip() for number in numbers),
-                names={_state(it, ()) for it in parts} - {""},
-                reads={_state(it, local) for it in read} - {""},
-                writes={_state(it, local) for it in changed} - {""},
-                loop=loops.get(node.lineno),
-                weight=_weight(node, parts),
-            )
+            statement = _statement(node, function, lines, local, loops.get(node.lineno))
             # In `if a: b`, the head stands for the whole line.
-            if (head := found.get(node.lineno)) and head.function is function:
+            head = found.get(node.lineno)
+            if head and head.function is function:
                 head.writes |= statement.writes
                 head.names |= statement.names
             else:
-                found |= dict.fromkeys(numbers, statement)
+                found |= dict.fromkeys(statement.numbers, statement)
             if isinstance(node, ast.While):
+                block = range(node.lineno, (node.end_lineno or 0) + 1)
                 loops |= dict.fromkeys(block, statement)
     return found
+
+
+def _statement(
+    node: _Node, function: Function, lines: list[str], local: set[str], loop: Statement | None
+) -> Statement:
+    """Describe a node, given the lines of its file and the local names of its function."""
+    parts = list(_expressions(node))
+    is_compound = hasattr(node, "body") or isinstance(node, ast.Match)
+    if is_compound:
+        last = max((part.end_lineno or 0 for part in parts), default=node.lineno)
+    else:
+        last = node.end_lineno or 0
+    numbers = range(node.lineno, last + 1)
+    text = " ".join(_COMMENT.sub("", lines[number - 1]).strip() for number in numbers)
+    changed = [target for target in map(_changed, parts) if target]
+    reads_its_target = isinstance(node, ast.AugAssign)
+    read = [part for part in parts if reads_its_target or _changed(part) is not part]
+    return Statement(
+        function,
+        numbers,
+        text,
+        names={_state(part, ()) for part in parts} - {""},
+        reads={_state(part, local) for part in read} - {""},
+        writes={_state(target, local) for target in changed} - {""},
+        loop=loop,
+        weight=_weight(node, parts),
+    )
 
 
 def _weight(node: _Node, parts: list[ast.expr]) -> int:
     is_endless = isinstance(node, ast.While) and isinstance(node.test, ast.Constant)
     if is_endless or isinstance(node, ast.With | ast.AsyncWith | ast.Try | ast.Pass):
         return 0
-    return 1 + any(isinstance(it, _Decides) for it in (node, *parts))
+    decides = any(isinstance(part, _Decides) for part in (node, *parts))
+    return 2 if decides else 1
 
 
 def _locals(nodes: list[ast.AST]) -> set[str]:
-    names = {it.id for it in nodes if isinstance(it, ast.Name) and isinstance(it.ctx, ast.Store)}
-    names |= {it.arg for it in nodes if isinstance(it, ast.arg)}
-    shared = (it.names for it in nodes if isinstance(it, ast.Global | ast.Nonlocal))
-    return names.difference(*shared) | {"self"}
+    names = set[str]()
+    shared = set[str]()
+    for node in nodes:
+        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            names.add(node.id)
+        elif isinstance(node, ast.arg):
+            names.add(node.arg)
+        elif isinstance(node, ast.Global | ast.Nonlocal):
+            shared.update(node.names)
+    return (names - shared) | {"self"}
 
 
 def _expressions(node: ast.AST) -> Iterator[ast.expr]:
     for child in ast.iter_child_nodes(node):
         if isinstance(child, ast.expr | ast.withitem):
-            yield from (it for it in ast.walk(child) if isinstance(it, ast.expr))
+            yield from (part for part in ast.walk(child) if isinstance(part, ast.expr))
 
 
 def _changed(node: ast.AST) -> ast.expr | None:

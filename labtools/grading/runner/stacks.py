@@ -5,7 +5,6 @@ from one that handles SIGURG itself.
 """
 
 import contextlib
-import itertools
 import os
 import re
 import signal
@@ -30,7 +29,9 @@ from labtools.grading.sandbox import python
 _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Python, sends none
 _HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many checks give up at 3
 _MAX_LOG = 4 << 20  # bytes
-_FRAMES, _STACKS, _WIDTH = 3, 8, 200  # that are shown: of a stack, of a program, and of a line
+_FRAMES = 3  # that are shown of a stack
+_STACKS = 8  # that are shown of a program
+_WIDTH = 200  # characters that are shown of a line
 _NO_SYNTAX = re.compile(
     r'File "(?P<file>.*)", line (?P<line>\d+)\s+(?P<code>.*)[\s^~]+'
     r"(?P<error>(Syntax|Indentation|Tab)Error: .*)"
@@ -56,7 +57,7 @@ class Crash:
 
 def unanswered(scene: Scene, seconds: float = _HANG) -> list[Call]:
     """Return the calls that running programs got at least so long ago, and have not answered."""
-    started = {it.lane: it._started for it in scene.programs if it.running}
+    started = {program.lane: program._started for program in scene.programs if program.running}
     owed: dict[tuple[str, str], Call] = {}
     for call in scene.history.of(Call):
         is_open = not call.done or call.error.startswith(("DEADLINE_EXCEEDED", "CANCELLED"))
@@ -72,7 +73,9 @@ class Stacks:
     """Gives `Failure.stacks`: for each program a heading, and its frames indented below that."""
 
     def __init__(self, scene: Scene, sources: Sources) -> None:
-        self._scene, self._sources, sandbox = scene, sources, scene.sandbox
+        self._scene = scene
+        self._sources = sources
+        sandbox = scene.sandbox
         self._log = scene.enter_context(python.add_probe("stacks", sandbox.environment))
         self._told: set[Traceback] = set()  # that belong to earlier failures
 
@@ -88,7 +91,7 @@ class Stacks:
 
         def rank(program: Program) -> tuple[bool, bool, bool]:
             """A client's exception often only echoes that of its server."""
-            only_waited = all(OF_LOAD.search(each.error) for each in news[program])
+            only_waited = all(OF_LOAD.search(traceback.error) for traceback in news[program])
             return only_waited, program.role == "client", program.lane != suspect
 
         raised = [program for program in programs if news[program]]
@@ -102,12 +105,12 @@ class Stacks:
         program.out_stream.catch_up()
         printed = program.out_stream.tracebacks()
         fatal = [] if program.running else printed[-1:]
-        news = [
-            traceback
-            for traceback in printed
-            if traceback in fatal or not (traceback in self._told or traceback.is_failed_call)
-        ]
-        return [each for each in news if not each.error.startswith("KeyboardInterrupt")]
+        news = []
+        for traceback in printed:
+            is_new = traceback in fatal or not (traceback in self._told or traceback.is_failed_call)
+            if is_new and not traceback.error.startswith("KeyboardInterrupt"):
+                news.append(traceback)
+        return news
 
     def _crash(self, program: Program, exceptions: list[Traceback]) -> Crash:
         """Show the first exception in the student's code: the later ones are often effects.
@@ -115,20 +118,23 @@ class Stacks:
         One that the program has caught may be harmless, so it gives way to one that has escaped.
         """
         last = exceptions[-1]
-        faults = [each for each in exceptions if not each.may_be_routine and self._place(each)]
+        unusual = [exception for exception in exceptions if not exception.may_be_routine]
+        faults = [exception for exception in unusual if self._place(exception)]
         fatal = None if program.running else last
-        escaped = [each for each in faults if each is fatal or not self._is_caught(each)]
+        escaped = [fault for fault in faults if fault is fatal or not self._is_caught(fault)]
         shown = (escaped or faults or [last])[0]
         crash = Crash(shown.error[:_WIDTH], shown.time)
         frames = self._frames(shown.places)[: _FRAMES + 1]
         if not frames:
             return crash
         innermost, *callers = frames
-        if faults and (place := self._place(faults[0])) and place is not innermost:
-            crash.others.append(_other_exception("Earlier", faults[0], place))
+        first_place = self._place(faults[0]) if faults else None
+        if first_place and first_place is not innermost:
+            crash.others.append(_other_exception("Earlier", faults[0], first_place))
         which = ""
-        if (place := self._place(last)) and place is not innermost:
-            crash.others.append(_other_exception("Later", last, place))
+        last_place = self._place(last)
+        if last_place and last_place is not innermost:
+            crash.others.append(_other_exception("Later", last, last_place))
             which = ", at its first exception" if len(crash.others) == 1 else ""
         crash.heading = f"Stack trace of {self._scene.trace.name(program.lane)}{which}"
         crash.frames = [f"    {_frame(caller)}" for caller in reversed(callers)]
@@ -148,27 +154,42 @@ class Stacks:
 
         A program that others wait for comes before the suspect lane.
         """
-        name, running = self._scene.trace.name, [it for it in self._scene.programs if it.running]
-        debts, waiting = {it.receiver: it for it in reversed(owed)}, {it.sender for it in owed}
-        stacks, rows, is_inside = self._take(running), list[str](), False
-        lanes = dict.fromkeys(it.lane for it in reversed(running))
-        for lane in sorted(lanes, key=lambda it: (it not in debts, it in waiting, it != suspect)):
-            rpc = debts[lane].method.name if lane in debts else ""
-            owes = rpc and f", which has not answered {rpc} from {name(debts[lane].sender)}"
+        name = self._scene.trace.name
+        running = [program for program in self._scene.programs if program.running]
+        first_owed = {call.receiver: call for call in reversed(owed)}
+        waiting = {call.sender for call in owed}
+        stacks = self._take(running)
+
+        def rank(lane: str) -> tuple[bool, bool, bool]:
+            return lane not in first_owed, lane in waiting, lane != suspect
+
+        rows = list[str]()
+        is_inside = False
+        lanes = dict.fromkeys(program.lane for program in reversed(running))
+        for lane in sorted(lanes, key=rank):
+            rpc = first_owed[lane].method.name if lane in first_owed else ""
+            owes = ""
+            if rpc:
+                owes = f", which has not answered {rpc} from {name(first_owed[lane].sender)}"
             if stacks[lane] or owes:
-                rows += [f"Stack trace of {name(lane)}{owes}:", *_in_words(stacks[lane], rpc)]
-            is_inside |= any(it.function.name == rpc for _, frames in stacks[lane] for it in frames)
+                rows.append(f"Stack trace of {name(lane)}{owes}:")
+                rows += _in_words(stacks[lane], rpc)
+            for _kind, frames in stacks[lane]:
+                is_inside |= any(frame.function.name == rpc for frame in frames)
         return rows, is_inside
 
     def _take(self, programs: list[Program]) -> dict[str, Counter[_Stack]]:
-        found, answers, asked = defaultdict[str, Counter[_Stack]](Counter), bytearray(), 0
+        found = defaultdict[str, Counter[_Stack]](Counter)
         if sys.platform == "win32" or not self._sources.files:
             return found
         self._log.seek(0, os.SEEK_END)
-        for process in (process for program in programs for process in program.processes()):
-            with contextlib.suppress(psutil.Error):
-                process.send_signal(signal.SIGURG)
-                asked += 1
+        asked = 0
+        for program in programs:
+            for process in program.processes():
+                with contextlib.suppress(psutil.Error):
+                    process.send_signal(signal.SIGURG)
+                    asked += 1
+        answers = bytearray()
 
         def has_all() -> bool:
             answers.extend(self._log.read(_MAX_LOG - len(answers)))
@@ -177,16 +198,19 @@ class Stacks:
         wait(has_all, timeout=_ANSWER_TIME)
         for row in answers.splitlines():
             with contextlib.suppress(ValueError):
-                lane, kind, *places = row.decode().split("\t")
+                lane, word, *places = row.decode().split("\t")
+                kind = "task" if word == "task" else "thread"
                 if frames := self._frames(places):
-                    found[lane]["task" if kind == "task" else "thread", frames] += 1
+                    found[lane][kind, frames] += 1
         return found
 
     def _frames(self, places: Iterable[str]) -> tuple[Statement, ...]:
         """Keep the student's frames, from the innermost on, without the call of `main`."""
+        statements = filter(None, map(self._statement, places))
         # A recursion or a comprehension has one line in several frames.
-        own = enumerate(dict.fromkeys(filter(None, map(self._statement, places))))
-        return tuple(it for k, it in own if not k or it.function.name != "<module>" or it.loop)
+        frames = list(dict.fromkeys(statements))
+        callers = [frame for frame in frames[1:] if frame.function.name != "<module>" or frame.loop]
+        return (*frames[:1], *callers)
 
     def _statement(self, place: str) -> Statement | None:
         path, _, number = place.rpartition(":")
@@ -213,8 +237,9 @@ def _other_exception(when: str, traceback: Traceback, statement: Statement) -> E
     return Excerpt(function.file, function.first, text, why, lines=numbers, few=numbers)
 
 
-def _frame(it: Statement) -> str:
-    return f"{it.function.file}:{it.numbers[0]} in {it.function.name}  {it.text[:_WIDTH]}"
+def _frame(statement: Statement) -> str:
+    function = statement.function
+    return f"{function.file}:{statement.numbers[0]} in {function.name}  {statement.text[:_WIDTH]}"
 
 
 def _in_words(stacks: Counter[_Stack], rpc: str) -> Iterator[str]:
@@ -227,9 +252,14 @@ def _in_words(stacks: Counter[_Stack], rpc: str) -> Iterator[str]:
         frames = stack[1]
         return -len(frames), frames[-1].function.name != rpc, folded[stack], frames[0].numbers[0]
 
-    for kind, (inner, *callers) in sorted(folded, key=rank)[:_STACKS]:
-        count = folded[kind, (inner, *callers)]
-        rows = [(f"{count} {kind}{'s' * (count > 1)}", inner)]
-        rows += [("  in loop", inner.loop)] if inner.loop and inner.loop.names else []
-        for label, it in *rows, *zip(itertools.repeat("  from"), callers):
-            yield f"  {label:10} {_frame(it)}"
+    for stack in sorted(folded, key=rank)[:_STACKS]:
+        kind, frames = stack
+        inner, *callers = frames
+        count = folded[stack]
+        noun = f"{kind}s" if count > 1 else kind
+        rows = [(f"{count} {noun}", inner)]
+        if inner.loop and inner.loop.names:
+            rows.append(("  in loop", inner.loop))
+        rows += [("  from", caller) for caller in callers]
+        for label, statement in rows:
+            yield f"  {label:10} {_frame(statement)}"

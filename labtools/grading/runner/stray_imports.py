@@ -31,7 +31,9 @@ def remove(sources: Iterable[Path]) -> list[str]:
     remarks = []
     for path, tree in trees.items():
         for node in reversed(tree.body):  # so that the places of the others stay
-            if _may_fail(node, own) and (substitute := _substitute(node, tree)):
+            if not _may_fail(node, own):
+                continue
+            if substitute := _substitute(node, tree):
                 _replace(path, node, substitute.encode())
                 statement = ast.unparse(node)
                 remarks.append(f"`{statement}` in {path.name} fails on some machines: remove it.")
@@ -51,7 +53,8 @@ def _may_fail(node: ast.stmt, own: set[str]) -> bool:
     A plain `import numpy` was typed on purpose; the teacher decides whether to allow the package.
     """
     if isinstance(node, ast.Import):
-        return all(UNPORTABLE.match(it.name) and _top(it.name) not in own for it in node.names)
+        modules = [alias.name for alias in node.names]
+        return all(UNPORTABLE.match(module) and _top(module) not in own for module in modules)
     if not isinstance(node, ast.ImportFrom) or not node.module or node.level:
         return False
     top = _top(node.module)
@@ -67,15 +70,15 @@ def _substitute(node: ast.stmt, tree: ast.Module) -> str:
     """Return a statement to take the place of an import; nothing if the file needs the import."""
     if ast.unparse(node) == NULL:
         return "NULL = 0"
-    aliases = (each for each in ast.walk(node) if isinstance(each, ast.alias))
+    aliases = (part for part in ast.walk(node) if isinstance(part, ast.alias))
     imported = {alias.asname or _top(alias.name) for alias in aliases}
     nodes = list(ast.walk(tree))
-    hints = {getattr(each, field, None) for each in nodes for field in ("annotation", "returns")}
-    names = [each for each in nodes if isinstance(each, ast.Name)]
+    hints = {getattr(part, field, None) for part in nodes for field in ("annotation", "returns")}
+    names = [part for part in nodes if isinstance(part, ast.Name)]
     read = {name.id for name in names if isinstance(name.ctx, ast.Load) and name not in hints}
     bound = {name.id for name in names if isinstance(name.ctx, ast.Store)}
-    bound |= {each.arg for each in nodes if isinstance(each, ast.arg)}
-    bound |= {each.name for each in nodes if isinstance(each, ast.FunctionDef)}
+    bound |= {part.arg for part in nodes if isinstance(part, ast.arg)}
+    bound |= {part.name for part in nodes if isinstance(part, ast.FunctionDef)}
     if "*" in imported or imported & (read - bound):
         return ""
     hinted = imported & {name.id for name in names if name in hints}
@@ -85,7 +88,10 @@ def _substitute(node: ast.stmt, tree: ast.Module) -> str:
 def _replace(path: Path, node: ast.stmt, statement: bytes) -> None:
     """Replace a statement, and keep the numbers of all lines."""
     lines = path.read_bytes().removeprefix(b"\xef\xbb\xbf").splitlines(keepends=True)
-    first, last = node.lineno - 1, (node.end_lineno or node.lineno) - 1
-    line = lines[first][: node.col_offset] + statement
-    lines[first : last + 1] = [line + lines[last][node.end_col_offset :], *[b"\n"] * (last - first)]
+    first = node.lineno - 1
+    last = (node.end_lineno or node.lineno) - 1
+    head = lines[first][: node.col_offset]
+    tail = lines[last][node.end_col_offset :]
+    blank_lines = [b"\n"] * (last - first)
+    lines[first : last + 1] = [head + statement + tail, *blank_lines]
     path.write_bytes(b"".join(lines))

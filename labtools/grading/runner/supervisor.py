@@ -46,7 +46,8 @@ def judge_in_a_child(job: jobs.Job, early: BinaryIO | None = None) -> bytes:
         judge.lab_of(job)
     gc.freeze()  # or a collection in the child would copy all pages
     reading, writing = os.pipe()
-    if (child := os.fork()) == 0:
+    child = os.fork()
+    if child == 0:
         try:
             libc("prctl", PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
             with open(writing, "wb") as pipe:
@@ -71,9 +72,12 @@ def end_descendants() -> None:
                 pass
             # Zombies count towards the limit of processes, so a fork bomb cannot replace them.
             killed = None
-            while (processes := descendants()) != killed:
-                kill_all(killed := processes)
+            processes = descendants()
+            while processes != killed:
+                kill_all(processes)
+                killed = processes
                 time.sleep(0.01)
+                processes = descendants()
 
 
 def serve(requests: BinaryIO, answers: BinaryIO) -> None:
@@ -95,7 +99,8 @@ def _fork_supervisors() -> None:
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # no supervisor that ends becomes a zombie
     grader = socket.socket(fileno=os.dup(0))
     while pipes := socket.recv_fds(grader, 1, 2)[1]:
-        if is_supervisor := os.fork() == 0:
+        is_supervisor = os.fork() == 0
+        if is_supervisor:
             signal.signal(signal.SIGCHLD, signal.SIG_DFL)
             grader.close()
             os.dup2(pipes[0], 0)
@@ -115,7 +120,8 @@ def main() -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
     if "--fork-server" in sys.argv:
         _fork_supervisors()
-    answers, sys.stdout = sys.stdout.buffer, sys.stderr
+    answers = sys.stdout.buffer
+    sys.stdout = sys.stderr
     serve(sys.stdin.buffer, answers)
     os._exit(0)
 
