@@ -59,7 +59,8 @@ def write_one(
     of_class: Mapping[LabId, float] = {},
 ) -> None:
     """Write the reports of one submission."""
-    sheet, folder = Sheet.of(submission, results, overrides, of_class), out / submission.name
+    sheet = Sheet.of(submission, results, overrides, of_class)
+    folder = out / submission.name
     content = json.dumps(formats.gradescope(sheet, fingerprint), indent=1)
     write(folder / "results.json", content + "\n")
     for name in ("report.md", "report.html"):
@@ -77,7 +78,7 @@ def write_class(
     most = most_by_lab(graded)
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides, most) for name in graded]
     sheets.sort(key=lambda sheet: sheet.submission.name)
-    overrides_file = (overrides and overrides.path) or out / "overrides.csv"
+    overrides_file = overrides.path if overrides and overrides.path else out / "overrides.csv"
     if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again
         write(overrides_file, f"\ufeff{','.join(REQUIRED + OPTIONAL)}\n")
     page = render(

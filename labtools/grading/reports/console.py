@@ -36,12 +36,16 @@ def _wrapped(line: str, width: int) -> str:
         return line
     command = _COMMAND.match(line.lstrip())
     if command and command[1]:  # A command is easier to copy from a line of its own.
-        return f"{command[1].rstrip()}\n{_wrapped('  ' + line.partition(': ')[2], width)}"
-    margin = match[0] if (match := _MARGIN.match(line)) else ""
-    hang = len(margin) + (0 if margin.strip() else 2)
+        label = command[1].rstrip()
+        _, _, rest = line.partition(": ")
+        return f"{label}\n{_wrapped('  ' + rest, width)}"
+    start = _MARGIN.match(line)
+    margin = start[0] if start else ""
+    hang = len(margin) if margin.strip() else len(margin) + 2
     unbroken = r"--\w+ |'.*?'|\".*?\"" if command else r"--only "
+    protected = re.sub(unbroken, lambda match: match[0].replace(" ", "\0"), line)
     lines = textwrap.wrap(
-        re.sub(unbroken, lambda match: match[0].replace(" ", "\0"), line),
+        protected,
         width - len(" \\") if command else width,
         subsequent_indent=" " * hang,
         break_long_words=False,
@@ -52,7 +56,8 @@ def _wrapped(line: str, width: int) -> str:
     if command and sys.platform == "win32":
         # Its two shells continue a line in different ways, so the terminal breaks it, at blanks.
         return "".join(part.ljust(width) for part in lines).rstrip().replace("\0", " ")
-    return (" \\\n" if command else "\n").join(lines).replace("\0", " ")
+    line_break = " \\\n" if command else "\n"
+    return line_break.join(lines).replace("\0", " ")
 
 
 def line(result: Result) -> str:
@@ -61,7 +66,8 @@ def line(result: Result) -> str:
     points = f"{score}/{number(result.test.points)}"
     tag = "ok" if result.status == "unsteady" else TAGS[words.tone(result)]
     note = words.progress(result) if result.status in ("passed", "failed") else words.status(result)
-    return plain(f"{tag:<4} {points:>6}  {result.test.name}" + (note and f" ({note})"))
+    row = f"{tag:<4} {points:>6}  {result.test.name}"
+    return plain(f"{row} ({note})" if note else row)
 
 
 def terminal(
@@ -74,7 +80,8 @@ def terminal(
         command: how the commands that repeat a failure begin, if with more than the lab.
         are_listed: each check has had its `line`.
     """
-    brief, groups = bool(most), [[lab.gate]] if lab.gate else words.to_explain(lab)
+    brief = bool(most)
+    groups = [[lab.gate]] if lab.gate else words.to_explain(lab)
     shown = [alike[0] for alike in groups[:most]]
     if lab.fault and not (brief and lab.gate):
         code = (words.lines_of(result) for result in shown)
@@ -83,10 +90,8 @@ def terminal(
         blocks = [_explanation(result, brief) for result in shown]
     else:
         blocks = [words.tried_rules(lab), *(_in_full(lab, alike, command) for alike in groups)]
-    remarks = words.remarks(lab, with_finding=not any(it is lab.finding for it in shown))
-    rest = [] if are_listed or not brief or lab.fault else _others(lab, shown)
-    rest += [f"Note: {note}" for note in lab.notes]
-    rest += [f"Remark (costs no points): {words.shorten(it) if brief else it}" for it in remarks]
+    rest = _others(lab, shown) if brief and not are_listed and not lab.fault else []
+    rest += _notes_and_remarks(lab, shown, brief)
     closing = _closing(lab, shown if brief else [], command)
     text = _joined(*blocks, "\n".join(rest), closing)
     # A long list goes first, or it would push the explanation off the screen.
@@ -99,6 +104,20 @@ def terminal(
     return text
 
 
+def _notes_and_remarks(lab: LabResult, shown: list[Result], brief: bool) -> list[str]:
+    """Return a row for each note and remark. The walk's finding is one, unless it is `shown`."""
+    rows = [f"Note: {note}" for note in lab.notes]
+    for remark in words.remarks(lab, with_finding=not _is_among(lab.finding, shown)):
+        text = words.shorten(remark) if brief else remark
+        rows.append(f"Remark (costs no points): {text}")
+    return rows
+
+
+def _is_among(result: Result | None, results: list[Result]) -> bool:
+    """Tell whether a list has this very result, and not just an equal one."""
+    return any(other is result for other in results)
+
+
 def _fits(text: str) -> bool:
     """Tell whether a text fits on the screen, together with the shell's next prompt."""
     rows = wrap(text).count("\n") + 1
@@ -107,16 +126,20 @@ def _fits(text: str) -> bool:
 
 def so_far(lab: LabResult | None, first: Result | None, is_final: bool) -> list[str]:
     """Return the rows that show a run, at most a screen: its first failure, and its progress."""
-    rows, progress = [], "Starting your programs ..."
+    rows = []
+    progress = "Starting your programs ..."
     if first:
-        failure = replace(first.failure, untraced=first.failure.untraced and "running")
-        rows = [_explanation(replace(first, failure=failure), True, is_final), ""]
+        untraced = "running" if first.failure.untraced else ""
+        failure = replace(first.failure, untraced=untraced)
+        rows = [_explanation(replace(first, failure=failure), brief=True, is_final=is_final), ""]
     if lab:
-        ended = replace(lab, results=[it for it in lab.results if it.status != "unjudged"])
+        judged = [result for result in lab.results if result.status != "unjudged"]
+        ended = replace(lab, results=judged)
         rows += _others(ended, [first] if first else [])
-        progress = f"{_tally(ended)}, {len(lab.results) - len(ended.results)} to go ..."
+        progress = f"{_tally(ended)}, {len(lab.results) - len(judged)} to go ..."
     height = max(shutil.get_terminal_size().lines - 2, 0)
-    return [*[part for row in rows for part in wrap(row).split("\n")][:height], progress]
+    wrapped = [part for row in rows for part in wrap(row).split("\n")]
+    return [*wrapped[:height], progress]
 
 
 def _joined(*blocks: str) -> str:
@@ -127,61 +150,83 @@ def _explanation(result: Result, brief: bool, is_final: bool = True) -> str:
     """Return all about one failure: its rule, its steps, and the student's code."""
     heading = _heading(result, is_final)
     told = indent(words.explain(result, brief), " " * 2)
-    return _joined(f"{heading}\n{told}", indent(words.lines_of(result, brief), " " * 2))
+    code = indent(words.lines_of(result, brief), " " * 2)
+    return _joined(f"{heading}\n{told}", code)
 
 
 def _in_full(lab: LabResult, alike: list[Result], command: str) -> str:
-    text, again = _explanation(alike[0], False), words.to_repeat(lab, alike[0], command)
-    return text + words.same_gap(alike) + (again and f"\nRepeat it: {again}")
+    text = _explanation(alike[0], brief=False) + words.same_gap(alike)
+    again = words.to_repeat(lab, alike[0], command)
+    return f"{text}\nRepeat it: {again}" if again else text
 
 
 def _heading(result: Result, is_final: bool = True) -> str:
     test = result.test
     points = "" if test.test in (GATE, WALK) else counted(test.points, "point")
     facts = ", ".join(filter(None, [test.requirement, points]))
-    if is_final and (progress := words.progress(result)):  # One try knows only its own test cases.
+    progress = words.progress(result)
+    if is_final and progress:  # One try knows only its own test cases.
         facts = f"{facts}; {progress}"
-    tag = "FAIL" if is_final else "FAIL?"
-    return f"{tag if result.status in LOST else '--':<5} {test.name}{facts and f' ({facts})'}"
+    if result.status not in LOST:
+        tag = "--"
+    elif is_final:
+        tag = "FAIL"
+    else:
+        tag = "FAIL?"
+    heading = f"{tag:<5} {test.name}"
+    return f"{heading} ({facts})" if facts else heading
 
 
 def _others(lab: LabResult, shown: list[Result]) -> list[str]:
     """Return a row for each further failure. Checks that end for one reason share a row."""
-    rest = [it for it in words.by_urgency(lab) if not any(it is each for each in shown)]
-    lost = [it for it in rest if it.status in LOST]
-    rows = [_heading(it) for it in lost if it.failure.kind != Kind.GAP]
+    rest = [result for result in words.by_urgency(lab) if not _is_among(result, shown)]
+    lost = [result for result in rest if result.status in LOST]
+    rows = [_heading(result) for result in lost if result.failure.kind != Kind.GAP]
     if gaps := len(lost) - len(rows):
         rows.append(f"FAIL  {counted(gaps, 'more check')}, at a TODO of the starter")
-    reasons = Counter(words.shorten(it.seen) for it in rest if it.status == "unjudged")
-    return rows + [f"--    {counted(n, 'check')} not judged: {why}" for why, n in reasons.items()]
+    reasons = Counter(words.shorten(result.seen) for result in rest if result.status == "unjudged")
+    for why, count in reasons.items():
+        rows.append(f"--    {counted(count, 'check')} not judged: {why}")
+    return rows
 
 
 def _tally(lab: LabResult) -> str:
     """Return how many checks have each kind of result."""
     count = Counter(result.status for result in lab.results)
-    passed, failed = count["passed"] + count["unsteady"], count["failed"] + count["unsafe"]
-    parts = {
-        "1 check passes" if passed == 1 else f"{passed} checks pass": True,
-        f"{count['unsteady']} of them only on a retry": count["unsteady"],
-        "1 fails" if failed == 1 else f"{failed} fail": failed,
-        f"{count['excused']} more only because of these": count["excused"],
-    }
-    return ", ".join(part for part, holds in parts.items() if holds)
+    passed = count["passed"] + count["unsteady"]
+    failed = count["failed"] + count["unsafe"]
+    parts = ["1 check passes" if passed == 1 else f"{passed} checks pass"]
+    if count["unsteady"]:
+        parts.append(f"{count['unsteady']} of them only on a retry")
+    if failed:
+        parts.append("1 fails" if failed == 1 else f"{failed} fail")
+    if count["excused"]:
+        parts.append(f"{count['excused']} more only because of these")
+    return ", ".join(parts)
 
 
 def _closing(lab: LabResult, shown: list[Result], command: str) -> str:
     """Return the mark, with the command that tells more of a failure that is `shown` briefly."""
-    again = next((words.to_repeat(lab, result, command) for result in shown), "")
-    taken = re.sub(r" \(by [^()]*\)", "", lab.found)  # the user has named the folder
-    seed = "" if lab.seed is None else f"; seed {lab.seed}"
-    python = lab.python and f"; Python {lab.python}"
-    lines = [f"Checked: {taken}{seed}{python}"] if lab.fault or not again else []
-    if later := [result.test.points for result in lab.results if result.status == "teacher"]:
+    again = words.to_repeat(lab, shown[0], command) if shown else ""
+    lines = []
+    if lab.fault or not again:
+        taken = re.sub(r" \(by [^()]*\)", "", lab.found)  # the user has named the folder
+        seed = "" if lab.seed is None else f"; seed {lab.seed}"
+        python = f"; Python {lab.python}" if lab.python else ""
+        lines.append(f"Checked: {taken}{seed}{python}")
+    later = [result.test.points for result in lab.results if result.status == "teacher"]
+    if later:
         tests = counted(len(later), "more check")
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
+    if cap := words.capped(lab):
+        lines.append(cap)
     checks = "no check was run" if lab.fault else _tally(lab)
-    lines += [words.capped(lab), f"{words.headline(lab, lab.score, lab.judged)}; {checks}."]
-    lines += [BUSY] if words.lost_under_load(lab) else []
-    if step := words.advice(lab) if again else words.first_step(lab):
+    lines.append(f"{words.headline(lab, lab.score, lab.judged)}; {checks}.")
+    if words.lost_under_load(lab):
+        lines.append(BUSY)
+    step = words.advice(lab) if again else words.first_step(lab)
+    if step:
         lines.append(f"First thing to do: {step}.")
-    return "\n".join(filter(None, [*lines, again and f"All steps and lines: {again}"]))
+    if again:
+        lines.append(f"All steps and lines: {again}")
+    return "\n".join(lines)

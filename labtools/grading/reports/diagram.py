@@ -13,13 +13,16 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import groupby
+from operator import itemgetter
 
 from labtools.grading.common.trace import Event
 
 LANDMARKS = "start", "typed", "fault", "exit", "failure", "gap"
 CONTEXT = 2  # events that are shown before and after a landmark
 MIN_FOLD = 4  # events
-MAX_SHOWN, HEAD, TAIL = 60, 6, 30  # of a run with more events than that, the middle is folded too
+MAX_SHOWN = 60  # of a run with more events than that, the middle is folded too
+HEAD = 6  # events that stay before that middle
+TAIL = 30  # events that stay after it
 SILENCE = 1.0  # s without an event that get a row of their own
 SILENCE_AFTER_LOSS = 0.4  # s; less than lab 1's timeout, to show where the retry is missing
 
@@ -56,9 +59,13 @@ class Diagram:
         # Between the marked events there were others, so a pause there is no silence.
         rows = [row for row in self._rows(events) if row.blamed or not only_marked]
         outer: list[Row] = []
-        for is_shown, pairs in groupby(zip(self._shown(rows), rows, strict=True), lambda p: p[0]):
+        flagged = zip(self._shown(rows), rows, strict=True)
+        for is_shown, pairs in groupby(flagged, key=itemgetter(0)):
             run = [row for _, row in pairs]
-            outer += run if is_shown or len(run) < MIN_FOLD else [_fold(run)]
+            if is_shown or len(run) < MIN_FOLD:
+                outer += run
+            else:
+                outer.append(_fold(run))
         self.rows = _joined(outer)
 
     def _rows(self, trace: list[Event]) -> Iterator[Row]:
@@ -76,10 +83,13 @@ class Diagram:
 
     def _shown(self, rows: list[Row]) -> list[bool]:
         """Tell for each row whether it stays outside of the folds."""
-        new, context, known = set[int](), set[int](), set[object]()
+        new = set[int]()
+        context = set[int]()
+        known = set[object]()
         for index, row in enumerate(rows):
             shape = shape_of(row)
-            is_first_loss = row.lost and not (index and rows[index - 1].lost) and shape not in known
+            follows_a_loss = index > 0 and rows[index - 1].lost
+            is_first_loss = row.lost and not follows_a_loss and shape not in known
             if row.kind in LANDMARKS or is_first_loss:
                 context.update(range(max(0, index - CONTEXT), index + CONTEXT + 1))
             if row.kind in ("typed", "fault"):
@@ -100,7 +110,8 @@ class Diagram:
 def _lanes(trace: list[Event]) -> list[str]:
     """Return the lanes in the order in which they appear, those of one kind side by side."""
     drawn = [event for event in trace if event.kind not in ("failure", "gap")]
-    lanes = list(dict.fromkeys(lane for e in drawn for lane in (e.lane, e.receiver) if lane))
+    ends = (lane for event in drawn for lane in (event.lane, event.receiver))
+    lanes = list(dict.fromkeys(filter(None, ends)))
     kinds = [re.sub(r"[\d ]+$", "", lane) for lane in lanes]
     place = {lane: kinds.index(kind) for lane, kind in zip(lanes, kinds, strict=True)}
     return sorted(lanes, key=lambda lane: (place[lane], len(lane), lane))
@@ -131,7 +142,8 @@ class Tally:
     def __init__(self, rows: Iterable[Row]) -> None:
         self._counts: Counter[str] = Counter()
         self._losses: Counter[str] = Counter()
-        self._first, self._last = math.inf, 0.0
+        self._first = math.inf
+        self._last = 0.0
         for row in rows:
             self.add(row)
 
@@ -140,11 +152,13 @@ class Tally:
             self._counts[_subject(row)] += 1
         if row.lost:
             self._losses[row.loss] += 1
-        self._first, self._last = min(self._first, row.time), row.time
+        self._first = min(self._first, row.time)
+        self._last = row.time
 
     def __str__(self) -> str:
-        most = [f"{n} \N{MULTIPLICATION SIGN} {name}" for name, n in self._counts.most_common(3)]
-        most += [f"{n} {loss}" for loss, n in self._losses.items()]
+        commonest = self._counts.most_common(3)
+        most = [f"{count} \N{MULTIPLICATION SIGN} {name}" for name, count in commonest]
+        most += [f"{count} {loss}" for loss, count in self._losses.items()]
         text = f"{self._counts.total()} more events in {self._last - self._first:.2f} s"
         return f"{text}: {', '.join(most)}"
 

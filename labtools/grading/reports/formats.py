@@ -39,11 +39,14 @@ def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
 
 def _overview(mark: Mark) -> str:
     shown = mark.while_withheld()
-    lab, is_whole = shown.lab, not _withheld(mark)
+    lab = shown.lab
+    is_whole = not _withheld(mark)
     lines = [f"Lab {label(lab.lab)}: {lab.found}", *lab.notes]
     lines += [f"Missing file: {name}" for name in missing_files(lab).values()]
     if cap := words.capped(lab, is_whole):
-        lines += [cap, words.headline(lab, mark.score, mark.judged)] if is_whole else [cap]
+        lines.append(cap)
+        if is_whole:
+            lines.append(words.headline(lab, mark.score, mark.judged))
     if not shown.judged:
         lines.append("Not all checks could be judged, and those count as 0: tell your teacher.")
     if lab.seed is not None:
@@ -65,20 +68,25 @@ def _entries(mark: Mark) -> Iterator[dict[str, Any]]:
 
     Whatever depends on a withheld row is shown only when all of them are.
     """
-    lab, title = mark.lab, f"Lab {label(mark.lab.lab)}"
-    shown, withheld = mark.while_withheld().lab, _withheld(mark)
-    last = max((r.test.visibility for r in withheld), key=_BY_TIME.index, default="visible")
+    lab = mark.lab
+    title = f"Lab {label(mark.lab.lab)}"
+    shown = mark.while_withheld().lab
+    withheld = _withheld(mark)
+    visibilities = (result.test.visibility for result in withheld)
+    last = max(visibilities, key=_BY_TIME.index, default="visible")
     if lab.fault:
         score = shown.uncapped if withheld else mark.score
         yield _entry(title, score, shown.most, False, plain(f"{lab.found}\n{lab.fault}"))
         if withheld:
-            rest = rounded(mark.score - score), rounded(lab.most - shown.most)
-            yield _entry(f"{title}: withheld checks", *rest, False, "", last)
+            rest_score = rounded(mark.score - score)
+            rest_most = rounded(lab.most - shown.most)
+            yield _entry(f"{title}: withheld checks", rest_score, rest_most, False, "", last)
         return
     by_name = {result.test.test: result for result in shown.results}
     results = [by_name.get(result.test.test, result) for result in lab.results]
     for result in results:
-        test, passed = result.test, result.status in PASSED
+        test = result.test
+        passed = result.status in PASSED
         output = f"{words.explain(result)}\n{words.lines_of(result)}".rstrip("\n")
         name = f"{title}: {test.name}"
         yield _entry(name, result.score, test.points, passed, output, test.visibility)
@@ -93,10 +101,12 @@ def _entries(mark: Mark) -> Iterator[dict[str, Any]]:
 
 def _in_all(mark: Mark, shown: LabResult) -> str:
     """Return a lab's total, and what the withheld checks have changed in it."""
-    lab, before = mark.lab, {result.test.test: result.score for result in shown.results}
-    changed = (r for r in lab.results if before.get(r.test.test, r.score) != r.score)
+    lab = mark.lab
+    before = {result.test.test: result.score for result in shown.results}
     lines = [words.headline(lab, mark.score, mark.judged), words.capped(lab), *lab.notes]
-    lines += [f"{result.test.name}: {words.status(result)}" for result in changed]
+    for result in lab.results:
+        if before.get(result.test.test, result.score) != result.score:
+            lines.append(f"{result.test.name}: {words.status(result)}")
     return plain("\n".join(filter(None, lines)))
 
 
@@ -120,20 +130,26 @@ def junit(sheets: list[Sheet]) -> str:
         name = plain(sheet.submission.name)
         suite = xml.SubElement(suites, "testsuite", name=name)
         for mark in sheet.marks.values():
-            lab = mark.lab
-            for result in lab.results:
-                case = xml.SubElement(suite, "testcase", name=plain(result.test.name))
-                case.attrib.update(
-                    classname=f"{name}.lab{label(lab.lab)}", time=str(result.seconds)
-                )
-                if result.status not in PASSED or result.status in JUNIT_TAGS:
-                    tag = JUNIT_TAGS.get(result.status, "error" if mark.lacking else "failure")
-                    reason = xml.SubElement(case, tag, message=words.status(result))
-                    reason.text = plain(lab.fault) or words.explain(result)
+            for result in mark.lab.results:
+                suite.append(_junit_case(name, mark, result))
         for count, path in {"tests": "*", "failures": "*/failure", "errors": "*/error"}.items():
             suite.set(count, str(len(suite.findall(path))))
     xml.indent(suites)
     return f'<?xml version="1.0" encoding="UTF-8"?>\n{xml.tostring(suites, "unicode")}\n'
+
+
+def _junit_case(suite_name: str, mark: Mark, result: Result) -> xml.Element:
+    """Return the element for one check, with the reason if it has not simply passed."""
+    lab = mark.lab
+    case = xml.Element("testcase", name=plain(result.test.name))
+    case.set("classname", f"{suite_name}.lab{label(lab.lab)}")
+    case.set("time", str(result.seconds))
+    if result.status not in PASSED or result.status in JUNIT_TAGS:
+        usual_tag = "error" if mark.lacking else "failure"
+        tag = JUNIT_TAGS.get(result.status, usual_tag)
+        reason = xml.SubElement(case, tag, message=words.status(result))
+        reason.text = plain(lab.fault) or words.explain(result)
+    return case
 
 
 def summary(sheets: list[Sheet]) -> Table:
@@ -148,7 +164,8 @@ def summary(sheets: list[Sheet]) -> Table:
         heads.append("late")
     yield heads
     for sheet in sheets:
-        submission, marks = sheet.submission, sheet.marks
+        submission = sheet.submission
+        marks = sheet.marks
         points = [number(marks[lab].score) if lab in marks else "" for lab in labs]
         unjudged = " ".join(slug(lab) for lab in marks if not marks[lab].judged)
         row = [submission.name, *points, number(sheet.score), number(sheet.most), unjudged]
@@ -169,7 +186,11 @@ def as_csv(table: Table, verbatim: bool = False) -> str:
     file = io.StringIO()
     writer = csv.writer(file, lineterminator="\n")
     for row in table:
-        safe = (plain(f"'{cell}" if FORMULA.match(cell) else cell) for cell in row)
-        writer.writerow(row if verbatim else safe)
+        writer.writerow(row if verbatim else map(_as_text_cell, row))
     text = file.getvalue()
     return text if text.isascii() else f"\ufeff{text}"  # only then does Excel read UTF-8
+
+
+def _as_text_cell(cell: str) -> str:
+    """Return a cell that a spreadsheet shows, and does not compute."""
+    return plain(f"'{cell}" if FORMULA.match(cell) else cell)

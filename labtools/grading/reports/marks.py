@@ -22,11 +22,16 @@ class Mark:
     """One lab of one submission. The results that it is given stay as they are."""
 
     def __init__(self, graded: LabResult, override: Override) -> None:
-        self.graded, self.override = graded, override
+        self.graded = graded
+        self.override = override
         points = override.points
-        results = [replace(r, score=points.get(r.test.test, r.score)) for r in graded.results]
+        results = [
+            replace(result, score=points.get(result.test.test, result.score))
+            for result in graded.results
+        ]
         self.lab = replace(graded, results=results)
-        self.score = rounded(max(0, points.get(WHOLE_LAB, self.lab.score) + override.adjust))
+        unadjusted = points.get(WHOLE_LAB, self.lab.score)
+        self.score = rounded(max(0, unadjusted + override.adjust))
         self.lacking = lacking(graded)
 
     @property
@@ -46,7 +51,7 @@ class Mark:
             return True
         if self.lacking and not self.override.findings:
             return False
-        undecided = {r.test.test for r in self.lab.results if r.status == "unjudged"}
+        undecided = {result.test.test for result in self.lab.results if result.status == "unjudged"}
         return undecided <= self.override.points.keys()
 
     @property
@@ -62,36 +67,41 @@ class Mark:
 
     def for_student(self) -> LabResult:
         """Return the lab without its hidden checks, and without what other checks quote of them."""
-        hidden = [r for r in self.lab.results if r.test.visibility != "visible"]
+        visible = [result for result in self.lab.results if result.test.visibility == "visible"]
+        hidden = [result.test for result in self.lab.results if result.test.visibility != "visible"]
 
         def discreet(result: Result) -> Result:
-            quotes = (r.test.name in result.seen or r.test.test == result.witness for r in hidden)
+            quotes = (test.name in result.seen or test.test == result.witness for test in hidden)
             if result.status == "unsafe" and any(quotes):
-                expected, seen = "no violation of safety in any check", "a violation"
+                expected = "no violation of safety in any check"
+                seen = "a violation"
                 return Result(result.test, result.score, result.status, expected, seen)
-            if any(r.test.test == result.excused_by for r in hidden):
+            if any(test.test == result.excused_by for test in hidden):
                 return replace(result, excused_by="a hidden check")
             return result
 
-        shown = [discreet(r) for r in self.lab.results if r.test.visibility == "visible"]
+        shown = [discreet(result) for result in visible]
         # The walk may have tried the rule of a hidden check.
         return replace(self.lab, results=shown, finding=None if hidden else self.lab.finding)
 
     def while_withheld(self) -> "Mark":
         """Return the mark of the visible checks, as if no hidden one had excused or failed them."""
-        hidden = [r.test for r in self.graded.results if r.test.visibility != "visible"]
+        tests = (result.test for result in self.graded.results)
+        hidden = [test for test in tests if test.visibility != "visible"]
         if not hidden:
             return self
         quotes = tuple(IN_CHECK.format(test.name) for test in hidden)
 
         def alone(result: Result) -> Result:
+            if result.test in hidden:
+                return result
             if result.seen.endswith(quotes) and not result.witness:  # It has failed with its part.
                 return replace(result, score=result.test.points, status="passed")
             if any(test.test == result.excused_by for test in hidden):
                 return replace(result, score=0, status="failed", excused_by="")
             return result
 
-        results = [alone(r) if r.test not in hidden else r for r in self.graded.results]
+        results = [alone(result) for result in self.graded.results]
         lab = Mark(replace(self.graded, results=results), Override()).for_student()
         notes = lab.notes if lab.fault else []  # A note does not tell which check has made it.
         results = without_unsafe_parts(lab.results)
@@ -100,13 +110,17 @@ class Mark:
     def decisions(self, shown: LabResult) -> list[str]:
         """Return what the teacher has decided on the lab and on the checks that are shown."""
         override = self.override
-        about = {WHOLE_LAB: ""} | {r.test.test: f"{r.test.name}: " for r in shown.results}
-        lines = [(test, f"Points set to {number(to)}.") for test, to in override.points.items()]
+        about = {WHOLE_LAB: ""}
+        about |= {result.test.test: f"{result.test.name}: " for result in shown.results}
+        lines = []
+        for test, points in override.points.items():
+            lines.append((test, f"Points set to {number(points)}."))
         if override.adjust:
             lines.append((WHOLE_LAB, f"Points changed by {override.adjust:+g}."))
         for role, command in override.commands.items():
             lines.append((WHOLE_LAB, f"The {role} was started as: {' '.join(command)}"))
-        return [about[test] + text for test, text in lines + override.comments if test in about]
+        lines += override.comments
+        return [about[test] + text for test, text in lines if test in about]
 
 
 @dataclass
@@ -132,7 +146,8 @@ class Entry:
     @property
     def why(self) -> str:
         """The reasons in words. The record stores a new submission as "new work"."""
-        return ", ".join("new submission" if it == "new work" else it for it in self.reasons)
+        reasons = ("new submission" if reason == "new work" else reason for reason in self.reasons)
+        return ", ".join(reasons)
 
     def describe(self) -> str:
         """Return a line on a change."""
@@ -158,7 +173,8 @@ class Sheet:
     ) -> "Sheet":
         decided = overrides or Overrides()
         marks = {lab.lab: Mark(lab, decided.of(submission.name, lab.lab)) for lab in results}
-        return cls(submission, marks, {lab: of_class[lab] for lab in of_class if lab not in marks})
+        skipped = {lab: most for lab, most in of_class.items() if lab not in marks}
+        return cls(submission, marks, skipped)
 
     @property
     def score(self) -> float:
@@ -181,8 +197,8 @@ def are_final(marks: Collection[Mark]) -> bool:
 
 def most_by_lab(graded: dict[str, list[LabResult]]) -> dict[LabId, float]:
     """Return the points of each lab that some student of a class has."""
-    labs = sorted(chain(*graded.values()), key=lambda it: (order(it.lab), it.most))
-    return {it.lab: it.most for it in labs}
+    results = sorted(chain(*graded.values()), key=lambda result: (order(result.lab), result.most))
+    return {result.lab: result.most for result in results}
 
 
 def labs_of(sheets: list[Sheet]) -> list[LabId]:

@@ -5,7 +5,8 @@ from collections.abc import Iterator
 
 from labtools.grading.common.failures import Excerpt, Failure
 
-_FRAMES, _FRAMES_BESIDE_CODE = 12, 4  # rows of stack traces in a brief text
+_FRAMES = 12  # rows of stack traces in a brief text
+_FRAMES_BESIDE_CODE = 4  # the same, if the text also shows code
 _WIDTH = 200  # characters of a line
 UNTRACED = {
     "no time": "Your lines are not shown: there was no time to trace this failure.",
@@ -36,7 +37,8 @@ def as_text(failure: Failure, brief: bool) -> Iterator[str]:
     # That of an exception is short, and its last frame matters most.
     yield from stacks(failure, most if brief and not failure.error else None)
     for excerpt in failure.code:
-        if numbers := excerpt.few if brief else excerpt.lines:
+        numbers = excerpt.few if brief else excerpt.lines
+        if numbers:
             yield f"{title(excerpt)}:"
             code = "\n".join(excerpt.text[number - excerpt.first] for number in numbers)
             for number, line in zip(numbers, textwrap.dedent(code).split("\n"), strict=True):

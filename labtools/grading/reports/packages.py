@@ -39,12 +39,14 @@ def installable(lab: LabResult) -> list[str]:
 
 def missing_files(lab: LabResult) -> dict[str, str]:
     """Return by module the student's own files for want of which a lab has lost points."""
-    files, known = {}, noted(lab)
+    files = {}
+    known = noted(lab)
     for module in not_imported(lab):
         if module in known:
             files[module] = known[module]
         elif "_pb2" in module:
-            if not any(it and it.failure.kind == Kind.PROTO for it in (lab.gate, *lab.results)):
+            results = filter(None, [lab.gate, *lab.results])
+            if not any(result.failure.kind == Kind.PROTO for result in results):
                 files[module] = f"{module.partition('_pb2')[0]}.proto"  # The grader compiles it.
         elif OWN_MODULE.fullmatch(module.lower()) or module.lower() in _OF_STARTERS:
             files[module] = f"{module}/" if _FOLDER.fullmatch(module) else f"{module}.py"

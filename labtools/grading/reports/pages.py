@@ -21,8 +21,9 @@ def render(template: str, **values: object) -> str:
 
 def markdown_text(text: str) -> str:
     """Return one line that Markdown shows as it is: no tag, link, emphasis or table cell."""
-    text = re.sub(r"[\\`*\[\]|~$#]|\b_|_\b", r"\\\g<0>", words.plain(text).replace("\n", " "))
-    return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
+    line = words.plain(text).replace("\n", " ")
+    escaped = re.sub(r"[\\`*\[\]|~$#]|\b_|_\b", r"\\\g<0>", line)
+    return escaped.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
 
 def _date(seconds: float) -> str:
@@ -33,7 +34,7 @@ def _date(seconds: float) -> str:
 def environment() -> "jinja2.Environment":
     import jinja2  # here, since a check on the terminal needs no template
 
-    made = jinja2.Environment(
+    jinja = jinja2.Environment(
         loader=jinja2.PackageLoader("labtools.grading.reports"),
         autoescape=jinja2.select_autoescape(["html"]),
         undefined=jinja2.StrictUndefined,
@@ -41,9 +42,9 @@ def environment() -> "jinja2.Environment":
         lstrip_blocks=True,
         keep_trailing_newline=True,
     )
-    made.filters.update(
+    jinja.filters.update(
         number=words.number, label=label, plain=words.plain, text=markdown_text, date=_date
     )
-    made.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout)
-    made.globals.update(LOST=LOST, BUSY=BUSY)
-    return made
+    jinja.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout)
+    jinja.globals.update(LOST=LOST, BUSY=BUSY)
+    return jinja

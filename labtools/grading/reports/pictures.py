@@ -3,18 +3,19 @@
 import cmath
 import math
 from collections import defaultdict
-from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Any
 
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
 
-_RADIUS, _NODE = 130, 12  # of the ring and of a node, in the units of the SVG
+_RADIUS = 130  # of the ring, in the units of the SVG
+_NODE_RADIUS = 12
 _MAX_TICKS = 64  # a larger ring shows only the ids of its nodes and of the key
 _MAX_HOPS = 10  # in a line of text
 _MAX_COLUMNS = 12  # of longer rows, only the telling columns are shown
-_BOX_WIDTH, _LINE_WIDTH = 24, 72  # characters
+_BOX_WIDTH = 24  # characters
+_LINE_WIDTH = 72  # characters
 
 
 @dataclass
@@ -34,10 +35,14 @@ class _Ring:
     kind = "ring"
 
     def __init__(self, picture: RingPicture) -> None:
-        self.caption, self.size, self.key = picture.caption, picture.size, picture.key
-        self.nodes, self.hops = sorted({*picture.nodes, *picture.hops}), picture.hops
+        self.caption = picture.caption
+        self.size = picture.size
+        self.key = picture.key
+        self.nodes = sorted({*picture.nodes, *picture.hops})
+        self.hops = picture.hops
         self.wrong = picture.wrong
-        self.radius, self.node_radius = _RADIUS, _NODE
+        self.radius = _RADIUS
+        self.node_radius = _NODE_RADIUS
         ids = self.nodes if self.key is None else sorted({*self.nodes, self.key})
         self._turns, is_to_scale = _spread(ids, self.size)
         self.ticks = range(self.size if is_to_scale and self.size <= _MAX_TICKS else 0)
@@ -52,14 +57,14 @@ class _Ring:
         for number, pair in enumerate(pairwise(self.hops), 1):
             numbers[pair].append(number)
         arrows: list[_Arrow] = []
-        for (sender, receiver), own in numbers.items():
+        for (sender, receiver), hop_numbers in numbers.items():
             curve = self._curve(sender, receiver, (receiver, sender) in numbers)
-            label = ", ".join(map(str, own[:2]))
-            if len(own) > 2:
+            label = ", ".join(map(str, hop_numbers[:2]))
+            if len(hop_numbers) > 2:
                 label += ", \N{HORIZONTAL ELLIPSIS}"
             place = _free_place(curve, [arrow.place for arrow in arrows])
-            returns = receiver in self.hops[: own[0]]
-            arrows.append(_Arrow(curve, label, place, returns, self.wrong in own))
+            returns = receiver in self.hops[: hop_numbers[0]]
+            arrows.append(_Arrow(curve, label, place, returns, self.wrong in hop_numbers))
         return arrows
 
     def lines(self) -> list[str]:
@@ -77,18 +82,25 @@ class _Ring:
 
     def _curve(self, sender: int, receiver: int, is_mutual: bool) -> list[complex]:
         """Return a bow inside the ring. Of two between the same nodes, one is deeper."""
-        start, end = self._turn(sender), self._turn(receiver)
+        start = self._turn(sender)
+        end = self._turn(receiver)
         ahead = (end - start) % 1
         if sender == receiver:
-            pulls = _point(start - 0.1, _RADIUS - 55), _point(start + 0.1, _RADIUS - 55)
+            tail_pull = _point(start - 0.1, _RADIUS - 55)
+            tip_pull = _point(start + 0.1, _RADIUS - 55)
         else:
-            first, apart = (start, ahead) if ahead <= 0.5 else (end, 1 - ahead)
+            first = start if ahead <= 0.5 else end
+            apart = ahead if ahead <= 0.5 else 1 - ahead
             nearness = math.cos(math.pi * apart)  # 1 for neighbours, 0 for opposite nodes
-            depth = 22 + 50 * nearness**12 + (80 if is_mutual and ahead > 0.5 else 0)
+            depth = 22 + 50 * nearness**12
+            if is_mutual and ahead > 0.5:
+                depth += 80
             pull = _point(first + apart / 2, _RADIUS * nearness - depth)
-            pulls = (self.at(sender) + 2 * pull) / 3, (self.at(receiver) + 2 * pull) / 3
-        tail, tip = _toward(self.at(sender), pulls[0]), _toward(self.at(receiver), pulls[1])
-        return [tail, *pulls, tip]
+            tail_pull = (self.at(sender) + 2 * pull) / 3
+            tip_pull = (self.at(receiver) + 2 * pull) / 3
+        tail = _toward(self.at(sender), tail_pull)
+        tip = _toward(self.at(receiver), tip_pull)
+        return [tail, tail_pull, tip_pull, tip]
 
 
 def _spread(ids: list[int], size: int) -> tuple[dict[int, float], bool]:
@@ -97,7 +109,7 @@ def _spread(ids: list[int], size: int) -> tuple[dict[int, float], bool]:
     Ids that would cover each other are moved towards even distances.
     """
     turns = [id / max(size, 1) for id in ids]
-    needed = _NODE / (math.pi * _RADIUS)
+    needed = _NODE_RADIUS / (math.pi * _RADIUS)
     is_to_scale = all(b - a >= needed for a, b in pairwise([*turns, turns[0] + 1]))
     even = 0 if is_to_scale else min(1, 1.5 * needed * len(ids))
     moved = ((1 - even) * turn + even * rank / len(ids) for rank, turn in enumerate(turns))
@@ -110,16 +122,23 @@ def _point(turn: float, radius: float) -> complex:
 
 def _toward(node: complex, goal: complex) -> complex:
     """Return where the line from a node's centre to a goal leaves the node."""
-    return node + cmath.rect(_NODE + 2, cmath.phase(goal - node))
+    return node + cmath.rect(_NODE_RADIUS + 2, cmath.phase(goal - node))
 
 
 def _free_place(curve: list[complex], taken: list[complex]) -> complex:
     """Return a place for a label: near the middle of its curve, and clear of other labels."""
-    places = [
-        sum(math.comb(3, k) * t**k * (1 - t) ** (3 - k) * point for k, point in enumerate(curve))
-        for t in (0.5, 0.35, 0.65, 0.2, 0.8)
-    ]
-    return max(places, key=lambda place: min([40, *(abs(place - other) for other in taken)]))
+
+    def clearance(place: complex) -> float:
+        distances = [abs(place - other) for other in taken]
+        return min([40, *distances])
+
+    places = [_on_curve(curve, t) for t in (0.5, 0.35, 0.65, 0.2, 0.8)]
+    return max(places, key=clearance)
+
+
+def _on_curve(curve: list[complex], t: float) -> complex:
+    """Return the point of a cubic Bézier curve for a parameter from 0 to 1."""
+    return sum(math.comb(3, k) * t**k * (1 - t) ** (3 - k) * point for k, point in enumerate(curve))
 
 
 class _Rows:
@@ -128,11 +147,12 @@ class _Rows:
     kind = "rows"
 
     def __init__(self, picture: RowsPicture) -> None:
-        self.caption, self.columns = picture.caption, _telling(list(picture.rows.values()))
-        self.rows = {
-            title: [row[column - 1] if 0 < column <= len(row) else None for column in self.columns]
-            for title, row in picture.rows.items()
-        }
+        self.caption = picture.caption
+        self.columns = _telling(list(picture.rows.values()))
+        self.rows = {title: self._shown_boxes(row) for title, row in picture.rows.items()}
+
+    def _shown_boxes(self, row: list[Box]) -> list[Box | None]:
+        return [row[column - 1] if 0 < column <= len(row) else None for column in self.columns]
 
     def lines(self) -> list[str]:
         """Return the table; one that is too wide goes on below."""
@@ -144,7 +164,7 @@ class _Rows:
             if len(bands[-1][0]) + len(cells[0]) > _LINE_WIDTH and bands[-1] is not titles:
                 bands.append(titles)
             bands[-1] = [line + cell for line, cell in zip(bands[-1], cells, strict=True)]
-        shown = [box for row in self.rows.values() for box in row if box]
+        shown = [box for box in chain(*self.rows.values()) if box]
         legend = []
         if any(box.solid for box in shown):
             legend.append("[solid box]  (open box)")
@@ -156,18 +176,27 @@ class _Rows:
 
 def _telling(rows: list[list[Box]]) -> list[int]:
     """Return all columns, or those around a mark, the first difference and the end of a row."""
-    every = range(1, max(map(len, rows), default=0) + 1)
+    all_columns = range(1, max(map(len, rows), default=0) + 1)
+    marked = []
+    differing = []
+    for column in all_columns:
+        boxes = [row[column - 1] for row in rows if column <= len(row)]
+        if any(box.marked for box in boxes):
+            marked.append(column)
+        if len({box.text for box in boxes}) > 1:
+            differing.append(column)
+    centres = [*marked[:2], *differing[:1], *map(len, rows)]
 
-    def boxes(column: int) -> Iterator[Box]:
-        return (row[column - 1] for row in rows if column <= len(row))
+    def distance(column: int) -> int:
+        return min(abs(column - centre) for centre in centres)
 
-    marked = [column for column in every if any(box.marked for box in boxes(column))]
-    unlike = [column for column in every if len({box.text for box in boxes(column)}) > 1]
-    centres = [*marked[:2], *unlike[:1], *map(len, rows)]
-    near = sorted(every, key=lambda column: min(abs(column - centre) for centre in centres))
+    nearest = sorted(all_columns, key=distance)[:_MAX_COLUMNS]
     columns: list[int] = []
-    for before, column in pairwise([0, *sorted(near[:_MAX_COLUMNS])]):
-        columns += [0, column] if column > before + 2 else range(before + 1, column + 1)
+    for before, column in pairwise([0, *sorted(nearest)]):
+        if column > before + 2:
+            columns += [0, column]
+        else:  # To leave out a single column would save no room.
+            columns += range(before + 1, column + 1)
     return columns
 
 
@@ -175,7 +204,8 @@ def _as_text(box: Box | None) -> str:
     if not box:
         return ""
     text = " ".join(box.text.split())
-    text = text if len(text) <= _BOX_WIDTH else f"{text[: _BOX_WIDTH - 3]}..."
+    if len(text) > _BOX_WIDTH:
+        text = f"{text[: _BOX_WIDTH - 3]}..."
     text = f"[{text}]" if box.solid else f"({text})"
     return f"{text}!" if box.marked else text
 
@@ -190,6 +220,8 @@ def layout(stored: dict[str, Any]) -> _Ring | _Rows | None:
     if stored.get("kind") == "ring":
         return _Ring(RingPicture(**fields))
     if stored.get("kind") == "rows":
-        rows = {title: [Box(**box) for box in row] for title, row in stored["rows"].items()}
+        rows = {}
+        for title, boxes in stored["rows"].items():
+            rows[title] = [Box(**box) for box in boxes]
         return _Rows(RowsPicture(stored["caption"], rows))
     return None

@@ -2,12 +2,12 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
-from labtools.grading.common.results import LOST, PASSED, LabResult, Test
+from labtools.grading.common.results import LOST, PASSED, LabResult, Result, Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import installable, missing_files
@@ -54,14 +54,17 @@ class Overview:
         listed = []
         for sheet in sheets:
             name = sheet.submission.name
-            if reasons := [*self.reasons.get(name, []), *map(Reason, of_results.get(name, []))]:
+            reasons = [*self.reasons.get(name, []), *map(Reason, of_results.get(name, []))]
+            if reasons:
                 listed.append((sheet, reasons))
         return listed
 
     def changes(self) -> list[tuple[str, Entry]]:
         """Return each mark that differs from the one before, with its student; the newest first."""
-        marks = [(name, entry) for name in self.history for entry in self.history[name]]
-        return sorted((mark for mark in marks if mark[1].is_change), key=lambda m: -m[1].date)
+        changes = []
+        for name, entries in self.history.items():
+            changes += [(name, entry) for entry in entries if entry.is_change]
+        return sorted(changes, key=lambda change: -change[1].date)
 
 
 def some(names: list[str]) -> str:
@@ -72,12 +75,15 @@ def some(names: list[str]) -> str:
 
 def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[str]]]:
     """Yield each submission that needs a look, with the reasons."""
-    due = {lab for sheet in sheets for lab, mark in sheet.marks.items() if mark.state != "absent"}
+    due = set[LabId]()
+    for sheet in sheets:
+        due |= {lab for lab, mark in sheet.marks.items() if mark.state != "absent"}
     for sheet in sheets:
         labs: dict[str, list[str]] = defaultdict(list)  # by reason, so that each is given once
         for lab, mark in sheet.marks.items():
-            for reason in _reasons(mark) if lab in due or mark.lab.notes else ():
-                labs[reason].append(label(lab))
+            if lab in due or mark.lab.notes:
+                for reason in _reasons(mark):
+                    labs[reason].append(label(lab))
         reasons = [f"Lab {', '.join(labels)}: {reason}" for reason, labels in labs.items()]
         if reasons:
             yield sheet, reasons
@@ -85,57 +91,107 @@ def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[str]]]:
 
 def _reasons(mark: Mark) -> list[str]:
     lab = mark.lab
-    files = missing_files(lab)
-    no_file = f"missing file: {', '.join(files.values())}"
     if not mark.judged:
-        why = [words.cause(r.seen or lab.fault) for r in lab.results if r.status == "unjudged"]
-        ways = f"give points, or write a comment to accept the {words.number(mark.score)} points"
-        if files and mark.lacking:
-            why.append(f"{no_file}; add it to the submission, {ways}")
-        if packages := ", ".join(installable(lab)):
-            allow = "allow it with --with unless it is the student's own file"
-            why.append(f"a program cannot import {packages}; {allow}, {ways}")
-        return [*dict.fromkeys(f"not judged: {text}" for text in why), *lab.notes]
-    too_high = f"your adjustment gives {words.points(mark.score, lab.most)}"
-    excess = [too_high] if mark.score > lab.most else []
+        return [*_why_not_judged(mark), *lab.notes]
+    excess = []
+    if mark.score > lab.most:
+        excess.append(f"your adjustment gives {words.points(mark.score, lab.most)}")
     if mark.is_reviewed:
         return excess
-    unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
-    busy = "; ".join(result.test.name for result in words.lost_under_load(lab))
-    modules = {m for r in lab.results for m in NO_MODULE.findall(r.seen)} - files.keys()
+    files = missing_files(lab)
+    modules = {module for result in lab.results for module in NO_MODULE.findall(result.seen)}
+    modules -= files.keys()
+    reasons = [*_large_losses(mark, files, modules), *_doubts_about_points(mark)]
+    if modules:
+        reasons.append(f"a program cannot import {', '.join(sorted(modules))}")
+    if NO_PROGRAM in lab.found:
+        reasons.append(lab.found)
+    return [*reasons, *_doubts_about_verdicts(lab), *excess, *lab.notes]
+
+
+def _why_not_judged(mark: Mark) -> list[str]:
+    """Return each cause for which a mark waits for the teacher, once."""
+    lab = mark.lab
+    unjudged = (result for result in lab.results if result.status == "unjudged")
+    causes = [words.cause(result.seen or lab.fault) for result in unjudged]
+    ways = f"give points, or write a comment to accept the {words.number(mark.score)} points"
+    files = missing_files(lab)
+    if files and mark.lacking:
+        causes.append(f"{_no_file(files)}; add it to the submission, {ways}")
+    if packages := ", ".join(installable(lab)):
+        allow = "allow it with --with unless it is the student's own file"
+        causes.append(f"a program cannot import {packages}; {allow}, {ways}")
+    return [f"not judged: {cause}" for cause in dict.fromkeys(causes)]
+
+
+def _no_file(files: dict[str, str]) -> str:
+    return f"missing file: {', '.join(files.values())}"
+
+
+def _large_losses(mark: Mark, files: dict[str, str], modules: set[str]) -> Iterator[str]:
+    """Yield what has cost a lab all or many points, given the files and modules that it lacks."""
+    lab = mark.lab
+    if mark.state == "absent":
+        yield "not found; if it is there, name its folder with --map"
+    if mark.state == "blocked":
+        fault = words.gist(lab.gate) if lab.gate else words.cause(lab.fault)
+        yield f"the programs do not start or answer: {fault}"
     has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
-    first_loss = next((words.gist(r) for r in lab.results if r.status in LOST), "")
+    if has_nothing:
+        losses = (words.gist(result) for result in lab.results if result.status in LOST)
+        first_loss = next(losses, "")
+        yield f"no points; first seen: {first_loss}"
     shared = _shared_cause(lab)
-    lenient = (r for r in lab.results if words.excused_points(lab, r) > r.test.points)
-    cheap = "; ".join(result.test.name for result in lenient)
-    passed = [result for result in lab.results if result.status in ("passed", "unsteady")]
-    blind = "; ".join(rule for r in passed for rule, count in r.counts.items() if not count)
-    fault = words.gist(lab.gate) if lab.gate else words.cause(lab.fault)
-    reasons = {
-        "not found; if it is there, name its folder with --map": mark.state == "absent",
-        f"the programs do not start or answer: {fault}": mark.state == "blocked",
-        f"no points; first seen: {first_loss}": has_nothing,
-        shared: bool(shared) and not (has_nothing or modules or files),
-        no_file: bool(files),
-        (cap := remaining_cap(mark)): bool(cap),
-        f"not charged. {words.finding(lab)}": bool(lab.finding),
-        f"excuses more points than it costs, so it may hide other bugs: {cheap}": bool(cheap),
-        f"a program cannot import {', '.join(sorted(modules))}": bool(modules),
-        lab.found: NO_PROGRAM in lab.found,
-        f"flaky, passed only on a retry: {unsteady}": bool(unsteady),
-        f"passed, but no run had a record for this invariant: {blind}": bool(blind),
-        f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
-    }
-    return [reason for reason, holds in reasons.items() if holds] + excess + lab.notes
+    if shared and not (has_nothing or modules or files):
+        yield shared
+    if files:
+        yield _no_file(files)
+
+
+def _doubts_about_points(mark: Mark) -> Iterator[str]:
+    """Yield why a lab may have fewer or more points than the teacher wants."""
+    lab = mark.lab
+    if cap := remaining_cap(mark):
+        yield cap
+    if lab.finding:
+        yield f"not charged. {words.finding(lab)}"
+    cheap = [
+        result for result in lab.results if words.excused_points(lab, result) > result.test.points
+    ]
+    if names := _names(cheap):
+        yield f"excuses more points than it costs, so it may hide other bugs: {names}"
+
+
+def _doubts_about_verdicts(lab: LabResult) -> Iterator[str]:
+    """Yield the checks that were flaky, had nothing to judge, or failed on a busy machine."""
+    flaky = _names(result for result in lab.results if result.status == "unsteady")
+    if flaky:
+        yield f"flaky, passed only on a retry: {flaky}"
+    untested_rules = []
+    for result in lab.results:
+        if result.status in ("passed", "unsteady"):
+            untested_rules += [rule for rule, count in result.counts.items() if not count]
+    if untested := "; ".join(untested_rules):
+        yield f"passed, but no run had a record for this invariant: {untested}"
+    if busy := _names(words.lost_under_load(lab)):
+        yield f"failed on a busy machine; delete its folder in OUT to grade again: {busy}"
+
+
+def _names(results: Iterable[Result]) -> str:
+    return "; ".join(result.test.name for result in results)
 
 
 def remaining_cap(mark: Mark) -> str:
     """Return a line on the checks that still cap a lab in which the teacher has changed a check."""
-    lab, given = mark.lab, mark.override.points
+    lab = mark.lab
+    given = mark.override.points
     if not given or WHOLE_LAB in given or lab.score == lab.uncapped:
         return ""
-    alone = (replace(lab, results=[result]).capped_by for result in lab.results)
-    holders = [it.test for it in alone if it and (it.test.cap or 0) * lab.most < 100 * lab.uncapped]
+    holders = []
+    for result in lab.results:
+        violation = replace(lab, results=[result]).capped_by
+        if violation and (violation.test.cap or 0) * lab.most < 100 * lab.uncapped:
+            holders.append(violation.test)
     return (
         f"your override gives {words.number(lab.uncapped)} points, but a cap of "
         f"{words.number(lab.score)} is held by {', '.join(test.test for test in holders)}: "
@@ -146,8 +202,10 @@ def remaining_cap(mark: Mark) -> str:
 def _shared_cause(lab: LabResult) -> str:
     """Return a line on the checks that fail in one way, if they cost a large part of the points."""
     alike = defaultdict(list)
-    for result in (result for result in lab.results if result.status == "failed"):
-        alike[re.sub(r"\d+", "", words.gist(result))].append(result)
+    for result in lab.results:
+        if result.status == "failed":
+            without_numbers = re.sub(r"\d+", "", words.gist(result))
+            alike[without_numbers].append(result)
     most = max(alike.values(), key=len, default=[])
     if len(most) < MANY or sum(result.test.points for result in most) < lab.most / 4:
         return ""
@@ -164,14 +222,19 @@ def missing_packages(graded: dict[str, list[LabResult]]) -> dict[str, int]:
 
 def undecided_packages(sheets: list[Sheet]) -> dict[str, int]:
     """Return the missing packages of the labs on which the teacher has not decided."""
-    marks = {sheet.submission.name: sheet.marks.values() for sheet in sheets}
-    return missing_packages({name: [m.lab for m in marks[name] if not m.judged] for name in marks})
+    undecided = {}
+    for sheet in sheets:
+        marks = sheet.marks.values()
+        undecided[sheet.submission.name] = [mark.lab for mark in marks if not mark.judged]
+    return missing_packages(undecided)
 
 
 def failure_rates(sheets: list[Sheet]) -> dict[LabId, list[Rate]]:
     """Return the checks of each lab, the most failed first. Only checks that ran are counted."""
     rates: dict[tuple[LabId, str], Rate] = {}
-    for result in (r for sheet in sheets for m in sheet.marks.values() for r in m.lab.results):
+    marks = (mark for sheet in sheets for mark in sheet.marks.values())
+    results = (result for mark in marks for result in mark.lab.results)
+    for result in results:
         if result.status in (*PASSED, *LOST):
             rate = rates.setdefault((result.test.lab, result.test.test), Rate(result.test))
             rate.ran += 1

@@ -35,7 +35,10 @@ STATUS = {
     "teacher": "run by the teacher",
 }
 _EVENTS = 12  # in a full text: the last ones of the evidence
-_FEW, _LINES, _WIDTH = 3, 5, 240  # in a brief text: steps, lines of what was seen, and characters
+# The limits of a brief text.
+_FEW = 3  # steps
+_LINES = 5  # of what was seen
+_WIDTH = 240  # characters
 # Control characters but tab and newline, marks that reorder text, and what XML forbids.
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
@@ -44,17 +47,22 @@ UNPRINTABLE = re.compile(
 
 def status(result: Result) -> str:
     """Return how a check has ended, in words."""
-    verdict = STATUS[result.status] + (f" by {result.excused_by}" if result.excused_by else "")
+    verdict = STATUS[result.status]
+    if result.excused_by:
+        verdict += f" by {result.excused_by}"
     return "; ".join(filter(None, [verdict, progress(result)]))
 
 
 def progress(result: Result) -> str:
     """Return how many test cases of a failed check pass, if it has several."""
-    total, passed, failed = (result.scenarios.get(key, 0) for key in ("all", "passed", "failed"))
+    total = result.scenarios.get("all", 0)
     if result.status not in LOST or total < 2:
         return ""
+    passed = result.scenarios.get("passed", 0)
+    failed = result.scenarios.get("failed", 0)
     left = total - passed - failed
-    return f"{passed} of {total} test cases pass" + (f", {left} not reached" if left else "")
+    text = f"{passed} of {total} test cases pass"
+    return f"{text}, {left} not reached" if left else text
 
 
 def excuse(result: Result) -> str:
@@ -64,13 +72,15 @@ def excuse(result: Result) -> str:
 
 def capped(lab: LabResult, is_whole: bool = True) -> str:
     """Return why a lab cannot have more points, if it has a cap. A part of it tells no points."""
-    if not (cause := lab.capped_by):
+    cause = lab.capped_by
+    if not cause:
         return ""
     harm = cause.failure.harm or cause.test.outcome or "a violation of safety"
-    most = number(lab.most * (cause.test.cap or 0) / 100)
+    percent = cause.test.cap or 0
+    most = number(lab.most * percent / 100)
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
-    share = f" ({number(cause.test.cap or 0)}%)" if lab.most != 100 else ""
-    limit = f"{most} points{share}" if is_whole else f"{number(cause.test.cap or 0)}% of the points"
+    share = f" ({number(percent)}%)" if lab.most != 100 else ""
+    limit = f"{most} points{share}" if is_whole else f"{number(percent)}% of the points"
     return f"At most {limit}, because the checks have seen {harm} ({where})."
 
 
@@ -126,7 +136,9 @@ def seen_apart(result: Result) -> tuple[str, str]:
 
 def cause(text: str) -> str:
     """Return one line on what was seen in a failure of which there is only the text."""
-    return shorten(" ".join(in_short(text.rpartition("\nSeen: ")[2], Failure()).split()), _WIDTH)
+    _, _, what_was_seen = text.rpartition("\nSeen: ")
+    account = in_short(what_was_seen, Failure())
+    return shorten(" ".join(account.split()), _WIDTH)
 
 
 def gist(result: Result) -> str:
@@ -154,39 +166,65 @@ def explain(result: Result, brief: bool = False) -> str:
     events = [_event(event) for event in result.trace if event.marked]
     # The steps of a run with random faults say little; its evidence has the few that matter.
     shown = list(_numbered(result, brief))
-    shown = [*shown[-1:], *events[-_FEW:]] if brief and events and result.tried else shown
-    is_told = brief or (result.failure.error and result.failure.stacks)
-    found = (told(result) if is_told else seen(result)).replace("\n", "\n" + " " * 10)
+    if brief and events and result.tried:
+        shown = [*shown[-1:], *events[-_FEW:]]
+    has_stack_trace = result.failure.error and result.failure.stacks
+    found = told(result) if brief or has_stack_trace else seen(result)
+    found = found.replace("\n", "\n" + " " * 10)
     verdict = f"Expected: {result.expected}\nSeen:     {found}"
     lines += ["", *shown, indent(verdict, " " * 5)]
-    if (picture := layout(result.picture)) and (not brief or len(picture.lines()) < _FEW):
-        lines += [*([] if brief else [picture.caption]), *(f"     {it}" for it in picture.lines())]
+    lines += _picture(result, brief)
     if not brief:
-        lines += ["The events that show it:", *events[-_EVENTS:]] if events else []
-        lines += [f"{progress(result)}."] if progress(result) else []
-        lines += [f"It was tried {result.tries} times."] if result.tries > 1 else []
-        lines += [BUSY] if result.failure.was_busy else []
+        lines += _details(result, events)
     return plain("\n".join(lines))
+
+
+def _picture(result: Result, brief: bool) -> list[str]:
+    """Return the lines of a failure's picture. A brief text has only a small one, uncaptioned."""
+    picture = layout(result.picture)
+    if not picture:
+        return []
+    lines = [f"     {line}" for line in picture.lines()]
+    if brief:
+        return lines if len(lines) < _FEW else []
+    return [picture.caption, *lines]
+
+
+def _details(result: Result, events: list[str]) -> Iterator[str]:
+    """Yield the lines that only the full explanation of a failure has."""
+    if events:
+        yield "The events that show it:"
+        yield from events[-_EVENTS:]
+    if test_cases := progress(result):
+        yield f"{test_cases}."
+    if result.tries > 1:
+        yield f"It was tried {result.tries} times."
+    if result.failure.was_busy:
+        yield BUSY
 
 
 def lost_under_load(lab: LabResult) -> list[Result]:
     """Return the checks, or the gate, that have lost points on a busy machine."""
-    lost = (it for it in (lab.gate, *lab.results) if it and it.status in LOST)
-    return [it for it in lost if it.failure.was_busy]
+    results = filter(None, [lab.gate, *lab.results])
+    return [result for result in results if result.status in LOST and result.failure.was_busy]
 
 
 def told(result: Result) -> str:
     """Return what was seen, in a few lines."""
-    failure, (own, output) = result.failure, seen_apart(result)
+    failure = result.failure
+    own, output = seen_apart(result)
     lines = in_short(seen(result), failure).split("\n")[:_LINES]
     text = "\n".join(line if len(line) < _WIDTH else f"{line[:_WIDTH]}..." for line in lines)
     if failure.error and failure.stacks:  # The stack trace ends with the exception.
         return text if own else "an exception"
     if failure.kind == Kind.TIMEOUT and "DEADLINE" not in own:
         return f"{text} (timed out)" if own else f"timed out; {text}"
-    # A program that has given up says why in its last line.
-    more = failure.error or (cause(output) if "(ended with" in output.partition("\n")[0] else "")
-    return f"{text}\n{more}" if own and more.rpartition(": ")[2] not in text else text
+    more = failure.error
+    heading, _, _ = output.partition("\n")
+    if not more and "(ended with" in heading:
+        more = cause(output)  # A program that has given up says why in its last line.
+    _, _, message = more.rpartition(": ")
+    return f"{text}\n{more}" if own and message not in text else text
 
 
 def wrong_step(result: Result) -> int:
@@ -200,17 +238,22 @@ def steps(result: Result, brief: bool = False) -> list[tuple[int, str, list[str]
     Args:
         brief: only the wrong one, the few before it and the last one, and nothing that was printed.
     """
-    every, wrong = result.failure.steps or result.tried, wrong_step(result)
-    printed = dict(enumerate(result.failure.printed, 1))
+    texts = result.failure.steps or result.tried
     if not brief:
-        return [(k, step, printed.get(k, [])) for k, step in enumerate(every, 1)]
-    before = [k for k in range(max(wrong - _FEW, 0) + 1, wrong) if every[k - 1][:6] != "start:"]
-    return [(k, every[k - 1], []) for k in sorted({*before, wrong, len(every)} - {0})]
+        printed = dict(enumerate(result.failure.printed, 1))
+        return [(number, text, printed.get(number, [])) for number, text in enumerate(texts, 1)]
+    wrong = wrong_step(result)
+    chosen = {wrong, len(texts)} - {0}
+    for number in range(max(wrong - _FEW, 0) + 1, wrong):
+        if not texts[number - 1].startswith("start:"):
+            chosen.add(number)
+    return [(number, texts[number - 1], []) for number in sorted(chosen)]
 
 
 def _numbered(result: Result, brief: bool) -> Iterator[str]:
     for number, step, printed in steps(result, brief):
-        yield f"{'>' if number == wrong_step(result) else ' '}{number:2}. {step}"
+        marker = ">" if number == wrong_step(result) else " "
+        yield f"{marker}{number:2}. {step}"
         yield from (f"     | {line}" for line in printed)
 
 
@@ -232,8 +275,10 @@ def _event(event: Event) -> str:
 
 def tried_rules(lab: LabResult) -> str:
     """Return how often each rule had something to judge: in steps of a walk, or in runs."""
-    rows = [(count, rule, r.test) for r in lab.results for rule, count in r.counts.items()]
-    lines = [f"{count:6}  {test.requirement} {rule}".rstrip() for count, rule, test in rows]
+    lines = []
+    for result in lab.results:
+        for rule, count in result.counts.items():
+            lines.append(f"{count:6}  {result.test.requirement} {rule}".rstrip())
     return "\n".join(["How often each rule was tried:", *lines]) if lines else ""
 
 
@@ -246,7 +291,8 @@ def remarks(lab: LabResult, with_finding: bool = True) -> list[str]:
 
 def finding(lab: LabResult) -> str:
     """Return one line on what the lab's walk has found, if anything."""
-    if not (found := lab.finding):
+    found = lab.finding
+    if not found:
         return ""
     bug = f"a bug that permits {found.failure.harm}" if found.failure.harm else "a bug"
     return f"A random test has found {bug}. Expected: {found.expected}. Seen: {gist(found)}"
@@ -259,7 +305,8 @@ def is_unfinished(lab: LabResult) -> bool:
 
 def by_urgency(lab: LabResult) -> list[Result]:
     """Return the checks that lost points, the first to mend first; then those not judged."""
-    return simplest_first([r for r in lab.results if r.status in (*LOST, "blocked", "unjudged")])
+    statuses = (*LOST, "blocked", "unjudged")
+    return simplest_first([result for result in lab.results if result.status in statuses])
 
 
 def _excused(lab: LabResult, cause: Result) -> list[Result]:
@@ -276,7 +323,10 @@ def to_explain(lab: LabResult) -> list[list[Result]]:
     for result in by_urgency(lab):
         if result.status in (*LOST, "unjudged"):
             alike.setdefault(result.failure.gap or result.test.test, []).append(result)
-    return [*alike.values(), *([[lab.finding]] if lab.finding else [])]
+    groups = list(alike.values())
+    if lab.finding:
+        groups.append([lab.finding])
+    return groups
 
 
 def explain_once(alike: list[Result], brief: bool = False) -> str:
@@ -298,9 +348,13 @@ def advice(lab: LabResult) -> str:
     if lab.fault.startswith(NO_BUILD):
         return "fix the first error of the build"
     if files := missing_files(lab):
-        return f"put the missing {' and '.join(dict.fromkeys(files.values()))} beside your programs"
-    gap, due = failed[0].failure.gap, failed[0].test.milestone
-    gap = min(gaps_due(lab.fault, 0), default=0 if 0 < due < gap else gap)
+        names = " and ".join(dict.fromkeys(files.values()))
+        return f"put the missing {names} beside your programs"
+    gap = failed[0].failure.gap
+    due = failed[0].test.milestone
+    if 0 < due < gap:  # The check belongs to an earlier milestone than this gap.
+        gap = 0
+    gap = min(gaps_due(lab.fault, 0), default=gap)
     return f'fill in the gaps marked "TODO milestone {gap}"' if gap else ""
 
 
@@ -310,8 +364,9 @@ def first_step(lab: LabResult) -> str:
     if not first or advice(lab):
         return advice(lab)
     test = first.test
-    places = [f"milestone {test.milestone}" if test.milestone else "", test.requirement]
-    where = f" ({', '.join(filter(None, places))} in the task)" if any(places) else ""
+    milestone = f"milestone {test.milestone}" if test.milestone else ""
+    places = ", ".join(filter(None, [milestone, test.requirement]))
+    where = f" ({places} in the task)" if places else ""
     if lab.fault:
         return f"make the programs start and answer{where}"
     others = len(_excused(lab, first))
@@ -332,12 +387,14 @@ def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
         result = lab.results[0]
     if result.witness.startswith(WALK):
         return plain(f"{command} --repeat 1 --seed {result.witness.split()[-1]}")
-    # A violation is charged to the check of its rule, and to the rest of that check's part.
-    part = result.status == "unsafe" and not result.trace and result.test.part
-    causes = [result, *(r for r in lab.results if r.test.part == part and r.status == "unsafe")]
-    causes[1:] = [cause for cause in causes[1:] if cause.trace][:1]
-    names = dict.fromkeys(name for r in causes for name in (r.test.test, r.witness) if name)
-    options = [f"--only {name}" for name in names]
+    causes = [result]
+    if result.status == "unsafe" and not result.trace:
+        # A violation is charged to the check of its rule, and to the rest of that check's part.
+        part = [other for other in lab.results if other.test.part == result.test.part]
+        violations = [other for other in part if other.status == "unsafe" and other.trace]
+        causes += violations[:1]
+    names = [name for cause in causes for name in (cause.test.test, cause.witness)]
+    options = [f"--only {name}" for name in dict.fromkeys(names) if name]
     if lab.seed is not None:
         options.append(f"--seed {lab.seed}")
     return plain(" ".join([command, *options]))
@@ -359,8 +416,9 @@ def taken(lab: LabResult) -> str:
     """Return a sentence on what was graded; nothing where the lab's fault says it all."""
     if lab.found == lab.fault:
         return ""
-    is_absent = lab.found.startswith(NOT_FOUND)
-    return f"{'The lab was' if is_absent else 'Taken for this lab:'} {lab.found}."
+    if lab.found.startswith(NOT_FOUND):
+        return f"The lab was {lab.found}."
+    return f"Taken for this lab: {lab.found}."
 
 
 def tone(result: Result) -> str:
