@@ -36,7 +36,8 @@ MAX_DEPTH = 4  # archives, one inside the other
 MAX_FOLDERS = 40  # in a path
 # Canvas and browsers number a second copy as lab.tar-1.gz or lab.tar (1).gz.
 ENDING = re.compile(r"\.(zip|tgz|tar|tar[-_ ()\d]*\.(gz|bz2|xz)|rar|7z)$", re.I)
-ENCRYPTED, UTF8_NAME = 0x1, 0x800  # flags of a zip entry
+ENCRYPTED = 0x1  # a flag of a zip entry
+UTF8_NAME = 0x800  # a flag of a zip entry
 DISK_FULL = errno.ENOSPC, errno.EDQUOT
 
 
@@ -87,7 +88,8 @@ def unpack(path: Path, target: Path) -> Unpacked:
     Raises:
         Unusable: if an archive cannot be unpacked and there is no program beside it.
     """
-    folder, budget = target / path.name, Budget(MAX_UNPACKED, MAX_FILES)
+    folder = target / path.name
+    budget = Budget(MAX_UNPACKED, MAX_FILES)
     notes = []
     if not path.is_dir():
         notes = extract(path, folder, budget)
@@ -103,7 +105,8 @@ def unpack(path: Path, target: Path) -> Unpacked:
 
 def _unpack_inner(folder: Path, budget: Budget, depth: int) -> Iterator[str]:
     """Unpack each archive of a folder beside itself; yield the reason where that fails."""
-    for archive in [file for file in work_files(folder) if is_archive(file.name)]:
+    archives = [file for file in work_files(folder) if is_archive(file.name)]
+    for archive in archives:
         if depth > MAX_DEPTH:
             yield f"{archive.name} cannot be unpacked: it is inside {MAX_DEPTH} other archives"
             continue
@@ -170,7 +173,8 @@ def extract(
                     raise
                 faults[target] = f"{target.name} cannot be unpacked: {error}"
                 with contextlib.suppress(OSError):  # so that its owner is still in the list
-                    folder.joinpath(*member.parts[:-1][:3]).mkdir(parents=True, exist_ok=True)
+                    parents = member.parts[:-1]
+                    folder.joinpath(*parents[:3]).mkdir(parents=True, exist_ok=True)
                     target.touch()
     return notes
 
@@ -178,10 +182,12 @@ def extract(
 def _write(member: Member, target: Path) -> None:
     if len(member.parts) > MAX_FOLDERS:
         raise Unusable(f"it has more than {MAX_FOLDERS} folders inside one another")
-    (target.parent if member.open else target).mkdir(parents=True, exist_ok=True)
-    if member.open:
-        with member.open() as source, target.open("wb") as copy:
-            shutil.copyfileobj(source, copy)
+    if not member.open:
+        target.mkdir(parents=True, exist_ok=True)
+        return
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with member.open() as source, target.open("wb") as copy:
+        shutil.copyfileobj(source, copy)
 
 
 @contextlib.contextmanager
@@ -199,7 +205,8 @@ def opened(path: Path, budget: Budget) -> Iterator[list[Member]]:
             else:
                 raise Unusable("it is damaged, or neither a zip nor a tar file")
             ignored = IGNORED - {LIBRARIES} if known.may_need_libraries() else IGNORED
-            yield [each for each in members if each.parts and ignored.isdisjoint(each.parts)]
+            named = (member for member in members if member.parts)
+            yield [member for member in named if ignored.isdisjoint(member.parts)]
     except Exception as error:  # a damaged archive can raise almost anything
         why = str(error) or "it is damaged"
         raise Unusable(f"{path.name} cannot be unpacked: {why}") from error
@@ -219,7 +226,8 @@ def _zip_members(archive: zipfile.ZipFile) -> Iterator[Member]:
 
 def _tar_members(archive: tarfile.TarFile, budget: Budget) -> Iterator[Member]:
     """Yield the files of a tar. A link to one of them counts as a copy; other links are dropped."""
-    items, size = {}, 0
+    items = {}
+    size = 0
     for count, item in enumerate(archive):
         size += item.size
         # A tar has no index, so listing it means reading it. Leave room for ignored folders.
@@ -228,9 +236,10 @@ def _tar_members(archive: tarfile.TarFile, budget: Budget) -> Iterator[Member]:
     for name, item in items.items():
         base = posixpath.dirname(name) if item.issym() else ""
         target = posixpath.normpath(posixpath.join(base, item.linkname or name))
+        file = items.get(target)
         if item.isdir():
             yield Member(_parts(name), 0, None)
-        elif (file := items.get(target)) and file.isfile():
+        elif file and file.isfile():
             read = cast(Callable[[], IO[bytes]], partial(archive.extractfile, file))
             yield Member(_parts(name), file.size, read)
 

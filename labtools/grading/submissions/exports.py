@@ -16,7 +16,9 @@ from pathlib import Path
 from labtools.grading.common.files import Unusable, readable
 from labtools.grading.submissions.archives import is_archive
 
-MOODLE, CANVAS, GRADESCOPE = "Moodle", "Canvas", "Gradescope"
+MOODLE = "Moodle"
+CANVAS = "Canvas"
+GRADESCOPE = "Gradescope"
 METADATA = "submission_metadata.yml"
 MOODLE_ENTRY = re.compile(
     r"(?P<owner>(?P<name>.+?)(?:_(?P<id>\d+))?)_assignsubmission_[a-z]+_?(?P<file>.*)"
@@ -92,8 +94,10 @@ def is_export(container: str, names: list[str], owners: Container[str] = ()) -> 
 
 def has_clones(container: str, names: list[str]) -> bool:
     """Tell whether a folder or archive with these entries has the repositories of a class."""
-    clones = (re.fullmatch(r"[\w-]+(-[\w-]+|\.zip)", n) for n in names if not CLONES.fullmatch(n))
-    return bool(CLONES.fullmatch(container)) and any(clones)
+    if not CLONES.fullmatch(container):
+        return False
+    candidates = (name for name in names if not CLONES.fullmatch(name))
+    return any(re.fullmatch(r"[\w-]+(-[\w-]+|\.zip)", name) for name in candidates)
 
 
 def uploads(folder: Path, paths: list[Path]) -> dict[str, Upload]:
@@ -110,11 +114,12 @@ def by_name(names: list[str]) -> dict[str, Upload]:
 
 
 def _moodle(names: list[str]) -> dict[str, Upload]:
-    return {
-        name: Upload(MOODLE, hit["owner"], (Student(hit["name"], hit["id"] or ""),), hit["file"])
-        for name in names
-        if (hit := MOODLE_ENTRY.fullmatch(readable(name)))
-    }
+    found = {}
+    for name in names:
+        if hit := MOODLE_ENTRY.fullmatch(readable(name)):
+            student = Student(hit["name"], hit["id"] or "")
+            found[name] = Upload(MOODLE, hit["owner"], (student,), hit["file"])
+    return found
 
 
 def _canvas(names: list[str]) -> dict[str, Upload]:
@@ -123,21 +128,24 @@ def _canvas(names: list[str]) -> dict[str, Upload]:
     called = {name for name, _ in people}
     # A teacher's own scheme can look the same: ann_2024_1_labs.zip, or cs_101_2024_ann.zip.
     packed = [(hit["id"], hit["serial"]) for name, hit in hits.items() if is_archive(name)]
-    shared_id = len({user for _, user in people}) < len(people) or len(set(packed)) < len(packed)
+    ids = {user for _, user in people}
+    shared_id = len(ids) < len(people) or len(set(packed)) < len(packed)
     several = len(people) > 1 or len(packed) > 1
     if shared_id or (several and len(called) == 1 and called != {"anon"}):
         return {}
-    return {
-        name: Upload(
-            CANVAS,
-            f"{hit['name']}_{hit['id']}",
-            (Student(hit["name"], hit["id"]),),
-            re.sub(r"(-\d+)+(?=\.(py|proto|conf)$)", "", hit["file"]),
-            int(hit["serial"] or 0),
-            bool(hit["first"] or hit["late"]),
-        )
-        for name, hit in hits.items()
-    }
+    return {name: _canvas_upload(hit) for name, hit in hits.items()}
+
+
+def _canvas_upload(hit: re.Match[str]) -> Upload:
+    """Return what a match of CANVAS_ENTRY tells."""
+    return Upload(
+        CANVAS,
+        owner=f"{hit['name']}_{hit['id']}",
+        students=(Student(hit["name"], hit["id"]),),
+        file=re.sub(r"(-\d+)+(?=\.(py|proto|conf)$)", "", hit["file"]),
+        serial=int(hit["serial"] or 0),
+        late=bool(hit["first"] or hit["late"]),
+    )
 
 
 def _gradescope(path: Path) -> dict[str, Upload]:
@@ -160,5 +168,8 @@ def _gradescope(path: Path) -> dict[str, Upload]:
 
 
 def _submitter(entry: dict[str, str]) -> Student:
-    values = (str(entry.get(key, "")) for key in (":name", ":sid", ":email"))
-    return Student(*("" if value in ("null", "~") else value for value in values))
+    def text(key: str) -> str:
+        value = str(entry.get(key, ""))
+        return "" if value in ("null", "~") else value
+
+    return Student(text(":name"), text(":sid"), text(":email"))

@@ -52,10 +52,11 @@ def _extends(lab: LabId, base: LabId) -> bool:
     return lab in LABS and LABS[lab].extends == label(base)
 
 
-def _share_a_folder(one: LabId | None, other: LabId | None) -> bool:
+def _share_a_folder(first: LabId | None, second: LabId | None) -> bool:
     """Tell whether one of two labs extends the other."""
-    pairs = (one, other), (other, one)
-    return any(a and b and _extends(a, b) for a, b in pairs)
+    if not first or not second:
+        return False
+    return _extends(first, second) or _extends(second, first)
 
 
 @dataclass
@@ -84,21 +85,30 @@ def find(top: Path, mapped: dict[LabId, str] | None = None) -> dict[LabId, Found
     folders = _read_folders(top)
     chosen = (_choose(number, folders) for number in LABS)
     found = {hit.lab: hit for hit in chosen if hit and _is_begun(hit, folders)}
-    mapped = dict(mapped or {})
-    named = {folder.named for folder in folders.values()}
-    by_teacher = dict(mapped)
-    for number in (number for number in LABS if number not in named):
-        # The folder of lab 6 passes on to 6b, and from there to 6c, if it has these labs.
-        for base, where in list((mapped if number in OPTIONAL else by_teacher).items()):
-            if LABS[number].extends == label(base):
-                hit = _take(number, (top / where).resolve(), "the map")
-                if _is_begun(hit, _read_folders(hit.folder)):
-                    mapped.setdefault(number, where)
-    for number, where in mapped.items():
+    for number, where in _with_sequels(mapped or {}, top, folders).items():
         found[number] = _take(number, (top / where).resolve(), "the map")
     for hit in found.values():
         hit.notes += _wrong_encodings(hit)
     return found
+
+
+def _with_sequels(
+    by_teacher: dict[LabId, str], top: Path, folders: dict[Path, "_Folder"]
+) -> dict[LabId, str]:
+    """Return the teacher's map, and the labs that extend one of its labs in the same folder."""
+    mapped = dict(by_teacher)
+    named = {folder.named for folder in folders.values()}
+    for number in LABS:
+        if number in named:
+            continue
+        # The folder of lab 6 passes on to 6b, and from there to 6c, if it has these labs.
+        bases = dict(mapped) if number in OPTIONAL else by_teacher
+        for base, where in bases.items():
+            if LABS[number].extends == label(base):
+                hit = _take(number, (top / where).resolve(), "the map")
+                if _is_begun(hit, _read_folders(hit.folder)):
+                    mapped.setdefault(number, where)
+    return mapped
 
 
 def find_lab(folder: Path, lab: LabId) -> Found:
@@ -144,8 +154,10 @@ def lab_in_name(name: str) -> LabId | None:
 
 def _exact_names(lab: LabId) -> dict[str, str]:
     """Return by role the sources that a lab's commands need; nothing for one of Python scripts."""
-    own = known.get(lab)
-    return {r: name for r, name in own.scripts.items() if own.recipe and name not in own.given}
+    known_lab = known.get(lab)
+    if not known_lab.recipe:
+        return {}
+    return {role: name for role, name in known_lab.scripts.items() if name not in known_lab.given}
 
 
 def _read_folders(top: Path) -> dict[Path, "_Folder"]:
@@ -172,18 +184,19 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     fitting = sorted((hit for hit in fitting if hit.folder not in parts), key=_preference)
     if not fitting:
         return None
-    fitting = [hit for hit in fitting if _is_begun(hit, folders)] or fitting
+    begun = [hit for hit in fitting if _is_begun(hit, folders)]
+    fitting = begun or fitting
     equals = [folders[hit.folder] for hit in fitting if hit.score == fitting[0].score]
-    sequels = {one.folder for one in equals if any(one.continues(it, number) for it in equals)}
+    sequels = _sequels(equals, number)
     # A student may have worked in a clone of this project.
-    ours = [it for it in folders if it.name in catalog.LABS and folders[it].has("cli/startup.py")]
-    ours += [it.with_name("tests") for it in ours]
+    ours = _project_folders(folders)
     cloned = {hit.folder for hit in fitting if any(map(hit.folder.is_relative_to, ours))}
     best, *rest = sorted(fitting, key=lambda hit: (hit.folder in cloned, hit.folder in sequels))
     taken = folders[best.folder]
     if best.folder in cloned:
         best.notes.append(f"The folder {taken.name} looks like this project's own solution")
-    if may_guess := not _exact_names(number):
+    may_guess = not _exact_names(number)
+    if may_guess:
         taken.fill_last_role(best)
     best.others = [
         hit.folder
@@ -194,7 +207,8 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     if best.others:
         others = ", ".join(folders[other].name for other in best.others)
         best.notes.append(f"The folder {taken.name} was graded; {ALSO_FIT} {others}")
-    signs, text = LABS[number], taken.text(best.scripts)
+    signs = LABS[number]
+    text = taken.text(best.scripts)
     if known.get(number).folder and signs.extends and not _has(signs.telling, text):
         # Right work may lack a teacher's one pattern, so the lab is not called absent.
         best.notes.append(f"The folder {taken.name} may have only lab {signs.extends}")
@@ -203,25 +217,48 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     return best
 
 
+def _sequels(folders: list["_Folder"], lab: LabId) -> set[Path]:
+    """Return those of some folders for a lab that continue another one of them."""
+    sequels = set()
+    for folder in folders:
+        if any(folder.continues(other, lab) for other in folders):
+            sequels.add(folder.folder)
+    return sequels
+
+
+def _project_folders(folders: dict[Path, "_Folder"]) -> list[Path]:
+    """Return the folders that have this project's own solutions and tests."""
+    ours = []
+    for path, folder in folders.items():
+        if path.name in catalog.LABS and folder.has("cli/startup.py"):
+            ours += [path, path.with_name("tests")]
+    return ours
+
+
 def _is_begun(found: Found, folders: dict[Path, "_Folder"]) -> bool:
     """Tell whether a folder for lab 6b or 6c has more than the lab before it, or is named so."""
     if found.lab not in OPTIONAL or found.folder not in folders:
         return True
-    _widen(wide := replace(found), folders)
-    places = {wide.folder, *((wide.folder / script).parent for script in wide.scripts.values())}
-    return any(folders[it].named == found.lab or folders[it].shows(found.lab) for it in places)
+    wide = replace(found)
+    _widen(wide, folders)
+    paths = {wide.folder, *((wide.folder / script).parent for script in wide.scripts.values())}
+    places = (folders[path] for path in paths)
+    return any(place.named == found.lab or place.shows(found.lab) for place in places)
 
 
 def _widen(found: Found, folders: dict[Path, "_Folder"]) -> None:
     """Take the folder above, if the programs need files from there and it has no other lab."""
-    inner, outer = folders[found.folder], folders.get(found.folder.parent)
+    inner = folders[found.folder]
+    outer = folders.get(found.folder.parent)
     text = inner.text(found.scripts)
-    has_proto = any(name.endswith(".proto") for each in inner.tree() for name in each.sources)
-    if not outer or not (REACHES_UP.search(text) or ("_pb2" in text and not has_proto)):
+    has_proto = any(name.endswith(".proto") for folder in inner.tree() for name in folder.sources)
+    needs_outer = REACHES_UP.search(text) or ("_pb2" in text and not has_proto)
+    if not outer or not needs_outer:
         return
     others = set(outer.tree()) - set(inner.tree())
     if not any(folder.as_lab(number) for folder in others for number in LABS):
-        found.scripts = {role: f"{found.folder.name}/{s}" for role, s in found.scripts.items()}
+        prefix = found.folder.name
+        found.scripts = {role: f"{prefix}/{script}" for role, script in found.scripts.items()}
         found.folder = outer.folder
 
 
@@ -233,12 +270,14 @@ def _preference(found: Found) -> tuple[int, int, int]:
 def _wrong_encodings(found: Found) -> list[str]:
     """Return a note for each source that Python or protoc cannot read."""
     places = {(found.folder / script).parent for script in found.scripts.values()}
-    sources = sorted(path for place in places for path in place.iterdir() if _is_source(path))
-    return [
-        f"{path.name} is saved as {encoding[:6].upper()} and cannot be run: save it as UTF-8"
-        for path in sources
-        if not (encoding := encoding_of(languages.head(path))).startswith("utf-8")
-    ]
+    paths = (path for place in places for path in place.iterdir())
+    notes = []
+    for path in sorted(filter(_is_source, paths)):
+        encoding = encoding_of(languages.head(path))
+        if not encoding.startswith("utf-8"):
+            name = encoding[:6].upper()
+            notes.append(f"{path.name} is saved as {name} and cannot be run: save it as UTF-8")
+    return notes
 
 
 def _is_source(path: Path) -> bool:
@@ -248,7 +287,11 @@ def _is_source(path: Path) -> bool:
 
 def _labs_with_signs(text: str) -> set[LabId]:
     """Return the labs of which a source matches every sign."""
-    return {n for n, lab in LABS.items() if lab.signs and all(_has(s, text) for s in lab.signs)}
+    labs = set()
+    for number, lab in LABS.items():
+        if lab.signs and all(_has(sign, text) for sign in lab.signs):
+            labs.add(number)
+    return labs
 
 
 @functools.lru_cache(maxsize=256)  # The search for each lab asks about the same folders again.
@@ -278,17 +321,20 @@ class _Folder:
         if lab and self.shows(6) and self.shows(lab) and not self.shows(lab + 1):
             number = lab
         # A student may begin lab 6b with a copy of all that is in lab 6.
-        return number if _share_a_folder(self.task, number) else self.task or number
+        if _share_a_folder(self.task, number):
+            return number
+        return self.task or number
 
     def shows(self, lab: LabId) -> bool:
         """Tell whether it has words of this Raft lab, itself or in its packages."""
         if lab not in _RAFT_WORDS:
             return False
         # The .proto of lab 6c is given, and a comment may be about next week: neither shows work.
-        own = (name for name in self.sources if lab != DURABILITY or name.endswith(".py"))
-        code = (re.sub(r"(#|//).*", "", self.sources[name]) for name in own)
-        has_words = any(_has(_RAFT_WORDS[lab], text) for text in code)
-        return has_words or any(it.shows(lab) for it in self.children if not it.is_whole_lab())
+        names = (name for name in self.sources if lab != DURABILITY or name.endswith(".py"))
+        code = (re.sub(r"(#|//).*", "", self.sources[name]) for name in names)
+        if any(_has(_RAFT_WORDS[lab], text) for text in code):
+            return True
+        return any(child.shows(lab) for child in self.children if not child.is_whole_lab())
 
     def is_whole_lab(self) -> bool:
         """Tell whether it has all the programs of some lab."""
@@ -298,7 +344,8 @@ class _Folder:
         """Tell whether it is of a later week than another folder, and adds a further lab to it."""
         if not (self.number and other.number and int(self.number) > int(other.number)):
             return False
-        return any(_extends(it, lab) and self.shows(it) and not other.shows(it) for it in OPTIONAL)
+        sequels = (sequel for sequel in OPTIONAL if _extends(sequel, lab))
+        return any(self.shows(sequel) and not other.shows(sequel) for sequel in sequels)
 
     def tree(self) -> list["_Folder"]:
         """Return this folder and all below it."""
@@ -307,7 +354,8 @@ class _Folder:
     def has(self, name: str) -> bool:
         """Tell whether a file with this relative path is part of the submission."""
         path = self.folder / name
-        return any(each.folder == path.parent and path.name in each.files for each in self.tree())
+        tree = self.tree()
+        return any(place.folder == path.parent and path.name in place.files for place in tree)
 
     def read(self, path: Path) -> None:
         """Take in a file of this folder, with its text if it is a source or a starter's task."""
@@ -319,23 +367,27 @@ class _Folder:
         if _is_source(path):
             self.sources[path.name] = text
             self.is_starter |= bool(self.number) and "# TODO milestone" in text
-        elif "**R1.**" in text and (lab := lab_in_name(text[: len("# Lab 6b ")])):
-            self.task, self.is_starter = lab, True
+        elif "**R1.**" in text:
+            title = text[: len("# Lab 6b ")]
+            if lab := lab_in_name(title):
+                self.task = lab
+                self.is_starter = True
 
     def scripts(self, number: LabId) -> dict[str, str]:
         """Return the file that fits each role of a lab best, by role."""
         if exact := _exact_names(number):
             return {role: name for role, name in exact.items() if self.has(name)}
+        names = [name for name in self.sources if name.endswith(".py")]
         found = {}
         for role, aliases in LABS[number].roles.items():
-            names = [name for name in self.sources if name.endswith(".py")]
-            ranked = sorted(
-                (rank, name)
-                for name in names
-                if (rank := self._rank(name, role, aliases, number)) is not None
-            )
+            ranked = []
+            for name in names:
+                rank = self._rank(name, role, aliases, number)
+                if rank is not None:
+                    ranked.append((rank, name))
             if ranked:
-                found[role] = ranked[0][1]
+                _, best = min(ranked)
+                found[role] = best
         return found
 
     def _rank(self, name: str, role: str, aliases: tuple[str, ...], number: LabId) -> tuple | None:
@@ -381,7 +433,8 @@ class _Folder:
 
     def as_part(self, number: LabId, parent: "_Folder") -> dict[str, str]:
         """Return its scripts if it is named after a role, and is no lab by itself."""
-        name, roles = self.folder.name.lower(), LABS[number].roles
+        name = self.folder.name.lower()
+        roles = LABS[number].roles
         called = [role for role in roles if role in name]
         is_alike = self.named == parent.named or (self.number == parent.number and not self.task)
         if not (called or "worker" in name) or not (is_alike or self.named == number):
@@ -412,7 +465,8 @@ class _Folder:
 
     def as_lab(self, number: LabId) -> Found | None:
         """Return this folder as a lab, if there are enough reasons."""
-        lab, scripts = LABS[number], self.programs(number)
+        lab = LABS[number]
+        scripts = self.programs(number)
         named = self.named == number
         related = named or _share_a_folder(self.named, number) or not lab.signs
         # Raft is the last lab, so a course with more labs than ours gives it a higher number.
@@ -433,28 +487,43 @@ class _Folder:
         by_names = related and exact and not (labs and lab.signs)
         if not (number in labs or (is_starter and lab.signs) or by_names):
             return None
-        telling = re.search(lab.telling, text, re.I) if lab.telling else None
-        own = known.get(number)
-        given = [name for name in own.given if name.endswith((*own.suffixes, ".proto"))]
-        by_task = self.task == number != self.number
-        reasons = [
-            (5, number in labs, "what the source says"),
-            (3, named, "TASK.md" if by_task else "the number in the folder's name"),
-            # Without signs in the source, the folder's name and the given files tell more.
-            (3, given and all(map(self.has, given)), "the files that were given"),
-            (
-                2 if lab.signs else 5,
-                re.search(lab.topic, self.name.lower()),
-                "a word in the folder's name",
-            ),
-            (2, exact, "the names of the programs"),
-            (8, telling, f"its {telling and telling[0].lower()}"),
-        ]
-        score = sum(points for points, holds, _ in reasons if holds)
+        reasons = list(self._reasons(number, text, has_signs=number in labs, has_names=exact))
+        score = sum(points for points, _ in reasons)
         if len(scripts) == len(lab.roles):
             score += 1
-        score -= 7 if languages.is_untouched(text) else 0
-        if any(role not in scripts for role in lab.needed or list(lab.roles)[:1]):
+        if languages.is_untouched(text):
+            score -= 7
+        needed = lab.needed or list(lab.roles)[:1]
+        if any(role not in scripts for role in needed):
             score -= 20
-        why = ", ".join(reason for _, holds, reason in reasons if holds)
+        why = ", ".join(reason for _, reason in reasons)
         return Found(number, self.folder, scripts, why, score)
+
+    def _reasons(
+        self, number: LabId, text: str, has_signs: bool, has_names: bool
+    ) -> Iterator[tuple[int, str]]:
+        """Yield each reason to take this folder for a lab, after its points.
+
+        Args:
+            has_signs: `text`, its source, has all signs of the lab.
+            has_names: its programs have the lab's usual names.
+        """
+        lab = LABS[number]
+        if has_signs:
+            yield 5, "what the source says"
+        if self.named == number:
+            by_task = self.task == number and self.number != number
+            yield 3, "TASK.md" if by_task else "the number in the folder's name"
+        # Without signs in the source, the folder's name and the given files tell more.
+        known_lab = known.get(number)
+        given = [name for name in known_lab.given if name.endswith((*known_lab.suffixes, ".proto"))]
+        if given and all(map(self.has, given)):
+            yield 3, "the files that were given"
+        if re.search(lab.topic, self.name.lower()):
+            points = 2 if lab.signs else 5
+            yield points, "a word in the folder's name"
+        if has_names:
+            yield 2, "the names of the programs"
+        telling = re.search(lab.telling, text, re.I) if lab.telling else None
+        if telling:
+            yield 8, f"its {telling[0].lower()}"

@@ -54,15 +54,19 @@ def read_map(path: Path, roster: Roster) -> dict[tuple[str, LabId], str]:
     for place, row in tables.read_table(path, (*REQUIRED, "path")):
         with tables.located(place):
             folder = row["path"].replace("\\", "/")
-            if (earlier := found.setdefault(key_of(row, roster), folder)) != folder:
+            earlier = found.setdefault(key_of(row, roster), folder)
+            if earlier != folder:
                 raise ValueError(f"an earlier row names {earlier} for this lab: keep one of them")
     return found
 
 
 def key_of(row: tables.Row, roster: Roster) -> tuple[str, LabId]:
     """Return the submission and the lab that a row is about."""
-    word, lab = row["submission"], tables.parse_lab(row["lab"])
-    return next(iter(roster.members(word, lab)), "") or roster.resolve(word), lab
+    word = row["submission"]
+    lab = tables.parse_lab(row["lab"])
+    first_member = next(iter(roster.members(word, lab)), "")
+    name = first_member or roster.resolve(word)
+    return name, lab
 
 
 def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]) -> None:
@@ -76,13 +80,15 @@ def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]
             raise ValueError(f"the rubric has no check {row['test']!r} for lab {label(lab)}")
         subject = tests[0].test
     if "points" in row:
-        points = _points(row["points"], round(sum(test.points for test in tests), 9))
+        most = round(sum(test.points for test in tests), 9)
+        points = _points(row["points"], most)
         if override.points.setdefault(subject, points) != points:
             raise ValueError("an earlier row sets other points for this: keep one of them")
     if "command" in row:
         only_python = lab not in LABS or not known.get(lab).recipe
         command = commands.parse(row["command"], only_python)
-        role = _role(row.get("program", command[0] if only_python else row["command"]), lab)
+        started = command[0] if only_python else row["command"]
+        role = _role(row.get("program", started), lab)
         if override.commands.setdefault(role, command) != command:
             raise ValueError(f"an earlier row has another command for the {role}: keep one of them")
     override.adjust += tables.parse_number(row.get("adjust", "0"), "adjust")

@@ -25,17 +25,20 @@ def notes(lab: LabResult, folder: Path, top: Path) -> list[str]:
     Args:
         folder: the lab's, in the submission `top`.
     """
-    own, lines = known.get(lab.lab), []
+    known_lab = known.get(lab.lab)
+    lines = []
     for module in not_imported(lab):
-        if path := _place(module, top):
+        path = _place(module, top)
+        if path:
             why = f"the submission has it as {path.relative_to(top).as_posix()}"
-        elif own.folder and (path := _place_in_lab(module, own.folder)):
-            why = "it is a part of this lab"
         else:
+            path = _place_in_lab(module, known_lab.folder) if known_lab.folder else None
+            why = "it is a part of this lab"
+        if not path:
             continue
         lines.append(f"The programs cannot find {module}{path.suffix or '/'}: {why}")
     if lab.fault:  # A gate may miss the .proto before it starts a program.
-        protos = _missing_protos([*work_files(folder), *own.given.values()])
+        protos = _missing_protos([*work_files(folder), *known_lab.given.values()])
         lines += [f"The lab's folder lacks {name}" for name in protos]
     return lines
 

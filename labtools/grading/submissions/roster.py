@@ -63,8 +63,11 @@ class Submission:
 
     def aliases(self) -> set[str]:
         """Return the words by which a teacher may name it."""
-        known = (word for one in self.students for word in (one.name, one.id, one.email))
-        return {self.name, self.title, _stem(self.path), *known, *self.also_known_as} - {""}
+        words = {self.name, self.title, _stem(self.path)}
+        for student in self.students:
+            words.update((student.name, student.id, student.email))
+        words.update(self.also_known_as)
+        return words - {""}
 
 
 @dataclass
@@ -81,7 +84,8 @@ class Roster:
             return  # an export lies beside its unpacked copy
         if not new.lms and new.name.casefold() in map(str.casefold, self.submissions):
             new.name = readable(new.path.name)
-        wanted, count = new.name, 1
+        wanted = new.name
+        count = 1
         while new.name in self.submissions or new.name.casefold() in CLASS_FILES:
             count += 1
             new.name = f"{wanted} ({count})"
@@ -89,17 +93,18 @@ class Roster:
 
     def members(self, word: str, lab: LabId) -> list[str]:
         """Return the students who have handed in a lab as the group that a word stands for."""
-        return [
-            name
-            for name, one in self.submissions.items()
-            if _as_typed(word) in map(_as_typed, one.receipts.get(lab, Receipt()).group)
-        ]
+        members = []
+        for name, submission in self.submissions.items():
+            group = submission.receipts.get(lab, Receipt()).group
+            if _as_typed(word) in map(_as_typed, group):
+                members.append(name)
+        return members
 
     def resolve(self, word: str) -> str:
         """Return the name of the submission that a word stands for; raise ValueError if unclear."""
         if word in self.submissions:
             return word
-        aliases = {name: one.aliases() for name, one in self.submissions.items()}
+        aliases = {name: submission.aliases() for name, submission in self.submissions.items()}
         names = [name for name in aliases if _as_typed(word) in map(_as_typed, aliases[name])]
         if len(names) > 1:
             raise ValueError(f"{word} fits several submissions: write one of {', '.join(names)}")
@@ -125,7 +130,7 @@ def collect(
         owners: Canvas's ids of the class, which tell a download of one student from a submission.
         clones: the class list has logins, so `lab-submissions` is not a student's folder.
     """
-    collector = _Collector(scratch, out and out.resolve(), owners, clones)
+    collector = _Collector(scratch, out.resolve() if out else None, owners, clones)
     if subs.is_dir():
         collector.add_folder(subs, subs.resolve(), 0)
     elif subs.is_file() and archives.is_archive(subs.name):
@@ -152,7 +157,8 @@ class _Collector:
     def add_folder(self, folder: Path, place: Path, date: float) -> None:
         """Add the submissions of one download. `date` is its archive's; 0 if it had none."""
         skipped = *IGNORED, exports.METADATA
-        paths = [p for p in entries(folder) if p.name not in skipped and p.resolve() != self.out]
+        candidates = (path for path in entries(folder) if path.name not in skipped)
+        paths = [path for path in candidates if path.resolve() != self.out]
         uploads = exports.uploads(folder, paths)
         by_owner: dict[str, dict[Path, Upload]] = defaultdict(dict)
         receipt = Receipt(date=date, place=str(place))
@@ -160,14 +166,17 @@ class _Collector:
             if upload := uploads.pop(path.name, None):
                 by_owner[upload.owner][path] = upload
             elif export := self._export_in(path):
-                own_date = date if export.is_relative_to(path) else date or _newest([path])
+                own_date = date
+                if not date and not export.is_relative_to(path):  # It comes from an archive.
+                    own_date = _newest([path])
                 self.add_folder(export, place / path.name, own_date)
             elif path.is_dir() or archives.is_archive(path.name):
                 self._add(Submission(_stem(path), path), [path], receipt)
             else:
                 self.roster.strays.append(readable(path.name))
-        for own in by_owner.values():
-            self._add(self._assemble(own), list(own), _with_uploads(receipt, own))
+        for own_uploads in by_owner.values():
+            submission = self._assemble(own_uploads)
+            self._add(submission, list(own_uploads), _with_uploads(receipt, own_uploads))
         for upload in uploads.values():  # listed by the LMS, but without files
             empty = Submission(portable(upload.owner), self._new(), upload.students, upload.lms)
             self._add(empty, [], receipt)
@@ -212,7 +221,7 @@ class _Collector:
             return None
         if is_packed:
             return self._export_in(self.extract(path))
-        if inside and self._is_export(path.name, [each.name for each in inside]):
+        if inside and self._is_export(path.name, [entry.name for entry in inside]):
             return path
         wraps = len(inside) == 1 and not inside[0].is_symlink()
         return self._export_in(inside[0]) if wraps else None
@@ -233,7 +242,8 @@ class _Collector:
                 return True
             if len(names) != 1:
                 return False
-            container, paths = names[0], [parts[1:] for parts in paths if parts[1:]]
+            container = names[0]
+            paths = [parts[1:] for parts in paths if parts[1:]]
 
     def _new(self) -> Path:
         self.scratch.mkdir(parents=True, exist_ok=True)
@@ -244,13 +254,16 @@ def _with_uploads(receipt: Receipt, uploads: dict[Path, Upload]) -> Receipt:
     """Return a receipt with what the names of a student's uploads tell."""
     paths = sorted(uploads, key=lambda path: -uploads[path].serial)
     suitable = (path for path in paths if exports.TAKES_REPORT.search(path.name))
-    file, last = readable(next(suitable, paths[0]).name), uploads[paths[0]]
+    file = readable(next(suitable, paths[0]).name)
+    last = uploads[paths[0]]
     return replace(receipt, file=file, serial=last.serial, late=last.late)
 
 
 def _newest(paths: list[Path]) -> float:
     """Return when the newest of these files, or of those in these folders, was written."""
-    files = [file for path in paths for file in (work_files(path) if path.is_dir() else [path])]
+    files: list[Path] = []
+    for path in paths:
+        files += work_files(path) if path.is_dir() else [path]
     return max((file.stat().st_mtime for file in files if file.exists()), default=0)
 
 

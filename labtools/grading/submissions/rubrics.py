@@ -18,7 +18,8 @@ OPTIONAL = (
     *("outcome", "cap", "task_edition"),
 )
 VISIBILITIES = "visible", "hidden", "after_due_date", "after_published"
-YES, NO = ("true", "yes", "1"), ("false", "no", "0")
+YES = ("true", "yes", "1")
+NO = ("false", "no", "0")
 
 
 def read_rubric(path: Path) -> list[Test]:
@@ -36,7 +37,8 @@ def read_rubric(path: Path) -> list[Test]:
     caps: dict[tuple[LabId, str], float | None] = {}  # by lab and stated outcome
     for place, row in _all_rows(path):
         with tables.located(place):
-            lab, name = key = _key(row)
+            key = _key(row)
+            lab, name = key
             if key in tests:
                 raise ValueError(f"lab {label(lab)} has the check {name!r} twice")
             if key in default:
@@ -94,19 +96,25 @@ def labs_left_out(path: Path, tests: list[Test], taken: list[LabId]) -> str:
 
 def lost_caps(path: Path, tests: list[Test]) -> str:
     """Return a warning if these checks of a teacher's rubric leave a lab without any cap."""
-    labs = {lab.id for lab in known.every() if any(test.cap is not None for test in lab.rubric())}
+    labs = {lab.id for lab in known.every() if _has_cap(lab.rubric())}
     labs &= {test.lab for test in tests}
     labs -= {test.lab for test in tests if test.cap is not None}
     if not labs or path == DEFAULT_RUBRIC:
         return ""
+    labels = ", ".join(map(label, sorted(labs, key=order)))
     return (
-        f"the rubric {path} has no cap for lab {', '.join(map(label, sorted(labs, key=order)))}, "
+        f"the rubric {path} has no cap for lab {labels}, "
         "so a submission that violates safety can keep most points; `labs rubric` writes the caps"
     )
 
 
+def _has_cap(tests: Iterable[Test]) -> bool:
+    return any(test.cap is not None for test in tests)
+
+
 def _all_rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
-    for file in sorted(path.glob("*.json")) if path.is_dir() else [path]:
+    files = sorted(path.glob("*.json")) if path.is_dir() else [path]
+    for file in files:
         yield from _rows(file)
 
 
@@ -130,11 +138,13 @@ def _rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
 def _key(row: tables.Row) -> tuple[LabId, str]:
     # Results and older rubrics have a lab's id where users write its label.
     ids = {str(lab.id): lab.id for lab in known.every()}
-    return ids.get(row["lab"]) or tables.parse_lab(row["lab"]), row["test"]
+    lab = ids.get(row["lab"]) or tables.parse_lab(row["lab"])
+    return lab, row["test"]
 
 
 def _parse(row: tables.Row, default: Test) -> Test:
-    if (points := tables.parse_number(row["points"], "points")) < 0:
+    points = tables.parse_number(row["points"], "points")
+    if points < 0:
         raise ValueError("'points' cannot be negative")
     cap = tables.parse_number(row["cap"].rstrip(" %"), "cap") if "cap" in row else None
     if cap is not None and not 0 <= cap <= 100:

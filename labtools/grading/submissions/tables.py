@@ -117,8 +117,12 @@ def _split(text: str, required: Sequence[str]) -> dict[int, list[str]]:
     def lines(delimiter: str, strict: bool = False) -> dict[int, list[str]]:
         stream = io.StringIO(re.sub(r"\Asep=.| +$", "", text, flags=re.M))  # Excel's hint
         reader = csv.reader(stream, delimiter=delimiter, skipinitialspace=True, strict=strict)
-        rows = [(reader.line_num, [cell.strip() for cell in cells]) for cells in reader]
-        return {number: cells for number, cells in rows if _has_content(cells)}
+        rows = {}
+        for row in reader:
+            cells = [cell.strip() for cell in row]
+            if _has_content(cells):
+                rows[reader.line_num] = cells
+        return rows
 
     def fit(delimiter: str) -> tuple[bool, int]:
         rows = lines(delimiter).values()
@@ -126,14 +130,17 @@ def _split(text: str, required: Sequence[str]) -> dict[int, list[str]]:
         return has_header, sum(min(len(cells), len(required)) for cells in rows)
 
     try:
-        return lines(max(DELIMITERS, key=fit), strict=text.count('"') % 2 == 1)
+        best = max(DELIMITERS, key=fit)
+        has_open_quote = text.count('"') % 2 == 1
+        return lines(best, strict=has_open_quote)
     except csv.Error as error:
         raise ValueError(f"{error}: is a closing quote missing?") from error
 
 
 def _has_content(cells: list[str]) -> bool:
     """Tell a row from an empty one, and from the Markdown fence around a pasted table."""
-    return not re.fullmatch(r"((`{3,}|~{3,}) *\w*)?", ",".join(filter(str.strip, cells)).strip())
+    content = ",".join(filter(str.strip, cells)).strip()
+    return not re.fullmatch(r"((`{3,}|~{3,}) *\w*)?", content)
 
 
 def _is_header(cells: list[str], required: Sequence[str]) -> bool:
@@ -147,14 +154,17 @@ def columns(names: Sequence[str], known: Sequence[str]) -> list[str]:
     for name in names:
         if name in known and names.count(name) > 1:
             raise ValueError(f"{name!r} is there twice")
-        if name not in known and (close := difflib.get_close_matches(name, absent, 1, 0.75)):
+        if name in known:
+            continue
+        if close := difflib.get_close_matches(name, absent, n=1, cutoff=0.75):
             raise ValueError(f"{name!r} is not known: did you mean {close[0]!r}?")
     return names
 
 
 def filled(row: Row, required: Sequence[str]) -> Row:
     """Return a row without its empty cells; raise ValueError if a required one is empty."""
-    if absent := [name for name in required if not row.get(name)]:
+    absent = [name for name in required if not row.get(name)]
+    if absent:
         raise ValueError(f"there is no {absent[0]!r}: each row needs {', '.join(required)}")
     return {name: cell for name, cell in row.items() if cell}
 

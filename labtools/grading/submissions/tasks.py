@@ -22,13 +22,14 @@ _MOST = 100_000  # bytes, about ten times our longest task
 
 def of_class(lab: LabId, rubric: Path, tests: list[Test], edition: str = "") -> Task:
     """Return what the teacher's files show of a lab's task. `edition` overrules theirs."""
-    own = known.get(lab)
-    variation = own.lab.varies
+    known_lab = known.get(lab)
+    variation = known_lab.lab.varies
     rules = LATER_RULES.get(parse_lab(variation.lab) if variation else lab, {})
     stated = (test.task_edition for test in tests if test.task_edition)
-    edition = edition or next(stated, variation.task_edition if variation else "")
-    if own.folder:
-        return Task(rules, edition, _read(own.folder), "the lab's TASK.md")
+    inherited = variation.task_edition if variation else ""
+    edition = edition or next(stated, inherited)
+    if known_lab.folder:
+        return Task(rules, edition, _read(known_lab.folder), "the lab's TASK.md")
     return Task(rules, edition, _of_rubric(lab, rubric, tests), "the rubric")
 
 
@@ -64,7 +65,8 @@ def _of_rubric(lab: LabId, rubric: Path, tests: list[Test]) -> str:
     if not has_sentences(rubric):
         return ""
     # The rubrics of 1.3.0 and 1.4.0 are the same in lab 1, so only a kit's task tells them apart.
-    path, in_kit = rubric.resolve(), DEFAULT_RUBRIC.relative_to(PACKAGE.parent)
+    path = rubric.resolve()
+    in_kit = DEFAULT_RUBRIC.relative_to(PACKAGE.parent)
     handed_out = [
         _read(top / slug(lab)) for top in path.parents if path.is_relative_to(top / in_kit)
     ]

@@ -64,9 +64,11 @@ _FORMER = {
 
 def checks_called(word: str, lab: LabId, tests: list[Test]) -> list[Test]:
     """Return the rows of a lab's rubric that a word names. The rubric's own titles go first."""
-    if own := [test for test in tests if word in (test.test, test.name)]:
-        return own
+    named = [test for test in tests if word in (test.test, test.name)]
+    if named:
+        return named
     # A teacher's lab that this run has not loaded may be a variation of any of ours.
     labs = [known.get(lab)] if lab in LABS else known.every()
-    today = {check.test for each in labs for check in each.checks.values() if check.name == word}
+    checks = (check for known_lab in labs for check in known_lab.checks.values())
+    today = {check.test for check in checks if check.name == word}
     return [test for test in tests if test.test in today or test.test == _FORMER.get(word)]
