@@ -1,9 +1,9 @@
 """Run one try of a check: when it may start, and in which processes.
 
 machine     takes jobs from the engine; budget and fixed_ports decide when each starts
-supervisor  a process that forks a judge for each job, and ends what that leaves
+supervisor  a process that forks a judge for each job, and kills the processes that are left
 judge       runs the check in a sandbox; stray_imports and building prepare its copy
-leads       takes a failure to the student's code, by stacks or lines; source reads that code
+leads       finds the student's code behind a failure, by stacks or lines; source parses it
 stacks      gets the stack traces of a crash or a timeout
 lines       chooses the lines of a traced run; line_log reads them
 attached    runs a check with a server that the student has started

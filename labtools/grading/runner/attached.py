@@ -26,16 +26,16 @@ from labtools.grading.runner import judge
 from labtools.grading.sandbox.plain import Sandbox, family, kill_all
 
 _DAY = 24 * 3600.0  # s
-_LOOK = 0.02  # s between two looks at the ports
-_SPOILED = (
+_POLL_INTERVAL = 0.02  # s between two polls of the ports
+_RESTART_ADVICE = (
     "So the check begins again. Stop only in the step that matters, by a breakpoint with a"
     " condition. Or make your server's timeouts long, such as a minute, while you debug."
 )
-_LATE = (
+_TIMEOUT_ADVICE = (
     "What this step waits for has not come, or has come wrong. If your server is at a breakpoint,"
     " take your time. If not, press Enter here for the verdict."
 )
-_CTRL_C = (
+_CTRL_C_ADVICE = (
     "Press Ctrl-C once in your server's window. If it does not end, do not press it again."
     " pdb can make this step fail: `python -m pdb`"
     " outlives your server, and after a stop in the main thread pdb may take the key for itself."
@@ -68,7 +68,7 @@ def _owner(port: int, home: Path) -> psutil.Process | None:
 
 
 class _Server(Program):
-    """The student's server. Its `process` only holds the place, so `stop` spares theirs."""
+    """The student's server. Its `process` is a placeholder, so `stop` spares the real one."""
 
     scene: "_Scene"
     served = 0  # the port on which it was found
@@ -78,11 +78,11 @@ class _Server(Program):
     def running(self) -> bool:
         if self.interrupted and not self.stopped:  # It may close its port, and then hang.
             with contextlib.suppress(psutil.NoSuchProcess):
-                return self._own().status() != psutil.STATUS_ZOMBIE
+                return self._require_owner().status() != psutil.STATUS_ZOMBIE
             return False
         return super().running and (not self.served or self.served in _listening())
 
-    def _own(self) -> psutil.Process:
+    def _require_owner(self) -> psutil.Process:
         if not self.owner:
             raise Unobservable("it needs the server's process, in the check's directory")
         return self.owner
@@ -92,14 +92,14 @@ class _Server(Program):
 
     def press_ctrl_c(self) -> None:
         self.scene.note_step(f"press Ctrl-C in the {self.role}")
-        self._own()  # Without the process, the check could not see whether it ends.
+        self._require_owner()  # Without the process, the check could not see whether it ends.
         self.interrupted = True
-        self.scene._say(_CTRL_C)
+        self.scene._say(_CTRL_C_ADVICE)
         wait(lambda: not self.running, self, idle=ANSWER_TIME)
 
     def kill(self) -> None:
-        """Kill it at once: until the student had stopped it, it could save what a crash loses."""
-        kill_all([self._own(), *self.processes()])
+        """Kill it at once. If we asked the student to, it could still save what a crash loses."""
+        kill_all([self._require_owner(), *self.processes()])
         super().kill()
         self.scene._await_end({self.served}, f"The check has killed your {self.role}, as a crash.")
 
@@ -125,7 +125,7 @@ class _Server(Program):
 
 
 class _Scene(Scene):
-    """Asks the student to start the server, and tells each step as it begins."""
+    """Asks the student to start the server, and prints each step as it begins."""
 
     is_attached = True
 
@@ -134,22 +134,25 @@ class _Scene(Scene):
         launchers = lab.recipe.launchers if lab.recipe else None
         super().__init__(Sandbox(job), job, lab.lab.programs, launchers)
         self._say = say
-        self._told = ""
+        self._printed_step = ""
         self._has_asked = False  # in this step
-        self._has_enter = False  # the student has pressed Enter since the question
+        self._pressed_enter = False  # since the student was asked
         threading.Thread(target=self._read_keys, daemon=True).start()
 
     def _read_keys(self) -> None:
         with contextlib.suppress(OSError):
             while os.read(0, 1024):  # A thread that waits in sys.stdin would break Python's exit.
-                self._has_enter = self._has_asked
+                self._pressed_enter = self._has_asked
 
     def _waits_on(self) -> bool:
-        """Ask the student, since a server that hangs looks like one at a breakpoint."""
+        """Tell whether to keep waiting after a timeout.
+
+        The student decides, since a server that hangs looks like one at a breakpoint.
+        """
         if not self._has_asked:
             self._has_asked = True
-            self._say(_LATE)
-        return not self._has_enter
+            self._say(_TIMEOUT_ADVICE)
+        return not self._pressed_enter
 
     def port(self, number: int, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
         """Keep the seed's port if it is free, so that a debugger's settings stay valid."""
@@ -177,12 +180,13 @@ class _Scene(Scene):
         server = _Server(self, role, f"the {role}", lane or self._lane(role), process)
         self.programs.append(server)
         self._has_asked = True
-        self._has_enter = False
+        self._pressed_enter = False
+        expected = f"the {role} listens on the check's port"
         while not (served := free & _listening()):
-            require(not self._has_enter, f"the {role} listens on the check's port", "it does not")
-            time.sleep(_LOOK)
+            require(not self._pressed_enter, expected, "it does not")
+            time.sleep(_POLL_INTERVAL)
         server.served = min(served)
-        server.owner = _owner(min(served), self.sandbox.home.resolve())
+        server.owner = _owner(server.served, self.sandbox.home.resolve())
         if not server.owner:
             self._say(f"Your {role} does not seem to run in that directory. Steps may fail for it.")
         self.trace.add("start", server.lane, role)
@@ -192,7 +196,7 @@ class _Scene(Scene):
     def _await_earlier_servers(self, role: str, lane: str) -> None:
         """Have the student stop the server that a new one replaces; only one can be attached."""
         servers = [program for program in self.programs if isinstance(program, _Server)]
-        # The usual run had ended before it needed a second one.
+        # The run without --attach may have ended before the check started its second server.
         if any(server.lane != lane and server.running for server in servers):
             raise Unobservable("it now needs a second server beside yours")
         old_ports = {server.served for server in servers} & _listening()
@@ -203,7 +207,7 @@ class _Scene(Scene):
     def _await_end(self, served: set[int], request: str) -> None:
         self._say(f"\n{request}")
         while served & _listening():
-            time.sleep(_LOOK)
+            time.sleep(_POLL_INTERVAL)
 
     def _ask_for(self, role: str, args: tuple[object, ...], folder: Path) -> None:
         cwd, launcher, words = self._command(role, args, folder)
@@ -240,21 +244,24 @@ class _Scene(Scene):
 
     def begin_again(self, why: Spoiled) -> None:
         self.tell_answer()
-        self._say(f"\nThe server has left the state that the check needs: {why.seen}. {_SPOILED}")
+        problem = f"The server has left the state that the check needs: {why.seen}."
+        self._say(f"\n{problem} {_RESTART_ADVICE}")
         super().begin_again(why)
 
     def _begin_step(self, step: str) -> None:
         line = f"  {len(self.tried) + 1}. {step}"
-        if line != self._told:  # A check may poll.
+        if line != self._printed_step:  # A check may poll.
             self.tell_answer()
-            self._told = line
+            self._printed_step = line
             self._has_asked = False
-            self._has_enter = False
+            self._pressed_enter = False
             self._say(line)
 
     def tell_answer(self) -> None:
-        """Tell what the check has added to its latest step."""
+        """Print what the check has added to the text of its latest step."""
         line = f"  {len(self.tried)}. {''.join(self.tried[-1:])}"
-        if self._told and line.startswith(self._told) and line != self._told:
-            self._say(f"       {line.removeprefix(self._told).lstrip(', ')}")
-        self._told = ""
+        printed = self._printed_step
+        if printed and line.startswith(printed) and line != printed:
+            answer = line.removeprefix(printed).lstrip(", ")
+            self._say(f"       {answer}")
+        self._printed_step = ""

@@ -27,7 +27,7 @@ _MEMORY_LIMITS = (  # of a container, in versions 2 and 1 of Linux's control gro
     Path("/sys/fs/cgroup/memory.max"),
     Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"),
 )
-INTERVAL = 0.1  # s between two looks at the processors
+INTERVAL = 0.1  # s between two polls for idle processors
 _SAMPLE_INTERVAL = 1.0  # s between two samples of the load of other processes
 _SAMPLES_KEPT = 600
 _BUSY_SHARE = 0.15  # of all processors; beside the checks, spinning processes may get only 0.25
@@ -62,7 +62,7 @@ def idle_cores() -> int:
 
 
 def times_of_others() -> dict[int, float]:
-    """Return the processor time of each process outside the grader. Id 0 has what a host stole."""
+    """Return the processor time of each process outside the grader, and the steal time as id 0."""
     times = {0: getattr(psutil.cpu_times(), "steal", 0.0)}
     grader = psutil.Process()
     all_pids = set(psutil.pids())
@@ -74,7 +74,7 @@ def times_of_others() -> dict[int, float]:
 
 
 class OtherLoad:
-    """Watches what other processes take, since the checks by themselves fill the processors."""
+    """Samples the load of other processes. The total load is no help: the checks keep it high."""
 
     def __init__(self, closed: threading.Event) -> None:
         self._shares: deque[tuple[float, float]] = deque(maxlen=_SAMPLES_KEPT)  # (time, share)

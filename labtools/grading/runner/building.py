@@ -69,7 +69,7 @@ def build(scene: Scene, recipe: Recipe, job: Job) -> None:
     before = _states(top)
     scene.note_step(f"build: {recipe.build}")
     _judge(_shell(scene, recipe.build, BUILD_TIME))
-    kill_all(descendants())  # None may put a link in a file's place while it is read.
+    kill_all(descendants())  # So no process can replace a file by a link while it is read.
     made = [path for path, state in _states(top).items() if state != before.get(path)]
     for role, (word, *_) in recipe.launchers.items():
         is_there = (top / word).is_file() or (top / f"{word}.exe").is_file()
@@ -146,7 +146,7 @@ def _excerpt(output: str) -> str:
 
 
 def _states(top: Path) -> dict[Path, tuple[int, int, int]]:
-    """Return what tells a change of each file. A link that the build has made may lead anywhere."""
+    """Return the time, size and mode of each file, but skip links that lead out of `top`."""
     states = {}
     for path in top.rglob("*"):
         if path.is_file() and path.resolve().is_relative_to(top):

@@ -1,4 +1,4 @@
-"""Why a program has ended that is no Python script, and so has left no traceback that we read."""
+"""Explain why a program in another language has ended. It leaves no Python traceback to read."""
 
 from labtools.grading.common.failures import GAP, Kind
 from labtools.grading.common.jobs import Outcome

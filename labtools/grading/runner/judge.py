@@ -41,7 +41,7 @@ from labtools.grading.sandbox.plain import Sandbox
 
 _Kind = TypeVar("_Kind", bound=Record)
 _Tell = Callable[[Outcome], object]
-_RESTARTS = 4  # of a scenario that is spoiled
+_RESTARTS = 4  # of a test case whose set-up has failed by chance
 # A traceback's frames above the student's first one, such as gRPC's. Only their paths are absolute.
 _OUTER_FRAMES = re.compile(
     r'(call last\):\n)(?:( +)File "(?:/|\w:).*\n(?:\2 .*\n)*)+(?=\2File "(?!/|\w:))'
@@ -191,7 +191,8 @@ def _add_circumstances(outcome: Outcome, scene: Scene, job: Job, delays: Delays)
     seen = scene.with_exceptions(outcome.seen)
     outcome.failure = outcome.failure.with_gaps(seen)
     if scene.known(RowCount)["failed"] and outcome.failure.kind != Kind.GAP:
-        seen = outcome.seen  # A row has its own exceptions, and the later ones are not its.
+        # A failed test case has its own exceptions already; later ones belong to other cases.
+        seen = outcome.seen
     if job.ports and outcome.failure.kind != Kind.GAP:
         unserved = set(job.ports).difference(*map(Program.ports, scene.programs))
         outcome.lacked_port = bool(unserved)
@@ -270,12 +271,13 @@ def _judge_history(
                 own.violations[name] = outcome
 
 
-def _unspoiled(scene: Scene, test: Callable[[Scene], object]) -> object:
+def _run_with_restarts(scene: Scene, test: Callable[[Scene], object]) -> object:
+    """Run a check, and restart it with new programs if its set-up fails by chance."""
     for _ in range(_RESTARTS):
         try:
             return test(scene)
-        except Spoiled as spoiled:
-            scene.begin_again(spoiled)
+        except Spoiled as why:
+            scene.begin_again(why)
             scene.known(RowCount).clear()
     return test(scene)
 
@@ -284,7 +286,7 @@ def verdict(
     scene: Scene, test: Callable[[Scene], object] | None, leads: Leads | None = None
 ) -> Outcome:
     try:
-        if test and _unspoiled(scene, test) is not None:
+        if test and _run_with_restarts(scene, test) is not None:
             raise TypeError("a check returns nothing; it fails through expect() or require()")
         if unknown := scene.network.lanes - scene.trace.lanes:
             raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
@@ -314,7 +316,7 @@ def _outcome_with_others(scene: Scene, failure: Failed, leads: Leads | None) -> 
     outcome = _outcome_of(scene, failure, leads)
     others = [_outcome_of(scene, other, leads) for other in failure._labtools_notes.others]
     if outcome.status == "unsafe":
-        # A violation is never tried again, so what load may have caused beside it does not count.
+        # A violation is never retried, so drop the other failures that load may have caused.
         others = [other for other in others if other.certain]
     outcome.others = [replace(other, seen=without_folders(scene, other.seen)) for other in others]
     outcome.certain &= all(other.certain for other in others)
@@ -342,7 +344,7 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
         set_up_by=notes.set_up_by,
         causes=list(failure.causes),
         hung=notes.hung,
-        # With a name for its fault, a failure has no result until all other checks have ended.
+        # A failure that names its fault gets no result until all other checks have ended.
         fault="" if scene.expects_failure else failure.fault,
         faults=list(failure.faults),
         has_held=failure.has_held,

@@ -1,4 +1,4 @@
-"""What leads from a failure to the student's code: the programs' stacks, or their traced lines."""
+"""Find the student's code behind a failure. Its "leads" are stack traces, or traced lines."""
 
 import contextlib
 import threading
@@ -17,11 +17,11 @@ from labtools.grading.runner.source import Sources
 from labtools.grading.runner.stacks import Crash, Stacks, unanswered
 from labtools.grading.sandbox import python
 
-_WAIT = 0.9  # s; a step or a call that fails sooner has not timed out
+_MIN_TIMEOUT = 0.9  # s; a step or a call that fails sooner has not timed out
 
 
 class Found(BaseException):
-    """Ends a second run at the failure that it looks for, although a table would go on."""
+    """Ends a traced run at the failure that it looks for, even if more test cases would follow."""
 
 
 def with_leads(outcome: Outcome, failure: Failed) -> Outcome:
@@ -43,7 +43,7 @@ class Leads:
     """Examines the failures of a scene.
 
     Args:
-        tell: hears of a failure after which the job goes on.
+        tell: is called with each failure after which the job goes on.
     """
 
     def __init__(
@@ -77,7 +77,8 @@ class Leads:
         found = self._examine(failure)
         if self._log and outline(failure.expected) == self._job.sought:
             raise Found(failure)
-        # The gate tries out habits, so right programs fail there too. But they do not hang.
+        # The gate tries several ways to start and address a program, so correct programs fail
+        # there too. But they do not hang.
         hangs = found.kind == Kind.TIMEOUT and found.stacks
         if not self._log and (hangs or self._job.test != GATE):
             self._tell(failure)
@@ -91,29 +92,29 @@ class Leads:
         found = Failure(Kind.WRONG)
         notes.examined = found
         is_wrong = notes.has_a_reply or isinstance(failure, Unsafe) or not failure.may_be_late
-        has_waited = scene.steps.duration() > _WAIT and not is_wrong
-        has_the_place = False
+        has_waited = scene.steps.duration() > _MIN_TIMEOUT and not is_wrong
+        is_located = False
         # Without its leads a failure is still judged, as when the student's code recurses deeply.
         with self._lock, contextlib.suppress(RecursionError, OSError):
             if self._log:
                 found.code = lines.behind(failure, scene, self._log, has_waited)
             elif crash := self._stacks.of_crash(failure.lane):
                 self._note_crash(crash, failure, found)
-                has_the_place = bool(found.stacks)
+                is_located = bool(found.stacks)
             else:
-                has_the_place = self._note_timeout(failure, found, has_waited)
-            if self._is_python and scene.programs and not has_the_place:
+                is_located = self._note_timeout(failure, found, has_waited)
+            if self._is_python and scene.programs and not is_located:
                 found.untraced = "no time"  # until the engine has traced it
         return found
 
     def _note_timeout(self, failure: Failed, found: Failure, has_waited: bool) -> bool:
         """Take the stacks if a step or a call has timed out; tell whether they show the cause."""
         scene = self._scene
-        owed = unanswered(scene, _WAIT)
-        if not owed and not has_waited:
+        pending = unanswered(scene, _MIN_TIMEOUT)
+        if not pending and not has_waited:
             return False
         # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
-        found.stacks, is_in_handler = self._stacks.of_threads(owed, failure.lane)
+        found.stacks, is_in_handler = self._stacks.of_threads(pending, failure.lane)
         ignores_ctrl_c = any(program.interrupted and program.running for program in scene.programs)
         found.kind = Kind.TIMEOUT
         return is_in_handler or ignores_ctrl_c

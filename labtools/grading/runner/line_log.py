@@ -11,7 +11,7 @@ from labtools.grading.runner.source import Sources, Statement
 
 _MAX_LOG = 32 << 20  # bytes
 _TIME = operator.attrgetter("time")
-_MOMENT = 0.04  # s
+_MOMENT = 0.04  # s; the runs of a statement within one such interval count as one
 _RESULT = "return ", "yield "
 _WRAPPER = 10  # lines that a decorator may run before it calls the handler
 
@@ -29,7 +29,10 @@ class Frame:
     runs: Runs = field(default_factory=lambda: defaultdict(list))
 
     def result(self) -> "Row":
-        """Return the row that gave its value, or else the last one. A `with` ends after that."""
+        """Return the row of its last `return` or `yield`, or else its last row.
+
+        The two can differ, since the end of a `with` block runs after a `return` in it.
+        """
         results = (row for row in reversed(self.rows) if row.statement.text.startswith(_RESULT))
         return next(results, self.rows[-1])
 

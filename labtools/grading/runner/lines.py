@@ -91,7 +91,8 @@ def _search(starts: list[Row], span: Span, log: LineLog, age: _Age) -> list[_Lea
     leads = _nearest(seeds, log, age)
     if any(age(lead.row) for lead in leads):
         return leads
-    # No line leads to a write that was never made.
+    # Nothing of an earlier step was found. The bug may be a missing write, to which no line leads,
+    # so also start from what the program ran before.
     for row in before(log.lanes[first.frame.lane], span.began):
         if not row.statement.is_start:
             seeds.append(_Lead(_OTHER + age(row), row, "Before that, it ran {}"))
@@ -191,7 +192,7 @@ def _preceding(row: Row, why: str, age: _Age) -> Iterator[_Lead]:
         is_caller = earlier is caller
         is_earlier_round = not is_caller and earlier.statement.loop and age(earlier) > age(row)
         is_recent = earlier.time > row.time - _LONG_AGO
-        # Of what has set a loop up, keep what the handler's own lines use, such as a socket.
+        # An old line, such as a loop's set-up, counts if the handler uses its names, like a socket.
         is_used = not why and (statement.names & earlier.statement.names) - {"self"}
         if not is_earlier_round and (is_recent or is_used):
             link = f"{statement.function} is called by {{}}" if is_caller else ""
@@ -266,7 +267,7 @@ def _handlers(log: LineLog, call: Call) -> list[Frame]:
     ended = call.answered or math.inf
     during = [root for root in log.roots if call.began < root.rows[0].time < ended]
     named = [root for root in during if log.rpc_of(root) == call.method.name]
-    # Handlers of other calls may have begun meanwhile, but those that ran on have not answered it.
+    # Handlers of other calls may have begun meanwhile; one that outlived the reply did not send it.
     finished = [root for root in named if root.result().time < call.answered]
     if named:
         return finished or named

@@ -114,7 +114,7 @@ class Supervisor:
         if self._process:
             self._process.wait()
         else:
-            self._answers.read()  # it is no child of ours, but its pipe ends with it
+            self._answers.read()  # It is not our child, so wait for the end of its pipe instead.
         self._answers.close()
 
 

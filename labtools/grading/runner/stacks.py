@@ -58,15 +58,15 @@ class Crash:
 def unanswered(scene: Scene, seconds: float = _HANG) -> list[Call]:
     """Return the calls that running programs got at least so long ago, and have not answered."""
     started = {program.lane: program._started for program in scene.programs if program.running}
-    owed: dict[tuple[str, str], Call] = {}
+    pending: dict[tuple[str, str], Call] = {}
     for call in scene.history.of(Call):
         is_open = not call.done or call.error.startswith(("DEADLINE_EXCEEDED", "CANCELLED"))
         is_due = started.get(call.receiver, call.delivered) < call.delivered
         if call.replies:  # This RPC works again.
-            owed.pop((call.receiver, call.method.name), None)
+            pending.pop((call.receiver, call.method.name), None)
         elif is_open and is_due and call.delivered < time.perf_counter() - seconds:
-            owed.setdefault((call.receiver, call.method.name), call)
-    return list(owed.values())
+            pending.setdefault((call.receiver, call.method.name), call)
+    return list(pending.values())
 
 
 class Stacks:
@@ -77,7 +77,7 @@ class Stacks:
         self._sources = sources
         sandbox = scene.sandbox
         self._log = scene.enter_context(python.add_probe("stacks", sandbox.environment))
-        self._told: set[Traceback] = set()  # that belong to earlier failures
+        self._reported: set[Traceback] = set()  # with earlier failures
 
     def of_crash(self, suspect: str) -> Crash | None:
         """Return the exception behind a failure, if there is one."""
@@ -85,32 +85,36 @@ class Stacks:
         for program in programs:
             if crash := _syntax_error(program):
                 return crash
-        news = {program: self._new_exceptions(program) for program in programs}
-        for exceptions in news.values():
-            self._told.update(exceptions)
+        unreported = {program: self._new_exceptions(program) for program in programs}
+        for exceptions in unreported.values():
+            self._reported.update(exceptions)
 
         def rank(program: Program) -> tuple[bool, bool, bool]:
-            """A client's exception often only echoes that of its server."""
-            only_waited = all(OF_LOAD.search(traceback.error) for traceback in news[program])
+            """Put timeouts and clients last: a client's exception often only echoes a server's."""
+            only_waited = all(OF_LOAD.search(traceback.error) for traceback in unreported[program])
             return only_waited, program.role == "client", program.lane != suspect
 
-        raised = [program for program in programs if news[program]]
+        raised = [program for program in programs if unreported[program]]
         if not raised:
             return None
         culprit = min(raised, key=rank)
-        return self._crash(culprit, news[culprit])
+        return self._crash(culprit, unreported[culprit])
 
     def _new_exceptions(self, program: Program) -> list[Traceback]:
-        """Return those that no earlier failure has shown. Most Raft servers print failed calls."""
+        """Return the exceptions that no earlier failure has shown, and one that ended the program.
+
+        Other failed RPCs are left out, since most Raft servers print them as a matter of routine.
+        """
         program.out_stream.catch_up()
         printed = program.out_stream.tracebacks()
         fatal = [] if program.running else printed[-1:]
-        news = []
+        unreported = []
         for traceback in printed:
-            is_new = traceback in fatal or not (traceback in self._told or traceback.is_failed_call)
+            is_irrelevant = traceback in self._reported or traceback.is_failed_call
+            is_new = traceback in fatal or not is_irrelevant
             if is_new and not traceback.error.startswith("KeyboardInterrupt"):
-                news.append(traceback)
-        return news
+                unreported.append(traceback)
+        return unreported
 
     def _crash(self, program: Program, exceptions: list[Traceback]) -> Crash:
         """Show the first exception in the student's code: the later ones are often effects.
@@ -146,33 +150,33 @@ class Stacks:
         return next(iter(self._frames(traceback.places)), None)
 
     def _is_caught(self, traceback: Traceback) -> bool:
-        """A traceback begins where its exception was caught: in a library, or by the student."""
+        """Tell whether the student's code has caught it; a traceback begins where it was caught."""
         return bool(self._statement(traceback.places[-1]))
 
-    def of_threads(self, owed: list[Call], suspect: str) -> tuple[list[str], bool]:
+    def of_threads(self, pending: list[Call], suspect: str) -> tuple[list[str], bool]:
         """Ask the programs for their stacks; also tell whether one is in an unanswered RPC.
 
         A program that others wait for comes before the suspect lane.
         """
         name = self._scene.trace.name
         running = [program for program in self._scene.programs if program.running]
-        first_owed = {call.receiver: call for call in reversed(owed)}
-        waiting = {call.sender for call in owed}
+        first_pending = {call.receiver: call for call in reversed(pending)}
+        waiting = {call.sender for call in pending}
         stacks = self._take(running)
 
         def rank(lane: str) -> tuple[bool, bool, bool]:
-            return lane not in first_owed, lane in waiting, lane != suspect
+            return lane not in first_pending, lane in waiting, lane != suspect
 
         rows = list[str]()
         is_inside = False
         lanes = dict.fromkeys(program.lane for program in reversed(running))
         for lane in sorted(lanes, key=rank):
-            rpc = first_owed[lane].method.name if lane in first_owed else ""
-            owes = ""
+            rpc = first_pending[lane].method.name if lane in first_pending else ""
+            remark = ""
             if rpc:
-                owes = f", which has not answered {rpc} from {name(first_owed[lane].sender)}"
-            if stacks[lane] or owes:
-                rows.append(f"Stack trace of {name(lane)}{owes}:")
+                remark = f", which has not answered {rpc} from {name(first_pending[lane].sender)}"
+            if stacks[lane] or remark:
+                rows.append(f"Stack trace of {name(lane)}{remark}:")
                 rows += _in_words(stacks[lane], rpc)
             for _kind, frames in stacks[lane]:
                 is_inside |= any(frame.function.name == rpc for frame in frames)
@@ -221,7 +225,7 @@ class Stacks:
 
 
 def _syntax_error(program: Program) -> Crash | None:
-    """Python prints it without a traceback, and its file has no statements."""
+    """Find a syntax error in the output. It has no traceback, and its file cannot be parsed."""
     hit = _NO_SYNTAX.search(program.err[-2000:]) if program.crashed else None
     if not hit:
         return None
@@ -248,7 +252,7 @@ def _in_words(stacks: Counter[_Stack], rpc: str) -> Iterator[str]:
         folded[kind, frames[:_FRAMES]] += count
 
     def rank(stack: _Stack) -> tuple[int, ...]:
-        """Of the threads at a lock, the one that holds it has come furthest, and has no equal."""
+        """Put a lock's holder before its waiters: its stack is deeper, and no other has it."""
         frames = stack[1]
         return -len(frames), frames[-1].function.name != rpc, folded[stack], frames[0].numbers[0]
 
