@@ -17,7 +17,7 @@ from labtools.grading.reports.words import counted, number, plain
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
 _USUAL_SCREEN = 100, 40  # columns and rows, for output that is piped
 _COMMAND = re.compile(r"(\S[\w ]*: )?(labs|python -m labtools) (?:check|simulate) ")
-# What the rest of a wrapped line stays clear of: indentation, a label, a step's number.
+# The hanging indent of a wrapped line: its indentation, a label, a step's number.
 _MARGIN = re.compile(r"(.{0,13}  (?=\S))?(> )?(\d+\. |Expected: |Seen: +|Rule: )?")
 
 
@@ -77,8 +77,8 @@ def terminal(
 
     Args:
         most: explain only so many failures, and briefly; the others get a row each.
-        command: how the commands that repeat a failure begin, if with more than the lab.
-        are_listed: each check has had its `line`.
+        command: the start of a command that repeats a failure (default: `labs check` and the lab).
+        are_listed: the `line` of each check has been printed already.
     """
     brief = bool(most)
     groups = [[lab.gate]] if lab.gate else words.to_explain(lab)

@@ -70,7 +70,7 @@ class Mark:
         visible = [result for result in self.lab.results if result.test.visibility == "visible"]
         hidden = [result.test for result in self.lab.results if result.test.visibility != "visible"]
 
-        def discreet(result: Result) -> Result:
+        def redacted(result: Result) -> Result:
             quotes = (test.name in result.seen or test.test == result.witness for test in hidden)
             if result.status == "unsafe" and any(quotes):
                 expected = "no violation of safety in any check"
@@ -80,7 +80,7 @@ class Mark:
                 return replace(result, excused_by="a hidden check")
             return result
 
-        shown = [discreet(result) for result in visible]
+        shown = [redacted(result) for result in visible]
         # The walk may have tried the rule of a hidden check.
         return replace(self.lab, results=shown, finding=None if hidden else self.lab.finding)
 
@@ -92,7 +92,7 @@ class Mark:
             return self
         quotes = tuple(IN_CHECK.format(test.name) for test in hidden)
 
-        def alone(result: Result) -> Result:
+        def without_hidden_effects(result: Result) -> Result:
             if result.test in hidden:
                 return result
             if result.seen.endswith(quotes) and not result.witness:  # It has failed with its part.
@@ -101,7 +101,7 @@ class Mark:
                 return replace(result, score=0, status="failed", excused_by="")
             return result
 
-        results = [alone(result) for result in self.graded.results]
+        results = [without_hidden_effects(result) for result in self.graded.results]
         lab = Mark(replace(self.graded, results=results), Override()).for_student()
         notes = lab.notes if lab.fault else []  # A note does not tell which check has made it.
         results = without_unsafe_parts(lab.results)

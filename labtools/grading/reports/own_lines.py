@@ -34,7 +34,7 @@ def stacks(failure: Failure, most: int | None = None) -> list[str]:
 def as_text(failure: Failure, brief: bool) -> Iterator[str]:
     """Yield the stack traces, and then the lines that ran, function by function."""
     most = _FRAMES_BESIDE_CODE if failure.code else _FRAMES
-    # That of an exception is short, and its last frame matters most.
+    # An exception's stack trace is never cut: it is short, and its last frame matters most.
     yield from stacks(failure, most if brief and not failure.error else None)
     for excerpt in failure.code:
         numbers = excerpt.few if brief else excerpt.lines

@@ -26,7 +26,7 @@ _FOLDER = re.compile(r"(lab|week)_?\d+[bc]?|protos?|src", re.I)
 
 
 def lacking(lab: LabResult) -> list[str]:
-    """Return the packages and files for want of which a lab's mark waits for the teacher."""
+    """Return the missing packages and files that make a lab's mark wait for the teacher."""
     files = missing_files(lab)
     modules = (module for module in not_imported(lab) if not OWN_MODULE.fullmatch(module.lower()))
     return sorted(files.get(module) or PACKAGE_OF.get(module, module) for module in modules)
@@ -38,7 +38,7 @@ def installable(lab: LabResult) -> list[str]:
 
 
 def missing_files(lab: LabResult) -> dict[str, str]:
-    """Return by module the student's own files for want of which a lab has lost points."""
+    """Return by module the student's own files that are missing, and have cost a lab points."""
     files = {}
     known = noted(lab)
     for module in not_imported(lab):

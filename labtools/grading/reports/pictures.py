@@ -13,7 +13,7 @@ _RADIUS = 130  # of the ring, in the units of the SVG
 _NODE_RADIUS = 12
 _MAX_TICKS = 64  # a larger ring shows only the ids of its nodes and of the key
 _MAX_HOPS = 10  # in a line of text
-_MAX_COLUMNS = 12  # of longer rows, only the telling columns are shown
+_MAX_COLUMNS = 12  # of longer rows, only the most relevant columns are shown
 _BOX_WIDTH = 24  # characters
 _LINE_WIDTH = 72  # characters
 
@@ -81,13 +81,13 @@ class _Ring:
         return self._turns.get(id, id / max(self.size, 1))
 
     def _curve(self, sender: int, receiver: int, is_mutual: bool) -> list[complex]:
-        """Return a bow inside the ring. Of two between the same nodes, one is deeper."""
+        """Return an arc inside the ring. Of two between the same nodes, one is deeper."""
         start = self._turn(sender)
         end = self._turn(receiver)
         ahead = (end - start) % 1
         if sender == receiver:
-            tail_pull = _point(start - 0.1, _RADIUS - 55)
-            tip_pull = _point(start + 0.1, _RADIUS - 55)
+            tail_control = _point(start - 0.1, _RADIUS - 55)
+            tip_control = _point(start + 0.1, _RADIUS - 55)
         else:
             first = start if ahead <= 0.5 else end
             apart = ahead if ahead <= 0.5 else 1 - ahead
@@ -95,12 +95,12 @@ class _Ring:
             depth = 22 + 50 * nearness**12
             if is_mutual and ahead > 0.5:
                 depth += 80
-            pull = _point(first + apart / 2, _RADIUS * nearness - depth)
-            tail_pull = (self.at(sender) + 2 * pull) / 3
-            tip_pull = (self.at(receiver) + 2 * pull) / 3
-        tail = _toward(self.at(sender), tail_pull)
-        tip = _toward(self.at(receiver), tip_pull)
-        return [tail, tail_pull, tip_pull, tip]
+            control = _point(first + apart / 2, _RADIUS * nearness - depth)
+            tail_control = (self.at(sender) + 2 * control) / 3
+            tip_control = (self.at(receiver) + 2 * control) / 3
+        tail = _toward(self.at(sender), tail_control)
+        tip = _toward(self.at(receiver), tip_control)
+        return [tail, tail_control, tip_control, tip]
 
 
 def _spread(ids: list[int], size: int) -> tuple[dict[int, float], bool]:
@@ -148,7 +148,7 @@ class _Rows:
 
     def __init__(self, picture: RowsPicture) -> None:
         self.caption = picture.caption
-        self.columns = _telling(list(picture.rows.values()))
+        self.columns = _relevant_columns(list(picture.rows.values()))
         self.rows = {title: self._shown_boxes(row) for title, row in picture.rows.items()}
 
     def _shown_boxes(self, row: list[Box]) -> list[Box | None]:
@@ -174,7 +174,7 @@ class _Rows:
         return [*lines, "  ".join(legend)] if legend else lines
 
 
-def _telling(rows: list[list[Box]]) -> list[int]:
+def _relevant_columns(rows: list[list[Box]]) -> list[int]:
     """Return all columns, or those around a mark, the first difference and the end of a row."""
     all_columns = range(1, max(map(len, rows), default=0) + 1)
     marked = []

@@ -15,7 +15,7 @@ from labtools.grading.submissions.finding import NO_PROGRAM
 from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.submissions.own_modules import NO_MODULE
 
-MANY = 5  # checks with one cause, which may be a habit that the checks do not know
+MANY = 5  # checks with one cause, which may be a valid convention that the checks do not know
 
 
 @dataclass

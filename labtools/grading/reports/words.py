@@ -71,7 +71,11 @@ def excuse(result: Result) -> str:
 
 
 def capped(lab: LabResult, is_whole: bool = True) -> str:
-    """Return why a lab cannot have more points, if it has a cap. A part of it tells no points."""
+    """Return why a lab cannot have more points, if it has a cap.
+
+    Args:
+        is_whole: `lab` has all of its checks. If not, the cap is given only as a percentage.
+    """
     cause = lab.capped_by
     if not cause:
         return ""
@@ -304,7 +308,7 @@ def is_unfinished(lab: LabResult) -> bool:
 
 
 def by_urgency(lab: LabResult) -> list[Result]:
-    """Return the checks that lost points, the first to mend first; then those not judged."""
+    """Return the checks that lost points, the first to fix first; then those not judged."""
     statuses = (*LOST, "blocked", "unjudged")
     return simplest_first([result for result in lab.results if result.status in statuses])
 
@@ -341,7 +345,7 @@ def same_gap(alike: list[Result]) -> str:
 
 
 def advice(lab: LabResult) -> str:
-    """Return what the student should do first, if that is not to mend the first failure."""
+    """Return what the student should do first, if that is not to fix the first failure."""
     failed = [result for result in by_urgency(lab) if result.status != "unjudged"]
     if not failed:
         return ""
