@@ -210,7 +210,7 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     signs = LABS[number]
     text = taken.text(best.scripts)
     if known.get(number).folder and signs.extends and not _has(signs.telling, text):
-        # Right work may lack a teacher's one pattern, so the lab is not called absent.
+        # A correct solution may lack the teacher's one pattern, so the lab is not called absent.
         best.notes.append(f"The folder {taken.name} may have only lab {signs.extends}")
     if may_guess:
         _widen(best, folders)
@@ -307,7 +307,7 @@ class _Folder:
         self.name = folder.relative_to(top).as_posix()
         self.number = lab_in_name(self.name)
         self.task: LabId | None = None  # the lab of its TASK.md
-        self.is_starter = False  # then its name tells the lab, unless its source shows another
+        self.is_starter = False  # If so, its name gives the lab, unless its source shows another.
         self.sources: dict[str, str] = {}
         self.files: set[str] = set()  # of any kind
         self.children: list[_Folder] = []

@@ -14,7 +14,7 @@ _NOTE = re.compile(r"The programs cannot find ((\w+)(?:\.py|/)): ")
 
 
 def not_imported(lab: LabResult) -> list[str]:
-    """Return the modules, other than Python's own, for want of which a lab has lost points."""
+    """Return the missing modules, other than Python's own, that have cost a lab points."""
     texts = [lab.fault, *(result.seen for result in lab.results if result.status not in PASSED)]
     return sorted(set(NO_MODULE.findall("\n".join(texts))) - sys.stdlib_module_names)
 

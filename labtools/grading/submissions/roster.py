@@ -216,7 +216,8 @@ class _Collector:
         """Return the folder of the export that a path is or wraps; None for anything else."""
         try:
             inside = entries(path) if path.is_dir() else []
-            is_packed = path.is_file() and archives.is_archive(path.name) and self._holds_one(path)
+            is_archive = path.is_file() and archives.is_archive(path.name)
+            is_packed = is_archive and self._holds_an_export(path)
         except (OSError, Unusable):  # grading reports it, for this submission alone
             return None
         if is_packed:
@@ -230,7 +231,7 @@ class _Collector:
         is_cloned = self.clones and exports.has_clones(container, names)
         return is_cloned or exports.is_export(container, names, self.owners)
 
-    def _holds_one(self, archive: Path) -> bool:
+    def _holds_an_export(self, archive: Path) -> bool:
         """Tell by the names in an archive whether it is an export."""
         budget = archives.Budget(archives.MAX_UNPACKED, archives.MAX_FILES)
         with archives.opened(archive, budget) as members:

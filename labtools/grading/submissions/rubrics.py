@@ -33,7 +33,7 @@ def read_rubric(path: Path) -> list[Test]:
         return list(default.values())
     tests: dict[tuple[LabId, str], Test] = {}
     unknown = []  # the lab of each row that is left out
-    silent = []  # rows that say nothing of harm
+    without_cap = []  # rows that have neither an outcome nor a cap
     caps: dict[tuple[LabId, str], float | None] = {}  # by lab and stated outcome
     for place, row in _all_rows(path):
         with tables.located(place):
@@ -47,7 +47,7 @@ def read_rubric(path: Path) -> list[Test]:
                 if "outcome" in row:
                     caps.setdefault((lab, row["outcome"]), tests[key].cap)
                 elif "cap" not in row:
-                    silent.append(tests[key])
+                    without_cap.append(tests[key])
             elif any(lab == other for other, _ in default):
                 raise ValueError(f"lab {label(lab)} has no check {name!r}")
             else:
@@ -56,7 +56,7 @@ def read_rubric(path: Path) -> list[Test]:
         why = f" but those of lab {unknown[0]}: name its folder in --labs" if unknown else ""
         raise Unusable(f"the rubric {path} has no checks{why}")
     # A check may show a harm today that only other checks showed when the rubric was written.
-    for test in silent:
+    for test in without_cap:
         test.cap = caps.get((test.lab, test.outcome))
     return list(tests.values())
 
