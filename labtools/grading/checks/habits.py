@@ -78,7 +78,8 @@ class Role:
     ) -> Program:
         """Start it as the gate has learned; `numbers` are replaced in a copy of its source."""
         known = scene.known(CommandLines)
-        form, fixed = known.forms.get(self.name, self.forms[0]), known.fixed.get(self.name, [])
+        form = known.forms.get(self.name, self.forms[0])
+        fixed = known.fixed.get(self.name, [])
         changes = dict(zip(fixed, ports, strict=False)) | (numbers or {})
         folder = folder or changed_copy(scene, changes)
         if form == self.forms[0] and self.words is not None and self.name in scene.command_lines:
@@ -99,7 +100,8 @@ class Role:
         server = self.start(scene, *ports, lane=lane)
         protocol = "TCP" if kind == socket.SOCK_STREAM else "UDP"
         if not wait(lambda: listening_ports(kind) & {*ports}, server, idle=3, busy=15):
-            expected = f"{server.title} listens on {protocol} port {', '.join(map(str, ports))}"
+            numbers = ", ".join(map(str, ports))
+            expected = f"{server.title} listens on {protocol} port {numbers}"
             seen = f"it listens on {sorted(server.ports(kind)) or 'no port'}"
             raise failure(expected, seen, server)
         if len(ports) > 1:
@@ -111,17 +113,23 @@ class Role:
         fixed = self._fixed_ports(scene)
         again = self.forms[:1] if fixed else []
         others = [*again, *self.named_options(scene), *self.forms[1:]]
-        failures, deadline = [], time.monotonic() + SEARCH_TIME
+        candidates: list[tuple[str, list[int]]] = [(self.forms[0], [])]
+        candidates += [(other, fixed) for other in others]
+        failures = []
+        deadline = time.monotonic() + SEARCH_TIME
         known = scene.known(CommandLines)
-        for form, replaced in [(self.forms[0], []), *((other, fixed) for other in others)]:
-            known.forms[self.name], known.fixed[self.name] = form, replaced
-            if not (failed := attempt(scene, trial)):
+        for form, replaced in candidates:
+            known.forms[self.name] = form
+            known.fixed[self.name] = replaced
+            failed = attempt(scene, trial)
+            if not failed:
                 known.working.add(self.name)
                 return None
             failures.append(failed)
             if failed.certain or time.monotonic() > deadline:
                 break
-        known.forms[self.name], known.fixed[self.name] = self.forms[0], fixed
+        known.forms[self.name] = self.forms[0]
+        known.fixed[self.name] = fixed
         return failures[0]
 
     def works(self, scene: Scene) -> bool:
@@ -145,8 +153,8 @@ class Role:
         """Return the numbers that look like its ports, in its script or else in the others."""
         if not self.ports:
             return []
-        own = scene.folder / scene.scripts.get(self.name, "")
-        for path in sorted(sources(scene.folder), key=lambda path: path != own):
+        script = scene.folder / scene.scripts.get(self.name, "")
+        for path in sorted(sources(scene.folder), key=lambda path: path != script):
             code = re.sub(rb"#.*", b"", path.read_bytes())
             found = list(dict.fromkeys(map(int, FIXED_PORT.findall(code))))
             if all(b"%d" % port in code for port in self.ports):
@@ -158,17 +166,19 @@ class Role:
 
 def declared_options(scene: Scene, role: str) -> list[str]:
     """Return the long options that a program's script declares for argparse."""
-    own = scene.folder / scene.scripts.get(role, "")
-    code = own.read_text("latin-1") if own in sources(scene.folder) else ""
+    script = scene.folder / scene.scripts.get(role, "")
+    code = script.read_text("latin-1") if script in sources(scene.folder) else ""
     return re.findall(r"""add_argument\([^)]*?["'](--[\w-]+)""", code)
 
 
 def named_form(options: list[str], values: dict[str, list[str]]) -> str:
     """Return a command line: each option takes the next value whose pattern is in its name."""
-    unused, words = {sign: list(left) for sign, left in values.items()}, []
+    unused = {pattern: list(left) for pattern, left in values.items()}
+    words = []
     for option in options:
-        fitting = [left for sign, left in unused.items() if left and re.search(sign, option)]
-        words += [option, fitting[0].pop(0)] if fitting else []
+        fitting = [left for pattern, left in unused.items() if left and re.search(pattern, option)]
+        if fitting:
+            words += [option, fitting[0].pop(0)]
     return " ".join(words)
 
 
@@ -196,8 +206,10 @@ def forget(scene: Scene) -> None:
 @contextlib.contextmanager
 def unless_dead(scene: Scene, *kind: object) -> Iterator[None]:
     """Take a set-up, unless one of its kind has failed in this batch; then fail as that has."""
-    if kind in (dead := scene.known(dict[object, tuple[Failed, list[str]]])):
-        failed, scene.tried[:] = dead[kind]
+    dead = scene.known(dict[object, tuple[Failed, list[str]]])
+    if kind in dead:
+        failed, steps = dead[kind]
+        scene.tried[:] = steps
         raise failed
     try:
         yield
@@ -218,7 +230,8 @@ def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], objec
     require(working, "programs that work with the task's command lines", "none works", certain=True)
     for role in working:
         known = scene.known(CommandLines)
-        form, fixed = known.forms.pop(role.name), known.fixed.pop(role.name)
+        form = known.forms.pop(role.name)
+        fixed = known.fixed.pop(role.name)
         if failed := attempt(scene, trials[role]):
             if form != role.forms[0]:
                 words = form.format(*role.ports, host=HOST, path="FILE", name="NAME")
@@ -235,8 +248,12 @@ def changed_copy(scene: Scene, numbers: dict[int, int]) -> Path:
     scene.note_step(f"in a copy of the source, replace {[*numbers]} by {[*numbers.values()]}")
     folder = scene.copy_folder()
     pattern = re.compile(rb"\b(?:%b)\b" % b"|".join(b"%d" % number for number in numbers))
+
+    def new_number(old: re.Match[bytes]) -> bytes:
+        return b"%d" % numbers[int(old[0])]
+
     for path in sources(folder):
-        path.write_bytes(pattern.sub(lambda old: b"%d" % numbers[int(old[0])], path.read_bytes()))
+        path.write_bytes(pattern.sub(new_number, path.read_bytes()))
     return folder
 
 
