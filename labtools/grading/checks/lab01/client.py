@@ -37,10 +37,10 @@ def command_lines(scene: Scene) -> None:
     """They start as server.py PORT and client.py HOST:PORT FILE NAME, with any port and host."""
 
     def client(scene: Scene) -> None:
-        own = scene.known(Habits).own_file
+        own_file = scene.known(Habits).own_file
         scene.note_step("give the client a file on its command line")
-        seen = f"it opens {own}; the other checks put their data there"
-        require(not own, "the client sends the file that it is given", seen, certain=True)
+        seen = f"it opens {own_file}; the other checks put their data there"
+        require(not own_file, "the client sends the file that it is given", seen, certain=True)
         for host in (OTHER_HOST, "localhost"):
             FakeServer(scene, host=host)
 
@@ -71,7 +71,8 @@ def client_sends_file(scene: Scene) -> None:
 
     def scenario(pieces: int) -> None:
         server = FakeServer(scene, content(scene, 1000 * pieces), is_basic=True)
-        with relying_on(scene, *[client_sends_any_file] * (pieces > 3)):
+        needs = [client_sends_any_file] if pieces > 3 else []
+        with relying_on(scene, *needs):
             server.ack_up_to(LAST)
         for number, message in enumerate(server.messages):
             due = seqno(server.messages[START]) + number
@@ -92,7 +93,8 @@ def client_sends_file(scene: Scene) -> None:
 def client_sends_any_file(scene: Scene) -> None:
     """The client sends the whole file, whatever its bytes and size."""
     peers.require_any_file(scene)
-    if not (habits := scene.known(Habits)).client_sends_a_file:
+    habits = scene.known(Habits)
+    if not habits.client_sends_a_file:
         peers.leave_unknown_habit(scene)
 
     def scenario(data: bytes) -> None:
@@ -103,7 +105,8 @@ def client_sends_any_file(scene: Scene) -> None:
 
     whole = 2 * habits.client_piece
     sizes = [*_empty(scene), 1, whole, whole + 1, min(habits.many_pieces, 128) * 1024]
-    each_row(scene, [*raw_files(scene), *(content(scene, size) for size in sizes)], scenario, 4)
+    files = raw_files(scene) + [content(scene, size) for size in sizes]
+    each_row(scene, files, scenario, most_failures=4)
 
 
 def _empty(scene: Scene) -> list[int]:
@@ -123,9 +126,11 @@ def client_keeps_to_buf_size(scene: Scene) -> None:
     def scenario(buf_size: int, pieces: int = 12) -> None:
         data = content(scene, buf_size * pieces)
         server = FakeServer(scene, data, buf_size=buf_size)
-        with relying_on(scene, *[client_sends_any_file] * (pieces > 12)):
+        needs = [client_sends_any_file] if pieces > 12 else []
+        with relying_on(scene, *needs):
             server.ack_up_to(LAST)
-        longest[buf_size] = len(message := max(server.messages[FIRST:], key=len, default=b""))
+        message = max(server.messages[FIRST:], key=len, default=b"")
+        longest[buf_size] = len(message)
         if len(message) > buf_size:
             seen = f"`{show(message)}` has {len(message)} bytes with its header"
             expected = f"no data message is longer than {buf_size} bytes"
@@ -173,7 +178,8 @@ def client_takes_the_awaited_ack_only(scene: Scene) -> None:
 
     # At message 9, the old ack has a digit fewer than the awaited one.
     old = (9, -1), (FIRST, -1), (MIDDLE, -2), (MIDDLE, -MIDDLE), (LAST, -1)
-    each_row(scene, [*old, (START, 9), (MIDDLE, 1)], lambda row: scenario(*row), 4)
+    rows = [*old, (START, 9), (MIDDLE, 1)]
+    each_row(scene, rows, lambda row: scenario(*row), most_failures=4)
 
 
 @_early(points=3, requirement="R14", name="The client retries a message when no ack comes")
@@ -199,7 +205,8 @@ def client_waits_half_a_second(scene: Scene) -> None:
         server = _server_at(scene, number)
         with setting_up(client_repeats_what_is_not_acked, client_gives_up):
             server.lose_ack(times=3)
-        if not 0.35 < (waited := statistics.median(server.waits[-3:])) < 0.75:
+        waited = statistics.median(server.waits[-3:])
+        if not 0.35 < waited < 0.75:
             raise server.wrong("a retry after 0.5 s", f"after {waited:.1f} s", certain=False)
 
     _each(scene, [START, MIDDLE], scenario)
@@ -267,12 +274,14 @@ def _expect_five_retries(server: FakeServer) -> None:
 )
 def client_works_with_the_reference(scene: Scene) -> None:
     """The client takes the task's acks, and ends after the last one."""
-    is_right = (habits := scene.known(Habits)).client_steps == Habits.client_steps
+    habits = scene.known(Habits)
+    is_right = habits.client_steps == Habits.client_steps
     seen = "it goes on only with the numbers that its own server sends"
     require(is_right, "the client awaits `a | seqno + 1`", seen, certain=True)
 
     def scenario(size: int) -> None:
-        with relying_on(scene, *[client_sends_any_file] * (size != 2500)):
+        needs = [] if size == 2500 else [client_sends_any_file]
+        with relying_on(scene, *needs):
             server = FakeServer(scene, content(scene, size))
             server.ack_up_to(LAST)
         server.expect_end()

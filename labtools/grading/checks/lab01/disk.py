@@ -23,15 +23,20 @@ class Target:
     """A file on its way to the submission's server, as the server's disk shows it."""
 
     def __init__(self, scene: Scene, server: Program, name: str, data: bytes) -> None:
-        self._scene, self._server, self._habits = scene, server, scene.known(Habits)
-        self.name, self.data, self._stem = name, data, Path(name).stem
+        self._scene = scene
+        self._server = server
+        self._habits = scene.known(Habits)
+        self.name = name
+        self.data = data
+        self._stem = Path(name).stem
         self._older = _read(self._path())
         self.odd_step = 0  # the first that has sent some of its data again, or too early
 
     def saved(self) -> list[str]:
         """Return the names of all files that have the data."""
         paths = self._files() if self.data else self._namesakes()
-        return [it.name.strip() for it in paths if _read(it, len(self.data) + 1) == self.data]
+        most = len(self.data) + 1
+        return [path.name.strip() for path in paths if _read(path, most) == self.data]
 
     def arrives(self) -> bool:
         """Wait until some file has the data."""
@@ -44,7 +49,8 @@ class Target:
         self._scene.tried.append(f"look for {self.name}")
         if not self.arrives():
             self.expect_no_damage(is_due=True)
-        if not (names := self.saved()):
+        names = self.saved()
+        if not names:
             is_there = _read(self._path()) is not None
             seen = "the file has other bytes" if is_there else "there is no such file"
             raise wrong(self._server, self._expected(), seen, certain=not self._habits.saved_as)
@@ -60,7 +66,8 @@ class Target:
         """Raise Unsafe if the file has bytes that no further writing will put right."""
         path = self._path()
         is_final = is_due and path and self._is_done_with(path)
-        if (found := _read(path)) is None or found in (self._older, self.data):
+        found = _read(path)
+        if found is None or found in (self._older, self.data):
             return
         same = common_length(self.data, found)
         # A file that is being written is a beginning of the data, perhaps in reserved space.
@@ -75,7 +82,8 @@ class Target:
 
     def expect_nothing_left(self) -> None:
         self._scene.tried.append(f"look for {self.name}")
-        if left := self.saved() or [path.name for path in self._namesakes() if _read(path, 1)]:
+        left = self.saved() or [path.name for path in self._namesakes() if _read(path, 1)]
+        if left:
             raise wrong(self._server, "nothing is left of an abandoned file", f"there is {left[0]}")
 
     def _expected(self) -> str:
@@ -92,7 +100,8 @@ class Target:
         # The first new client may make it remove a session, and save after its ack.
         if all(has_caught_up(self._scene, self._server) for _ in range(2)):
             with contextlib.suppress(psutil.Error, OSError):
-                opened = [file for each in self._server.processes() for file in each.open_files()]
+                processes = self._server.processes()
+                opened = [file for process in processes for file in process.open_files()]
                 return all(Path(file.path).name != path.name for file in opened)
         return False
 

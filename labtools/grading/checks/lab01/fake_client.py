@@ -15,7 +15,12 @@ from labtools.grading.checks.lab01 import peers, protocol
 from labtools.grading.checks.lab01.disk import Target
 from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, ACK, KEEP_FINISHED, Habits, show
 
-START, FIRST, MIDDLE, LAST = 0, 1, 3, 5  # the messages of an ordinary file
+# The messages of an ordinary file.
+START = 0
+FIRST = 1
+MIDDLE = 3
+LAST = 5
+
 _TIMEOUT = 0.15  # s for an ack before a retry; one that is merely slow costs only a duplicate
 _BUSY_GAP = 0.05  # s between the messages of a busy client, so that a timeout of 0.1 s never ends
 
@@ -24,7 +29,9 @@ class Server:
     """The submission's server. A basic check is judged even if only its own client suits it."""
 
     def __init__(self, scene: Scene, is_basic: bool = False) -> None:
-        self.scene, self.habits, self.clients = scene, scene.known(Habits), 0
+        self.scene = scene
+        self.habits = scene.known(Habits)
+        self.clients = 0
         if not (is_basic or self.habits.saved_as):
             peers.leave_unknown_habit(scene)
         self.program = peers.start_server(scene)
@@ -33,7 +40,8 @@ class Server:
         """Go on with an unused server, unless the student runs it in a debugger."""
         if self.clients and not self.scene.is_attached:
             forget(self.scene)
-            self.program, self.clients = peers.start_server(self.scene), 0
+            self.program = peers.start_server(self.scene)
+            self.clients = 0
 
     def each(
         self, rows: Iterable[Any], scenario: Callable[[Any], object], most_failures: int = 3
@@ -59,11 +67,13 @@ class Server:
         """Let time pass, in which the server must not end."""
         if not seconds:
             return
-        step = f"{'only another' if is_busy else 'no'} client sends for {seconds:g} s"
+        senders = "only another" if is_busy else "no"
+        step = f"{senders} client sends for {seconds:g} s"
         self.scene.tried.append(step)
         self.scene.trace.fault(self.program.lane, step)
         if is_busy:
-            other, gap = FakeClient(self, size=30_000), _BUSY_GAP + self.habits.ack_time
+            other = FakeClient(self, size=30_000)
+            gap = _BUSY_GAP + self.habits.ack_time
             for message in other.messages[: math.ceil(seconds / gap)]:
                 other.udp.post(message)
                 self.program.ends(gap)
@@ -107,15 +117,22 @@ class FakeClient:
         queues: bool = False,
         udp: UdpPeer | None = None,
     ) -> None:
-        scene, self._server, self._habits = server.scene, server, server.habits
+        scene = server.scene
+        self._server = server
+        self._habits = server.habits
         server.clients += 1
         if data is None:
-            data = protocol.content(scene, LAST * self._habits.piece - 4 if size is None else size)
+            if size is None:
+                size = LAST * self._habits.piece - 4
+            data = protocol.content(scene, size)
         lane = f"{GRADER} as client {server.clients}"
         self.udp: UdpPeer = udp or UdpPeer(scene, server.program, lane, show=show)
         self.file = Target(scene, server.program, name or protocol.new_name(scene), data)
-        self._scene, self._program = scene, server.program
-        self._seqno0, self._fills, self._queues = seqno0, fills, queues
+        self._scene = scene
+        self._program = server.program
+        self._seqno0 = seqno0
+        self._fills = fills
+        self._queues = queues
         self.cut(self._habits.buf_size)
         self.reply = b""  # the last one to the latest message
         self._asked = -1  # the highest message that a reply to it asks for
@@ -123,11 +140,14 @@ class FakeClient:
         # So many messages get their acks without any duplicate, as the gate or a check has seen.
         self.proven = len(self.messages) if self._habits.acks_a_file else 0
         self._heard_at = time.monotonic()  # when the last message with an ack was sent
-        self._has_repeated = self._has_failed = False
+        self._has_repeated = False
+        self._has_failed = False
 
     def cut(self, buf_size: int) -> None:
         """Cut the file into messages."""
-        join, data, done = self._habits.dialect.join, self.file.data, 0
+        join = self._habits.dialect.join
+        data = self.file.data
+        done = 0
         self.messages = [join("s", self._seqno0, self.file.name, len(data))]
         while done < len(data):
             header = join("d", self._seqno0 + len(self.messages), "")
@@ -144,7 +164,8 @@ class FakeClient:
     def send_up_to(self, last: int) -> None:
         """Send the next messages, each after the ack to the one before."""
         first = self.awaited
-        while (number := self.awaited) <= min(last, len(self.messages) - 1):
+        while self.awaited <= min(last, len(self.messages) - 1):
+            number = self.awaited
             if number <= first + LAST:
                 self.send(number)
             else:  # A long run is one step of the report.
@@ -183,14 +204,17 @@ class FakeClient:
 
     def _exchange(self, number: int, tell: Callable[[int], None]) -> None:
         self._has_repeated |= number < self.awaited
-        is_finished, sent_at = self.awaited == len(self.messages), time.monotonic()
+        is_finished = self.awaited == len(self.messages)
+        sent_at = time.monotonic()
         expires = self._heard_at + (KEEP_FINISHED if is_finished else ABANDON_AFTER)
         queues = self._queues and not self.awaited
         timeout = 0.5 if queues else min(_TIMEOUT + 4 * self._habits.ack_time, 0.5)
         first = None if self._scene.is_attached else timeout  # A breakpoint must cause no retry.
         # The loopback loses nothing, so other retries only prove a stall after a duplicate.
-        sends, is_stalled = 1 + protocol.RETRIES if self._has_repeated or queues else 1, False
-        if not any(self._post(number, timeout if k else first) for k in range(sends)):
+        retries = protocol.RETRIES if self._has_repeated or queues else 0
+        timeouts = [first] + [timeout] * retries
+        is_stalled = False
+        if not any(self._post(number, seconds) for seconds in timeouts):
             is_stalled = self._has_repeated and self._is_passed_over(expires)
             wait(lambda: self.is_acked(number), self._program)
         tell(number)
@@ -206,7 +230,8 @@ class FakeClient:
             self._miss(number, is_stalled or self._is_passed_over(expires))
         if self._fills and not self.awaited:
             self.cut(protocol.buf_size_in(self.reply))
-        self.awaited, self._heard_at = max(self.awaited, number + 1), sent_at
+        self.awaited = max(self.awaited, number + 1)
+        self._heard_at = sent_at
         self._expect_no_skip(number)
 
     def _is_passed_over(self, expires: float) -> bool:
@@ -216,7 +241,9 @@ class FakeClient:
 
     def _miss(self, number: int, certain: bool, harm: str = "") -> NoReturn:
         expected = f"an ack with next_seqno {self._seqno0 + number + 1} to {self._shown(number)}"
-        seen = self._answer() + ("; 5 retries get no such ack either" if harm else "")
+        seen = self._answer()
+        if harm:
+            seen += "; 5 retries get no such ack either"
         failed = self._server.wrong(expected, seen, certain or not self._habits.acks_a_file, harm)
         failed._labtools_notes.has_a_reply = bool(self.reply)
         if number:  # It may have taken the file for complete, and saved it.
@@ -231,12 +258,14 @@ class FakeClient:
             try:
                 self.finish()  # The rest of the transfer shows whether this does harm.
             except Failed as later:
-                failed = later if isinstance(later, Unsafe) else failed
+                if isinstance(later, Unsafe):
+                    failed = later
             raise failed
 
     def _post(self, number: int, timeout: float | None) -> bool:
         wait(lambda: not self.udp.poll(0), timeout=0.1)  # A server may send each ack twice.
-        self.reply, self._asked = b"", -1
+        self.reply = b""
+        self._asked = -1
         self.udp.post(self.messages[number])
         return bool(wait(lambda: self.is_acked(number), self._program, timeout=timeout))
 
@@ -258,7 +287,8 @@ class FakeClient:
         return number < asked <= max(self.awaited, number + 1)
 
     def _begin(self, number: int, how: str = "") -> Callable[[int], None]:
-        step = f"{self.udp.lane.removeprefix(f'{GRADER} as ')} sends {self._shown(number)}{how}"
+        sender = self.udp.lane.removeprefix(f"{GRADER} as ")
+        step = f"{sender} sends {self._shown(number)}{how}"
         reword = self._scene.steps.begin(step)
         if number not in (START, self.awaited):
             self.file.odd_step = self.file.odd_step or len(self._scene.tried)

@@ -10,7 +10,12 @@ from labtools.author import GRADER, HOST, Failed, Scene, UdpPeer, failure
 from labtools.grading.checks.lab01 import peers, protocol
 from labtools.grading.checks.lab01.protocol import DATA, SENDS, Dialect, Habits, content, show
 
-START, FIRST, MIDDLE, LAST = 0, 1, 5, protocol.ALL  # the messages of a file
+# The messages of a file.
+START = 0
+FIRST = 1
+MIDDLE = 5
+LAST = protocol.ALL
+
 _HOLD_TIME = 0.12  # s; far less than the client's timeout
 _MOST_IN_VAIN = 200  # datagrams that bring nothing new; some clients retry for ever
 
@@ -32,26 +37,32 @@ class FakeServer:
         host: str = HOST,
         is_basic: bool = False,
     ) -> None:
-        self._scene, self._habits, self._is_basic = scene, scene.known(Habits), is_basic
+        self._scene = scene
+        self._habits = scene.known(Habits)
+        self._is_basic = is_basic
         if self._habits.takes_pictures:
             data = protocol.PICTURE_HEADER + content(scene, protocol.PICTURE_SIZE)
         self._data = content(scene, 12_345) if data is None else data
-        self._name, self._buf_size = name or protocol.new_name(scene), buf_size
+        self._name = name or protocol.new_name(scene)
+        self._buf_size = buf_size
         port = scene.new_port(socket.SOCK_DGRAM)
         self._udp = UdpPeer(scene, lane=f"{GRADER} as server", host=host, port=port, show=show)
         self._client = peers.start_client(scene, port, self._data, self._name, host)
         self._udp.program = self._client
         self.waits: list[float] = []  # s before each datagram, and before the client's end
         scene.tried.append(f"the file has {len(self._data)} bytes; wait for the start message")
-        self._tell(first := self._next(idle=3))
-        if not (start := protocol.START.fullmatch(first)):
+        first = self._next(idle=3)
+        self._tell(first)
+        start = protocol.START.fullmatch(first)
+        if not start:
             # An exception here is not final: the gate may yet find the client's command line.
             expected = "a start message `s | seqno0 | filename | total_size`"
             raise failure(expected, peers.answer(self._client, first), self._client)
         self._fields = [field.strip() for field in start[2].decode("latin-1").split("|")]
         converts = self._habits.takes_pictures and self._fields[-1].isdigit()
         self._size = int(self._fields[-1]) if converts else len(self._data)
-        self.messages, self.pieces = [first], list[bytes]()  # without retries
+        self.messages = [first]  # without retries
+        self.pieces: list[bytes] = []  # the data of those messages
         self._done = 0  # bytes
         self._steps = [len(scene.tried)]  # the number of the step in which each message has come
 
@@ -65,10 +76,12 @@ class FakeServer:
                 self._scene.tried[-1] = f"and so on, up to `{show(self._ack())}`"
             self._udp.post(self._ack())
             for _ in range(max(SENDS)):  # Retries may have crossed the ack.
-                if (message := self._next()) != self.messages[-1]:
+                message = self._next()
+                if message != self.messages[-1]:
                     break
             self._tell(message)
-            if message == self.messages[-1] or not (data := DATA.fullmatch(message)):
+            data = DATA.fullmatch(message)
+            if message == self.messages[-1] or not data:
                 if not (self._is_basic or self._habits.client_sends_a_file):
                     peers.leave_unknown_habit(self._scene)
                 raise self._missing(f"the data message that follows {self._in_flight()}", message)
@@ -98,7 +111,8 @@ class FakeServer:
     def lose_ack(self, times: int = 1) -> None:
         """Lose the ack, so that the client must send the same message again."""
         for _ in range(times):
-            if not (message := self._lose()):
+            message = self._lose()
+            if not message:
                 expected = f"{self._in_flight()} again, since its ack was lost"
                 raise self._missing(expected, certain=self._client.running)
             self._expect_retry(message)
@@ -106,8 +120,10 @@ class FakeServer:
     def fall_silent(self) -> int:
         """Lose all acks, so that the client must end; return how often it has sent the message."""
         sends = 1
-        while (message := self._lose()) == self.messages[-1] and sends < max(SENDS):
+        message = self._lose()
+        while message == self.messages[-1] and sends < max(SENDS):
             sends += 1
+            message = self._lose()
         if message or self._client.running:
             expected = f"{self._in_flight()} and 5 retries, then the client ends"
             raise self._missing(expected, message, certain=True)
@@ -118,10 +134,12 @@ class FakeServer:
         for _ in range(2 * max(SENDS)):
             self._scene.tried.append(f"send `{show(self._ack())}`")
             self._udp.post(self._ack())
-            self._tell(message := self._next(idle=3))
+            message = self._next(idle=3)
+            self._tell(message)
             if not message:
                 break
-            self.messages += filter(DATA.fullmatch, [message])
+            if DATA.fullmatch(message):
+                self.messages.append(message)
         if self._client.running:
             raise self._missing("the client ends after the last ack", message)
 
@@ -160,8 +178,12 @@ class FakeServer:
             raise self.wrong_in(number, expected, repr(sent[same:][:20]), harm)
 
     def _expect_waiting(self, seconds: float) -> bool:
-        deadline, message = time.monotonic() + seconds, b""
-        while message in (b"", self.messages[-1]) and (left := deadline - time.monotonic()) > 0:
+        deadline = time.monotonic() + seconds
+        message = b""
+        while message in (b"", self.messages[-1]):
+            left = deadline - time.monotonic()
+            if left <= 0:
+                break
             message = self._udp.poll(left) or message
         self._tell(message)
         if message:
@@ -174,7 +196,8 @@ class FakeServer:
         if message != self.messages[-1]:
             expected = f"no other message before the ack to {self._in_flight()}"
             seen = f"`{show(message)}`"
-            seen += " with other bytes" if seen == self._in_flight() else ""
+            if seen == self._in_flight():
+                seen += " with other bytes"
             failed = self.wrong(expected, seen)
             if self.pieces and self._leaves_the_piece_out():
                 seen += "; it has ended without sending the lost piece again"
@@ -189,15 +212,18 @@ class FakeServer:
         self._scene.tried.append(step)
         for _ in range(_MOST_IN_VAIN):
             self._udp.post(self._ack(-1))
-            if not (message := self._next()) or message.endswith(self.pieces[-1]):
+            message = self._next()
+            if not message or message.endswith(self.pieces[-1]):
                 break
         return not message and not self._client.running
 
     def _ack(self, offset: int = 0) -> bytes:
         place = max(len(self.messages) - 1 + min(offset, 0), START)
-        dialect = Dialect(" | " if b" | " in self.messages[0] else "|", *self._habits.client_steps)
-        number = protocol.seqno(self.messages[place]) + dialect.step(not place) + max(offset, 0)
-        return dialect.join("a", number) if place else dialect.join("a", number, self._buf_size)
+        delimiter = " | " if b" | " in self.messages[0] else "|"
+        dialect = Dialect(delimiter, *self._habits.client_steps)
+        is_start = place == START
+        number = protocol.seqno(self.messages[place]) + dialect.step(is_start) + max(offset, 0)
+        return dialect.join("a", number, self._buf_size) if is_start else dialect.join("a", number)
 
     def _is_the_tasks_ack(self, ack: bytes) -> bool:
         """Tell whether a right client takes this ack, although the dialect means another by it."""
@@ -207,11 +233,13 @@ class FakeServer:
     def _lose(self) -> bytes:
         self._scene.tried.append(f"lose `{show(self._ack())}`")
         self._udp.post(self._ack(), lost=True)
-        self._tell(message := self._next(protocol.RETRY_TIME))
+        message = self._next(protocol.RETRY_TIME)
+        self._tell(message)
         return message
 
     def _next(self, idle: float = 2.0) -> bytes:
-        begun, message = time.monotonic(), peers.next_datagram(self._udp, self._client, idle)
+        begun = time.monotonic()
+        message = peers.next_datagram(self._udp, self._client, idle)
         self.waits.append(time.monotonic() - begun)
         return message
 

@@ -29,9 +29,10 @@ DISK_TIME = 1.5  # s for the file of a server that does not put off writing it
 
 def gate(scene: Scene) -> None:
     """The server listens, or the client sends a start message."""
-    of_server, of_client = SERVER.learn(scene, start_server), learn_client(scene)
-    if of_server and of_client:
-        raise of_server
+    server_failure = SERVER.learn(scene, start_server)
+    client_failure = learn_client(scene)
+    if server_failure and client_failure:
+        raise server_failure
     habits = scene.known(Habits)
     if habits.takes_pictures and CLIENT.works(scene):
         # It may have refused the first file only because of its command line.
@@ -44,7 +45,8 @@ def gate(scene: Scene) -> None:
 
 def learn_client(scene: Scene) -> Failed | None:
     """Learn how the client starts, and whether it opens a fixed file, or its file as a picture."""
-    habits, lines = scene.known(Habits), scene.known(CommandLines)
+    habits = scene.known(Habits)
+    lines = scene.known(CommandLines)
     code = b"".join(path.read_bytes() for path in sources(scene.folder))
     if re.search(rb"Image\.open|imread", code) and attempt(scene, FakeServer):
         habits.takes_pictures = True
@@ -111,27 +113,33 @@ def _copy_together(scene: Scene) -> None:
 
 def _transfer(scene: Scene) -> None:
     """Send a file, and note what the server does on the way; raise Failed unless it saves it."""
-    habits, server = scene.known(Habits), Server(scene, is_basic=True)
+    habits = scene.known(Habits)
+    server = Server(scene, is_basic=True)
     client = FakeClient(server, size=1400)
     for number in START, FIRST:
         if client.offer(number, 0.15) <= number:  # Its ack is slow, or has another number.
             wait(partial(client.is_acked, number), server.program, idle=0.5 if client.reply else 2)
-        if not (ack := ACK.fullmatch(client.reply)):
+        ack = ACK.fullmatch(client.reply)
+        if not ack:
             raise server.wrong("an ack", "none")
         habits.first_acks += (ack[0],)
-        steps = [seqno(it) - k for k, it in enumerate(habits.first_acks)]
+        steps = [seqno(reply) - k for k, reply in enumerate(habits.first_acks)]
         habits.dialect = Dialect(habits.dialect.delimiter, *steps)
         habits.buf_size = buf_size_in(habits.first_acks[START])
         client.cut(habits.buf_size)
-    client.awaited, begun = FIRST + 1, time.monotonic()
+    client.awaited = FIRST + 1
+    begun = time.monotonic()
     client.send_the_rest()
     sent = time.monotonic()
-    habits.acks_a_file, habits.ack_time = True, (sent - begun) / (len(client.messages) - 2)
+    habits.acks_a_file = True
+    habits.ack_time = (sent - begun) / (len(client.messages) - 2)
     if client.file.arrives():
         habits.save_time = SAVE_TIME if time.monotonic() - sent > 0.4 else DISK_TIME
         wait(lambda: client.file.name in client.file.saved(), timeout=0.3)  # It may yet rename it.
-        stem, names = Path(client.file.name).stem, client.file.saved() or [client.file.name]
-        habits.saved_as = min(names, key=lambda n: (stem not in n, len(n))).replace(stem, "{}")
+        stem = Path(client.file.name).stem
+        names = client.file.saved() or [client.file.name]
+        closest = min(names, key=lambda name: (stem not in name, len(name)))
+        habits.saved_as = closest.replace(stem, "{}")
     with contextlib.suppress(Failed):  # The server may end at either message.
         FakeClient(server).offer(START, 0.4)
         habits.has_one_session = FakeClient(server).offer(FIRST, 0.15) >= 0
@@ -141,10 +149,13 @@ def _transfer(scene: Scene) -> None:
 
 def learn_server(scene: Scene) -> None:
     """Send a file with each delimiter, and keep the one with which the server gets further."""
-    before, tries = replace(habits := scene.known(Habits)), []
+    habits = scene.known(Habits)
+    before = replace(habits)
+    tries = []
     for delimiter in " | ", "|":
         vars(habits).update(vars(before), dialect=Dialect(delimiter))
         if not attempt(scene, _transfer):
             return
         tries.append(replace(habits))
-    vars(habits).update(vars(max(tries, key=lambda it: (it.acks_a_file, len(it.first_acks)))))
+    best = max(tries, key=lambda learned: (learned.acks_a_file, len(learned.first_acks)))
+    vars(habits).update(vars(best))

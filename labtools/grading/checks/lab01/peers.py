@@ -25,9 +25,14 @@ from labtools.grading.checks.lab01.protocol import Habits, new_name, show
 PORT = 12300
 SERVER = Role("server", SERVER_FORMS, (PORT,), words=["PORT"])
 CLIENT_FORMS = (
-    *("{host}:{0} {path} {name}", "{host}:{0} {name} {path}", "{host} {0} {path} {name}"),
-    *("{0} {path} {name}", "{path} {name} {host}:{0}", "{path} {host}:{0} {name}"),
-    *("{host}:{0} {path}", "{path} {name}"),
+    "{host}:{0} {path} {name}",
+    "{host}:{0} {name} {path}",
+    "{host} {0} {path} {name}",
+    "{0} {path} {name}",
+    "{path} {name} {host}:{0}",
+    "{path} {host}:{0} {name}",
+    "{host}:{0} {path}",
+    "{path} {name}",
 )
 CLIENT = Role("client", CLIENT_FORMS, (PORT,), words=["PORT"])
 SOURCE_DATE = 10**9  # of the file that a client is given, so that it never passes for a saved one
@@ -35,7 +40,8 @@ SOURCE_DATE = 10**9  # of the file that a client is given, so that it never pass
 
 def own_file(scene: Scene, name: str) -> Path | None:
     """Return a file that the client opens by a fixed name, unless that leads out of its copy."""
-    path = ((scene.folder / scene.scripts.get("client", "")).parent / name).resolve()
+    script = scene.folder / scene.scripts.get("client", "")
+    path = (script.parent / name).resolve()
     is_inside = path.is_relative_to(scene.folder.resolve())
     return path if name and is_inside and path.suffix != ".py" and not path.is_dir() else None
 
@@ -44,11 +50,16 @@ def start_client(
     scene: Scene, port: int, data: bytes, name: str, host: str = HOST, lane: str = ""
 ) -> Program:
     """Start the submission's client with a file of this data, in place of the one before."""
-    lane, path = lane or "client", scene.work() / new_name(scene)
-    for old in (it for it in scene.programs if it.lane == lane and not it.stopped):
-        old.stop()  # It may have bound a fixed port of its own.
-        scene.trace.clear()
-    for file in filter(None, [path, own_file(scene, scene.known(Habits).own_file)]):
+    lane = lane or "client"
+    path = scene.work() / new_name(scene)
+    for old in scene.programs:
+        if old.lane == lane and not old.stopped:
+            old.stop()  # It may have bound a fixed port of its own.
+            scene.trace.clear()
+    files = [path]
+    if fixed_path := own_file(scene, scene.known(Habits).own_file):
+        files.append(fixed_path)
+    for file in files:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(data)
         os.utime(file, (SOURCE_DATE, SOURCE_DATE))
@@ -65,7 +76,9 @@ def start_server(scene: Scene) -> Program:
 def next_datagram(peer: UdpPeer, program: Program, idle: float = 2.0) -> bytes:
     """Return what a program sends next, or b"" if it has ended or stays silent."""
     found = wait(lambda: peer.poll(0.005) or not program.running, program, idle=idle)
-    return found if isinstance(found, bytes) else peer.poll(0) or b""
+    if isinstance(found, bytes):
+        return found
+    return peer.poll(0) or b""
 
 
 def has_caught_up(scene: Scene, server: Program, idle: float = 2.0) -> bool:
@@ -86,9 +99,10 @@ def wrong(
     program: Program, expected: str, seen: str, certain: bool = False, harm: str = ""
 ) -> Failed:
     """Return a failure with the steps so far. One with a harm caps the lab."""
-    told = failure(expected, seen, program)
-    certain = certain or told.certain or program.has_own_error
-    kind, seen = Unsafe if harm else Failed, told.seen if program.crashed else seen
+    failed = failure(expected, seen, program)
+    certain = certain or failed.certain or program.has_own_error
+    kind = Unsafe if harm else Failed
+    seen = failed.seen if program.crashed else seen
     return kind(expected, seen, program.lane, certain, steps=program.scene.tried, harm=harm)
 
 

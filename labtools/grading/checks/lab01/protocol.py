@@ -22,7 +22,8 @@ ALL = 10**6  # messages; more than any file has
 MAX_DATAGRAM = 65507  # bytes
 SAVE_TIME = 4.5  # s; some servers write the file when they remove its session
 RETRY_TIME = 6.0  # s for a retry, where another check is about the timeout
-PICTURE_HEADER, PICTURE_SIZE = b"P6 160 160 255\n", 160 * 160 * 3  # in the format PPM
+PICTURE_HEADER = b"P6 160 160 255\n"  # in the format PPM
+PICTURE_SIZE = 160 * 160 * 3
 ACK = re.compile(rb"\s*a\s*\|\s*(\d+)\s*(?:\|\s*(\d+)\s*)?")
 START = re.compile(rb"s\s*\|\s*(\d+)\s*\|(.*)", re.S)
 # A blank after the second | belongs to the data if there is none before it.
@@ -77,12 +78,14 @@ def seqno(message: bytes) -> int:
 
 def buf_size_in(datagram: bytes) -> int:
     """Return the buf_size of an ack, or 0 if it has none."""
-    return int(ack[2] or 0) if (ack := ACK.fullmatch(datagram)) else 0
+    ack = ACK.fullmatch(datagram)
+    return int(ack[2]) if ack and ack[2] else 0
 
 
 def ack_number(datagram: bytes) -> int | None:
     """Return the next_seqno of an ack, or None for any other datagram."""
-    return int(ack[1]) if (ack := ACK.fullmatch(datagram)) else None
+    ack = ACK.fullmatch(datagram)
+    return int(ack[1]) if ack else None
 
 
 def show(datagram: bytes) -> str:
@@ -94,15 +97,16 @@ def show(datagram: bytes) -> str:
 
 def common_length(first: bytes, second: bytes) -> int:
     """Return how many bytes at the beginning of the two are equal."""
-    for offset, (one, other) in enumerate(zip(first, second, strict=False)):
-        if one != other:
+    for offset, (byte, other_byte) in enumerate(zip(first, second, strict=False)):
+        if byte != other_byte:
             return offset
     return min(len(first), len(second))
 
 
 def content(scene: Scene, size: int) -> bytes:
     """Return random letters: only the checks about raw data need more than text."""
-    return scene.random.randbytes(size).translate((string.ascii_letters.encode() * 5)[:256])
+    letter_of_byte = (string.ascii_letters.encode() * 5)[:256]
+    return scene.random.randbytes(size).translate(letter_of_byte)
 
 
 def binary(scene: Scene) -> bytes:

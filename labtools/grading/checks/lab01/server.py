@@ -207,17 +207,19 @@ def two_clients_at_once(scene: Scene) -> None:
         in_turns(*(FakeClient(server) for _ in range(5)))
 
     def one_overtakes() -> None:
-        slow, quick = FakeClient(server), FakeClient(server, size=2 * server.habits.piece)
+        slow = FakeClient(server)
+        quick = FakeClient(server, size=2 * server.habits.piece)
         slow.send_up_to(MIDDLE)
         quick.send_the_rest()
         slow.finish()
         quick.finish()
 
     def one_port_on_two_hosts() -> None:
-        one, lane = FakeClient(server), f"{GRADER} as a client with that port on {OTHER_HOST}"
-        port = 0 if OTHER_HOST == HOST else one.udp.port
+        first = FakeClient(server)
+        lane = f"{GRADER} as a client with that port on {OTHER_HOST}"
+        port = 0 if OTHER_HOST == HOST else first.udp.port
         udp = UdpPeer(scene, server.program, lane, host=OTHER_HOST, port=port, show=show)
-        in_turns(one, FakeClient(server, udp=udp))
+        in_turns(first, FakeClient(server, udp=udp))
 
     server.each([two, five, one_overtakes, one_port_on_two_hosts], lambda scenario: scenario())
 
@@ -228,8 +230,10 @@ def data_without_a_session_is_survived(scene: Scene) -> None:
     server = Server(scene)
 
     def scenario(sent: int, number: int) -> None:
-        with relying_on(scene, *[two_clients_at_once] * (sent >= START)):
-            client, stranger = FakeClient(server), FakeClient(server)
+        needs = [two_clients_at_once] if sent >= START else []
+        with relying_on(scene, *needs):
+            client = FakeClient(server)
+            stranger = FakeClient(server)
             client.send_up_to(sent)
             stranger.send_without_a_session(number)
             client.finish()
@@ -253,7 +257,8 @@ def files_survive_a_bad_network(scene: Scene) -> None:
 
     def new_clients(firsts: list[int], last: int) -> list[FakeClient]:
         server.restart()
-        return [FakeClient(server, size=last * server.habits.piece, seqno0=it) for it in firsts]
+        size = last * server.habits.piece
+        return [FakeClient(server, size=size, seqno0=seqno0) for seqno0 in firsts]
 
     def scenario(firsts: list[int], last: int, *checks: str) -> None:
         with relying_on(scene, *checks):
@@ -277,7 +282,8 @@ def files_survive_a_bad_network(scene: Scene) -> None:
         ([0], 20, "small_and_large_files_are_saved"),
         ([0, 7, 9997], LAST, "numbers_begin_at_seqno0", "two_clients_at_once"),
     ]
-    each_row(scene, rows, lambda row: scenario(*row), 0 if server.habits.saved_as else 1)
+    most_failures = 0 if server.habits.saved_as else 1
+    each_row(scene, rows, lambda row: scenario(*row), most_failures)
 
 
 def send_in_turns(clients: Sequence[FakeClient], numbers: Sequence[int]) -> None:
@@ -304,8 +310,9 @@ def send_again(server: Server, sent: int, duplicates: list[int]) -> None:
 def server_that_takes_twice(scene: Scene, number: int) -> Server:
     """Return a new server, once an ordinary duplicate of this message has worked."""
     server = Server(scene)
-    own = duplicate_start_is_acked if number == START else duplicate_data_is_acked_once_saved
-    with setting_up(own) if server.habits.saved_as else setting_up():
+    cause = duplicate_start_is_acked if number == START else duplicate_data_is_acked_once_saved
+    excuses = [cause] if server.habits.saved_as else []
+    with setting_up(*excuses):
         send_again(server, number, [number])
     server.restart()
     return server

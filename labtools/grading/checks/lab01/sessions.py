@@ -23,7 +23,8 @@ _check = partial(check, milestone=3, outcome=CORRUPT)
 _early = partial(_check, starts_early=True)  # for the longest
 _IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
 _LISTEN_TIME = 0.4  # s for an ack that need not come
-_SEVERAL, _STRANGERS = "two_clients_at_once", "data_without_a_session_is_survived"
+_SEVERAL = "two_clients_at_once"
+_STRANGERS = "data_without_a_session_is_survived"
 
 
 @_early(points=3, requirement="R7", name="A session whose client is silent is abandoned")
@@ -67,7 +68,8 @@ def _expect_no_session(server: Server, client: FakeClient, number: int) -> None:
         is_kept = bool(client.reply)
         if server.habits.has_one_session:
             is_kept = client.is_acked(number) and not lacks(server.scene, _STRANGERS)
-        with relying_on(server.scene, *[] if is_kept else [_STRANGERS]):
+        needs = [] if is_kept else [_STRANGERS]
+        with relying_on(server.scene, *needs):
             raise
 
 
@@ -89,8 +91,8 @@ def duplicate_start_ends_a_silence(scene: Scene) -> None:
     _pause_around_a_duplicate(scene, START, "duplicate_start_is_acked")
 
 
-def _pause_around_a_duplicate(scene: Scene, number: int, its_check: str) -> None:
-    with relying_on(scene, its_check):
+def _pause_around_a_duplicate(scene: Scene, number: int, duplicate_check: str) -> None:
+    with relying_on(scene, duplicate_check):
         server = server_that_takes_twice(scene, number)
     with if_demanded(scene, "A duplicate ends a silence too"), without_a_cap():
         _pause_twice(server, number, number)
@@ -168,7 +170,8 @@ def server_works_with_the_reference(scene: Scene) -> None:
 
     def one_name() -> None:
         name = new_name(scene)
-        large, empty = (100_000, "small_and_large_files_are_saved"), (0, "empty_file_is_saved")
+        large = (100_000, "small_and_large_files_are_saved")
+        empty = (0, "empty_file_is_saved")
         for size, *checks in (1400,), (1000,), (1000,), large, empty:
             with relying_on(scene, *checks):
                 upload(FakeClient(server, size=size, name=name, queues=True))
