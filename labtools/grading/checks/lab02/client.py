@@ -65,7 +65,7 @@ def client_prints_all_results(scene: Scene) -> None:
     if wrong or run.client.running:
         seen = f"wrong or missing for {wrong}" if wrong else "the client does not end"
         raise run.failure("the right result for each of the twelve numbers, then the end", seen)
-    replies = {down for _, down in run.relay.exchanges()[:12]}
+    replies = {reply for _, reply in run.relay.exchanges()[:12]}
     if len(replies) == 1 and not scene.known(Habits).sends_one_message:
         raise run.failure("the server decides", f"it always answers {show_bytes(replies.pop())}")
     if server.dialect:
@@ -91,7 +91,8 @@ def _check_results_are_the_servers(server: Server, dialect: Dialect) -> None:
 
 def _run_with_another_number(server: Server, dialect: Dialect, cut_after: int = 0) -> Run:
     """Start the client, and change its first number, a prime, on the way to the server."""
-    scene, prime = server.scene, primes.TWELVE[0]
+    scene = server.scene
+    prime = primes.TWELVE[0]
     relay = TcpRelay(scene, server.port, cut_after=cut_after)
     relay.replaced = dialect.number(prime), dialect.number(prime + 1)
     scene.note_step(f"change {prime} to {prime + 1} on its way to the server")
@@ -115,7 +116,8 @@ def numbers_go_one_by_one(scene: Scene) -> None:
     server = Server(scene)
     relay = TcpRelay(scene, server.port, delay=0.03)  # a client that does not wait gets ahead
     run = Run(server, primes.easy(scene.random, 12), relay).finish()
-    if (count := len(relay.exchanges())) < 10:  # a number or two too few is not the point here
+    count = len(relay.exchanges())
+    if count < 10:  # a number or two too few is not the point here
         expected = "each number is sent after the answer to the one before"
         raise run.failure(expected, f"twelve numbers in {count} exchanges")
 
@@ -125,7 +127,7 @@ def ask_others(scene: Scene, numbers: list[int]) -> None:
     if wrong := wrong_among(numbers, server.ask(numbers)):
         expected = "; ".join(map(primes.sentence, wrong))
         seen = f"another answer for {wrong}"
-        answers = [it for it in scene.history.of(Answer) if it.number == wrong[0]]
+        answers = [answer for answer in scene.history.of(Answer) if answer.number == wrong[0]]
         raise Failed(expected, seen, server.program.lane, bool(server.dialect), evidence=answers)
 
 
@@ -152,7 +154,8 @@ def _hang_up(scene: Scene) -> Program:
     expected = "the client sends a number"
     with contextlib.suppress(OSError):
         wait(lambda: select.select([sock], [], [], 0)[0], client, expected=expected)
-        require(data := sock.recv(4096), expected, client.tail())
+        data = sock.recv(4096)
+        require(data, expected, client.tail())
         scene.trace.message(client.lane, f"{GRADER} as server", show_bytes(data))
     sock.close()
     scene.note_step("close the connection without an answer")
@@ -174,7 +177,7 @@ def _warn_of_reading_to_the_end(scene: Scene) -> None:
         sock.sendall(f"{primes.sentence(primes.TWELVE[0])}\n".encode())
         if not wait(lambda: sends() or has_printed(), client, idle=1):
             sock.shutdown(socket.SHUT_WR)
-            if wait(lambda: has_printed() or sends() and sock.recv(1), client, idle=1):
+            if wait(lambda: has_printed() or (sends() and sock.recv(1)), client, idle=1):
                 scene.remark(_READS_TO_THE_END)
     client.stop()
 
@@ -201,12 +204,15 @@ def _phrases(output: str) -> Counter[str]:
 def _check_misses_the_last_answer(scene: Scene, numbers: list[int]) -> None:
     """Without its last answer a client prints fewer verdicts, whatever their words are."""
     forget(scene)
-    whole = _phrases(Run(Server(scene), numbers).finish().client.out)
+    whole_run = Run(Server(scene), numbers).finish()
+    whole = _phrases(whole_run.client.out)
     # Half of the numbers are prime. A question or a label comes with all twelve.
     verdicts = [phrase for phrase, count in whole.items() if count == len(numbers) // 2]
     forget(scene)
     run = _cut_run(scene, numbers, len(numbers))
-    due, printed = (sum(it[v] for v in verdicts) for it in (whole, _phrases(run.client.out)))
+    cut = _phrases(run.client.out)
+    due = sum(whole[verdict] for verdict in verdicts)
+    printed = sum(cut[verdict] for verdict in verdicts)
     is_invented = run.relay.is_cut and printed >= due >= len(numbers)
     require(not is_invented, _NO_RESULT, run.client.tail())
 
@@ -224,16 +230,20 @@ def client_ends_when_the_server_goes(scene: Scene) -> None:
     """The client ends if no server is there, or if the server goes away at any time. It prints
     no verdict that it has not received.
     """
-    habits, numbers = scene.known(Habits), primes.easy(scene.random, 12)
-    if has_turns := habits.pair_works and not habits.sends_one_message:
+    habits = scene.known(Habits)
+    numbers = primes.easy(scene.random, 12)
+    has_turns = habits.pair_works and not habits.sends_one_message
+    if has_turns:
         run = _cut_run(scene, numbers, scene.random.randint(3, 5))
         require(run.relay.is_cut, "the client asks for several numbers", run.client.tail())
         client = run.client
-        unanswered = run.numbers[sum(bool(reply) for _, reply in run.relay.exchanges()) :]
+        answered = sum(bool(reply) for _, reply in run.relay.exchanges())
+        unanswered = run.numbers[answered:]
     else:
-        client, unanswered = _hang_up(scene), primes.TWELVE
+        client = _hang_up(scene)
+        unanswered = primes.TWELVE
     wait(lambda: client.ends(0), client, idle=4, expected="the client ends when the server goes")
-    invented = any(re.search(_VERDICT.format(n), client.out) for n in unanswered)
+    invented = any(re.search(_VERDICT.format(number), client.out) for number in unanswered)
     require(not invented, _NO_RESULT, client.tail())
     if has_turns:
         _check_misses_the_last_answer(scene, numbers)

@@ -23,9 +23,10 @@ from labtools.grading.checks.lab02.used_names import names_used_by
 
 def gate(scene: Scene) -> None:
     """The server listens, or the client connects."""
-    of_server, of_client = SERVER.learn(scene, Server), CLIENT.learn(scene, client_connects)
-    if of_server and of_client:
-        raise of_server
+    server_failure = SERVER.learn(scene, Server)
+    client_failure = CLIENT.learn(scene, client_connects)
+    if server_failure and client_failure:
+        raise server_failure
     if SERVER.works(scene):
         learn_dialect(scene)
     note_broken(scene, [SERVER, CLIENT])
@@ -33,7 +34,7 @@ def gate(scene: Scene) -> None:
 
 def dialects_of(run: Run) -> list[Dialect]:
     """Return the dialects that fit what the client has sent."""
-    requests = [up for up, _ in run.relay.exchanges()]
+    requests = [request for request, _ in run.relay.exchanges()]
     farewell = b"".join(requests[12:]).decode("latin-1")
     found = []
     for packing in ("", *PACKINGS):
@@ -41,7 +42,8 @@ def dialects_of(run: Run) -> list[Dialect]:
         around = [part.decode("latin-1") for part in requests[0].split(first)]
         if len(around) == 2 and len(requests) > 6:
             dialect = Dialect(packing, around[0], around[1], farewell, run.relay.connections > 6)
-            if all(dialect.request(n) == up for n, up in zip(run.numbers, requests, strict=False)):
+            sent = zip(run.numbers, requests, strict=False)
+            if all(dialect.request(number) == request for number, request in sent):
                 found.append(dialect)
     return found
 
@@ -82,8 +84,10 @@ def learn_dialect(scene: Scene) -> None:
 
     if CLIENT.works(scene):
         attempt(scene, watch)
-    while candidates and (failed := attempt(scene, probe)) and not failed.certain:
-        pass
+    while candidates:
+        failed = attempt(scene, probe)
+        if not failed or failed.certain:
+            break
 
 
 def used_names(folder: Path) -> set[str]:

@@ -31,11 +31,12 @@ def answers_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
     first: dict[int, Answer] = {}
     out_of_step = set()  # clients with a reply that may have left a rest for the next one
     for answer in history.of(Answer):
-        client, shown = answer.receiver, show_bytes(answer.reply)
-        own = {each.number for each in questions if each.sender == client}
+        client = answer.receiver
+        shown = show_bytes(answer.reply)
+        own = {question.number for question in questions if question.sender == client}
         expected = f"the {client} gets the answer to its own number, {answer.number}"
         for named in filter(None, map(_VERDICT.fullmatch, answer.reply.splitlines())):
-            asked = [each for each in questions if each.number == int(named[1])]
+            asked = [question for question in questions if question.number == int(named[1])]
             if asked and asked[-1].number not in own:
                 seen = f"`{show_bytes(named[0])}`, which the {asked[-1].sender} has asked for"
                 return Unsafe(expected, seen, answer.sender, evidence=[asked[-1], answer])
@@ -47,5 +48,5 @@ def answers_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
                 other = f"the {earlier.receiver} got `{show_bytes(earlier.reply)}`"
                 seen = f"`{shown}`, but for the same number {other}"
                 return Unsafe(expected, seen, answer.sender, evidence=[earlier, answer])
-    understood = {each.receiver for each in history.of(Answer) if each.verdict is not None}
+    understood = {answer.receiver for answer in history.of(Answer) if answer.verdict is not None}
     return None if len(understood) > 1 else NothingToJudge()

@@ -44,8 +44,9 @@ def results(output: str, numbers: list[int] = primes.TWELVE) -> list[bool | None
     found = primes.verdicts(text, numbers)
     if len(set(found)) > 1:
         return found
-    lines = [v for line in text.splitlines() if (v := primes.verdict(line)) is not None]
-    tokens = [t.lower() in ("true", "1") for t in re.findall(r"\b(true|false|0|1)\b", text, re.I)]
+    lines = [verdict for verdict in map(primes.verdict, text.splitlines()) if verdict is not None]
+    words = re.findall(r"\b(true|false|0|1)\b", text, re.I)
+    tokens = [word.lower() in ("true", "1") for word in words]
     listed: list[bool] = tokens if len(tokens) == 12 else max(lines, tokens, key=len)
     return [*listed[-12:]] if len(listed) >= 12 else found
 
@@ -57,7 +58,8 @@ def _time_for(number: int) -> float:
 
 def wrong_among(numbers: list[int], found: list[bool | None]) -> list[int]:
     """Return the numbers whose verdict is wrong or missing."""
-    return [n for n, said in zip(numbers, found, strict=True) if said != primes.is_prime(n)]
+    pairs = zip(numbers, found, strict=True)
+    return [number for number, verdict in pairs if verdict != primes.is_prime(number)]
 
 
 @dataclass
@@ -97,7 +99,8 @@ class Server:
     """The submission's server, running."""
 
     def __init__(self, scene: Scene) -> None:
-        self.scene, self.port = scene, scene.new_port()
+        self.scene = scene
+        self.port = scene.new_port()
         self.program = SERVER.listen(scene, self.port)
         self.program.port = self.port
         self.dialect = scene.known(Habits).dialect
@@ -140,8 +143,10 @@ class Run:
         code = b"".join(path.read_bytes() for path in sources(scene.folder))
         can_change = sum(b"%d" % number in code for number in primes.TWELVE) > 6
         self.numbers = numbers if can_change else primes.TWELVE
-        changes = {a: b for a, b in zip(primes.TWELVE, self.numbers, strict=True) if a != b}
-        self.server, self.relay = server, relay or TcpRelay(scene, server.port)
+        pairs = zip(primes.TWELVE, self.numbers, strict=True)
+        changes = {old: new for old, new in pairs if old != new}
+        self.server = server
+        self.relay = relay or TcpRelay(scene, server.port)
         scene.note_step(f"relay port {self.relay.port} to {server.port}, to see the messages")
         self.client = CLIENT.start(scene, self.relay.port, numbers=changes)
         self.client.close_stdin()  # some wait for Enter before they end
@@ -153,7 +158,8 @@ class Run:
     def record_results(self) -> None:
         """Put the printed verdicts into the history, unless the client may have made some up."""
         if all(reply for _, reply in self.relay.exchanges()[: len(self.numbers)]):
-            server, client = self.server.program.lane, self.client.lane
+            server = self.server.program.lane
+            client = self.client.lane
             for number, verdict in zip(self.numbers, self.results(), strict=True):
                 said = {True: b"prime", False: b"not prime", None: b""}[verdict]
                 answer = Answer(number, said, verdict, sender=server, receiver=client)
@@ -161,7 +167,8 @@ class Run:
 
     def wait(self) -> None:
         """Wait until the client ends, or no more messages pass."""
-        programs, count = (self.client, self.server.program), 0
+        programs = (self.client, self.server.program)
+        count = 0
         busy = _time_for(max(self.numbers))
 
         def goes_on() -> bool:
@@ -176,11 +183,15 @@ class Run:
         """Wait for the client; raise Failed unless the server has answered most of its numbers."""
         self.wait()
         exchanges = self.relay.exchanges()
-        sent, got = (sum(len(turn[side]) for turn in exchanges) for side in (0, 1))
+        sent = sum(len(request) for request, _ in exchanges)
+        got = sum(len(reply) for _, reply in exchanges)
         is_served = len(exchanges) > 6 or self.results().count(None) < 6
-        if min(sent, got) < 6 or not is_served or all(up == down for up, down in exchanges):
-            turns = [f"{up[:60]!r} -> {down[:60]!r}" for up, down in exchanges[-3:]]
-            seen = "; ".join(["..."] * (len(exchanges) > 3) + turns)
+        is_echo = all(request == reply for request, reply in exchanges)
+        if min(sent, got) < 6 or not is_served or is_echo:
+            turns = [f"{request[:60]!r} -> {reply[:60]!r}" for request, reply in exchanges[-3:]]
+            if len(exchanges) > 3:
+                turns.insert(0, "...")
+            seen = "; ".join(turns)
             seen = f"the client sends {seen}, and no more" if turns else "the client sends nothing"
             raise self.failure("the client sends its numbers, and the server its verdicts", seen)
         return self
@@ -193,8 +204,11 @@ class LearnedClient:
     """Asks the server for any number, with messages like those that its client has sent."""
 
     def __init__(self, server: Server, dialect: Dialect, lane: str = f"{GRADER} as client") -> None:
-        self.server, self.dialect, self.lane = server, dialect, lane
-        self.scene, self.program = server.scene, server.program
+        self.server = server
+        self.dialect = dialect
+        self.lane = lane
+        self.scene = server.scene
+        self.program = server.program
         self.answers = 0
 
     def ask(self, numbers: list[int], pause: float = 0.0) -> list[bool | None]:
@@ -206,7 +220,8 @@ class LearnedClient:
         asked = numbers if len(numbers) <= 12 else f"{len(numbers)} numbers"
         self.scene.note_step(f"connect, ask for {asked}, and disconnect")
         found: list[str] = []
-        for group in [[n] for n in numbers] if self.dialect.connects_anew else [numbers]:
+        groups = [[number] for number in numbers] if self.dialect.connects_anew else [numbers]
+        for group in groups:
             sock = self.server.connect(self.lane)
             for number in group:
                 pass_time(pause if found else 0)
@@ -242,9 +257,11 @@ class LearnedClient:
         wait(
             lambda: select.select([sock], [], [], 0.02)[0], self.program, idle=PAUSE_TIME, busy=busy
         )
-        reply, shape = b"", ""
+        reply = b""
+        shape = ""
         while shape not in self.dialect.replies and len(reply) < 4096:
-            if not (data := self._read(sock, 0.1)):
+            data = self._read(sock, 0.1)
+            if not data:
                 break
             reply += data
             shape = self.dialect.shape(number, reply)
@@ -257,7 +274,8 @@ class LearnedClient:
             sender=self.program.lane,
             receiver=self.lane,
         )
-        answer.events.append(self.scene.trace.message(answer.sender, self.lane, show_bytes(reply)))
+        event = self.scene.trace.message(answer.sender, self.lane, show_bytes(reply))
+        answer.events.append(event)
         self.scene.history.add(answer)
         self.answers += 1
         return shape
@@ -271,4 +289,5 @@ def client_connects(scene: Scene, host: str = HOST) -> tuple[Program, socket.soc
         expected = f"the client connects to {host}:{port}"
         wait(lambda: select.select([listener], [], [], 0)[0], client, idle=3, expected=expected)
         scene.trace.message(client.lane, f"{GRADER} as server", "connect")
-        return client, scene.enter_context(listener.accept()[0])
+        connection, _ = listener.accept()
+        return client, scene.enter_context(connection)

@@ -28,8 +28,10 @@ from labtools.grading.checks.lab02.used_names import (
 _SILENCE = 2.2  # s; longer than the timeouts with which workers usually look for Ctrl-C
 _MOST_VISITS = 33  # clients of one kind, which are enough for any usual pool
 # How a client leaves. Some ways begin with an answer, so that a worker is waiting for more.
-_RESETS, _RESETS_EARLY = "reset after an answer", "reset before the answer"
-_HALF_CLOSES, _GOES = "close the sending side after an answer", "close without a word"
+_RESETS = "reset after an answer"
+_RESETS_EARLY = "reset before the answer"
+_HALF_CLOSES = "close the sending side after an answer"
+_GOES = "close without a word"
 
 
 @check(
@@ -57,8 +59,10 @@ def two_clients_at_the_same_time(scene: Scene) -> None:
 )
 def two_working_clients(scene: Scene) -> None:
     """The server serves at least two clients at the same time."""
-    server, numbers = Server(scene), primes.easy(scene.random, 60)
-    if not (dialect := server.dialect):
+    server = Server(scene)
+    numbers = primes.easy(scene.random, 60)
+    dialect = server.dialect
+    if not dialect:
         scene.note_step("let two clients ask at the same time")
         runs = [Run(server, numbers[:12]) for _ in range(2)]
         for run in runs:
@@ -77,7 +81,11 @@ def two_working_clients(scene: Scene) -> None:
         asks = [functools.partial(clients[k].ask, lists[k][:count], pauses[k]) for k in (0, 1)]
         first, second = scene.concurrently(*asks)
         said = dict(zip(lists[0][:count] + lists[1][:count], first + second, strict=True))
-        wrong = [n for n, verdict in said.items() if verdict is None or verdict != alone[n]]
+        wrong = [
+            number
+            for number, verdict in said.items()
+            if verdict is None or verdict != alone[number]
+        ]
         require(not wrong, "each client gets the answers to its own numbers", f"others for {wrong}")
 
 
@@ -122,7 +130,9 @@ def workers_go_on_to_the_next_client(scene: Scene) -> None:
 
 def _visit(server: Server, way: str) -> None:
     """Connect, and leave in this way. Each visit waits for some answer, so that none pile up."""
-    scene, dialect, (number,) = server.scene, server.dialect, primes.easy(server.scene.random, 1)
+    scene = server.scene
+    dialect = server.dialect
+    (number,) = primes.easy(scene.random, 1)
     client = TcpPeer(scene, server.program, f"{GRADER} as leaving client")
     is_answered = dialect and not dialect.connects_anew and way in (_RESETS, _HALF_CLOSES)
     if dialect and (is_answered or way == _RESETS_EARLY):
