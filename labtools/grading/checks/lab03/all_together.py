@@ -43,11 +43,14 @@ def _joined(scene: Scene, workers: list[Role]) -> Together:
 
 def _check_catches_up(programs: Together, client: Program, commands: list[str]) -> None:
     """Type one line in a client; it must then print the answers that have been published."""
-    scene, others = programs.scene, (programs.server, *programs.workers)
+    scene = programs.scene
+    others = (programs.server, *programs.workers)
 
     def missing() -> list[str]:
         printed = client.out
-        return [each for each in commands if not re.search(programs.pattern(each), printed)]
+        return [
+            command for command in commands if not re.search(programs.pattern(command), printed)
+        ]
 
     def has_all_after(lines: int) -> bool:
         times = f", {lines} times" if lines > 1 else ""
@@ -59,7 +62,8 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
     if not missing() or has_all_after(1):
         return
     expected = f"after a typed line, the {client.lane} prints all answers that have come"
-    seen = f"no answer to {', '.join(f'`{command}`' for command in missing())}"
+    quoted = [f"`{command}`" for command in missing()]
+    seen = f"no answer to {', '.join(quoted)}"
     if not has_all_after(3 * len(commands)):
         raise failure(expected, seen, client, *others)
     raise failure(expected, f"{seen} until more lines were typed: its output lags behind", client)
@@ -70,9 +74,9 @@ def _check_conversation(scene: Scene, workers: list[Role]) -> None:
     numbers = primes.easy(scene.random, 2 * _EACH + _UNHEARD)
     # Most are for gcd.py, since prime.py also answers the nudges.
     takers = workers[:1] * 2 + workers[-1:] * (len(numbers) - 2)
+    takers = scene.random.sample(takers, len(takers))
     commands = [
-        _command(scene, worker, n)
-        for n, worker in zip(numbers, scene.random.sample(takers, len(takers)), strict=True)
+        _command(scene, worker, number) for number, worker in zip(numbers, takers, strict=True)
     ]
 
     def ask_all(client: int, own: list[str]) -> None:
@@ -80,7 +84,8 @@ def _check_conversation(scene: Scene, workers: list[Role]) -> None:
             programs.ask(command, client, nudge=NUDGE)
 
     halves = commands[:_EACH], commands[_EACH : 2 * _EACH]
-    scene.concurrently(*(functools.partial(ask_all, k, own) for k, own in enumerate(halves)))
+    asks = [functools.partial(ask_all, client, half) for client, half in enumerate(halves)]
+    scene.concurrently(*asks)
     ask_all(0, commands[2 * _EACH :])
     for client in reversed(programs.clients):
         _check_catches_up(programs, client, commands)
@@ -103,11 +108,12 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
         with relying_on(scene, "gcd_is_answered"):
             _check_conversation(scene, [GCD])
         return
+    needs = [] if named else ["answers_have_the_given_words"]
     try:
-        with relying_on(scene, *([] if named else ["answers_have_the_given_words"])):
+        with relying_on(scene, *needs):
             _check_conversation(scene, named or workers)
     except Failed as failed:
-        if len(named) < 2 or all(it.running for it in scene.programs):
+        if len(named) < 2 or all(program.running for program in scene.programs):
             raise
         failed.seen = scene.with_exceptions(failed.seen)
         failed.steps = failed.steps or list(scene.tried)

@@ -39,7 +39,8 @@ def command_lines(scene: Scene) -> None:
 
 
 def _ask_both(scene: Scene, programs: Bench | Together) -> None:
-    for worker in working(scene, PRIME, GCD) if isinstance(programs, Together) else (PRIME, GCD):
+    workers = working(scene, PRIME, GCD) if isinstance(programs, Together) else [PRIME, GCD]
+    for worker in workers:
         programs.ask(some_command(scene, worker))
 
 
@@ -48,7 +49,8 @@ def _check_carries(scene: Scene, programs: Bench | Together) -> None:
     if isinstance(programs, Bench):  # where no worker of the submission has to answer them
         # A program that carries a command must not judge its numbers.
         numbers = 0, 1, max(primes.spread(scene.random))
-        for command in (*any_pairs(scene), *(f"isprime {n}" for n in numbers)):
+        commands = any_pairs(scene) + [f"isprime {number}" for number in numbers]
+        for command in commands:
             programs.ask(command)
 
 
@@ -57,7 +59,8 @@ def server_passes_messages_on(scene: Scene) -> None:
     """The server confirms each line from client_inputs and publishes it unchanged on
     worker_inputs. It publishes each message from worker_outputs unchanged on client_outputs.
     """
-    _check_carries(scene, programs := system(scene, SERVER))
+    programs = system(scene, SERVER)
+    _check_carries(scene, programs)
     if isinstance(programs, Bench) and programs.server:  # Only the workers know what a command is.
         programs.server.submit("hello")
         programs.server.worker_inputs.expect("hello")
@@ -102,7 +105,8 @@ def client_sends_and_prints(scene: Scene) -> None:
 def every_client_gets_the_answer(scene: Scene) -> None:
     """Several clients can be connected, and each prints the answers to all of them."""
     programs = system(scene, CLIENT, CLIENT)
-    programs.ask(some_command(scene, working(scene, GCD, PRIME)[0]), everywhere=True)
+    worker = working(scene, GCD, PRIME)[0]
+    programs.ask(some_command(scene, worker), everywhere=True)
 
 
 @check(
@@ -113,16 +117,21 @@ def every_client_gets_the_answer(scene: Scene) -> None:
 )
 def two_clients_ask_in_turns(scene: Scene) -> None:
     """Several clients can be connected, and each prints the answers to all of them."""
-    programs = system(scene, CLIENT, CLIENT, *{*working(scene, SERVER, CLIENT)} - {CLIENT})
+    roles = [CLIENT, CLIENT]
+    if SERVER in working(scene, SERVER, CLIENT):
+        roles.append(SERVER)
+    programs = system(scene, *roles)
+    worker = working(scene, GCD, PRIME)[0]
     for k in range(4):
-        programs.ask(some_command(scene, working(scene, GCD, PRIME)[0]), client=k % 2)
+        programs.ask(some_command(scene, worker), client=k % 2)
 
 
 @check(points=4, requirement="R10", milestone=4, name="Twenty commands in a row are all answered")
 def many_commands_in_a_row(scene: Scene) -> None:
     """The programs run until they are stopped, and answer any number of commands."""
     insist_on_who_binds(scene)
-    programs = system(scene, *dict.fromkeys([SERVER, *working(scene, *ROLES)]))
+    roles = dict.fromkeys([SERVER, *working(scene, *ROLES)])
+    programs = system(scene, *roles)
     for _ in range(10):
         _ask_both(scene, programs)
 

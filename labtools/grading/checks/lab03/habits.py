@@ -15,7 +15,8 @@ ROLES = SERVER, PRIME, GCD, CLIENT
 def check_alone(role: Role, scene: Scene) -> None:
     """Raise Failed unless a program does its part on the task's sockets."""
     bench = Bench(scene, [role])
-    for worker in [role, role] if role in (PRIME, GCD) else [PRIME, GCD]:
+    workers = [role, role] if role in (PRIME, GCD) else [PRIME, GCD]
+    for worker in workers:
         command = some_command(scene, worker)
         if not re.search(any_answer(command), bench.ask(command) + "\n"):
             scene.known(Habits).terse.add(worker.name)
@@ -33,7 +34,8 @@ def check_together(worker: Role, scene: Scene) -> None:
 
 def _learn(scene: Scene, role: Role) -> Failed | None:
     """Learn how a program starts, and whether it binds where it should connect, or the reverse."""
-    habits, trial = scene.known(Habits), functools.partial(check_alone, role)
+    habits = scene.known(Habits)
+    trial = functools.partial(check_alone, role)
     failure = role.learn(scene, trial)
     suspects: Sequence[str] = []
     if failure and role is SERVER:
@@ -57,13 +59,17 @@ def insist_on_who_binds(scene: Scene) -> None:
 def gate(scene: Scene) -> None:
     """The server listens, or one of the other programs does its part."""
     habits = scene.known(Habits)
-    failures = [failure for role in ROLES if (failure := _learn(scene, role))]
+    failures = []
+    for role in ROLES:
+        if failure := _learn(scene, role):
+            failures.append(failure)
     if len(failures) == len(ROLES) and not habits.server_listens:
         raise failures[0]
     if not all(failure.certain for failure in failures):
-        workers = [
-            w for w in (PRIME, GCD) if not attempt(scene, functools.partial(check_together, w))
-        ]
+        workers = []
+        for worker in PRIME, GCD:
+            if not attempt(scene, functools.partial(check_together, worker)):
+                workers.append(worker)
         if workers:
             habits.together = [role.name for role in (SERVER, CLIENT, *workers)]
     note_broken(scene, [role for role in ROLES if role.name not in habits.together])

@@ -15,18 +15,26 @@ from labtools.grading.checks.habits import Role
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
 SERVER_FORMS = (
-    *("{0} {1} {2} {3}", "{1} {0} {2} {3}", "{1} {0} {3} {2}", "{0} {1} {3} {2}"),
-    *("{2} {3} {0} {1}", "{0} {2} {1} {3}", "{host} {0} {1} {2} {3}"),
-    *("{host}:{0} {host}:{1} {host}:{2} {host}:{3}", ""),
+    "{0} {1} {2} {3}",
+    "{1} {0} {2} {3}",
+    "{1} {0} {3} {2}",
+    "{0} {1} {3} {2}",
+    "{2} {3} {0} {1}",
+    "{0} {2} {1} {3}",
+    "{host} {0} {1} {2} {3}",
+    "{host}:{0} {host}:{1} {host}:{2} {host}:{3}",
+    "",
 )
-_OF_CLIENTS, _OF_WORKERS = ("CLIENT_IN", "CLIENT_OUT"), ("WORKER_IN", "WORKER_OUT")
+_OF_CLIENTS = ("CLIENT_IN", "CLIENT_OUT")
+_OF_WORKERS = ("WORKER_IN", "WORKER_OUT")
 SERVER = Role("server", SERVER_FORMS, (5555, 5556, 5557, 5558), words=_OF_CLIENTS + _OF_WORKERS)
 CLIENT = Role("client", FORMS, (5555, 5556), words=_OF_CLIENTS)
 PRIME = Role("prime", FORMS, (5557, 5558), words=_OF_WORKERS)
 GCD = Role("gcd", FORMS, (5557, 5558), words=_OF_WORKERS)
 SOCKETS = "client_inputs", "client_outputs", "worker_inputs", "worker_outputs"
 # What makes a client look for answers. Some skip an empty line, or end at it.
-NUDGE, NUDGE_ANSWER = "isprime 2", "2 is prime"
+NUDGE = "isprime 2"
+NUDGE_ANSWER = "2 is prime"
 JOIN_TIME = 0.1  # s from a handshake until the grader's own subscription has arrived
 POLL_TIME = 4.0  # s for which a program may wait on one socket before it looks at the other
 _BUSY_TIME = 2.0  # s for which a client may wait for answers before it reads the next line
@@ -49,7 +57,9 @@ class _Link:
     """The grader's end of one of the task's sockets, with text for messages."""
 
     def __init__(self, scene: Scene, role: Role, kind: str, name: str, port: int = 0) -> None:
-        self.scene, self.name, self._awaits_subscription = scene, name, kind == "PUB"
+        self.scene = scene
+        self.name = name
+        self._awaits_subscription = kind == "PUB"
         self.peer = ZmqPeer(
             scene,
             kind,
@@ -74,12 +84,17 @@ class _Link:
     def attach(self, role: Role, port: int = 0) -> int:
         """Bind or connect to one more port, and return it; also for such checks."""
         port = port or self.scene.new_port()
-        (self.sock.bind if self._binds_for(role) else self.sock.connect)(f"tcp://{HOST}:{port}")
+        address = f"tcp://{HOST}:{port}"
+        if self._binds_for(role):
+            self.sock.bind(address)
+        else:
+            self.sock.connect(address)
         return port
 
     def talk_to(self, program: Program) -> None:
         """Name the program at the other end."""
-        self.program = self.peer.program = program
+        self.program = program
+        self.peer.program = program
 
     def send(self, text: str) -> None:
         """Send a message; publish it only once the program has subscribed."""
@@ -95,17 +110,17 @@ class _Link:
 
     def take(self, seconds: float = 0.01) -> list[str]:
         """Return the next message in a list, which is empty if none comes in this time."""
-        return [] if (data := self.peer.poll(seconds)) is None else [data.decode("latin-1")]
+        data = self.peer.poll(seconds)
+        return [] if data is None else [data.decode("latin-1")]
 
     def expect(self, text: str) -> None:
         """Wait for a message with this text; an echo of the command may come before or with it."""
+
+        def has_come() -> bool:
+            return any(text.strip() in message for message in self.take())
+
         expected = f"{self.program.title} sends `{text}` to {self.name}"
-        wait(
-            lambda: any(text.strip() in message for message in self.take()),
-            self.program,
-            idle=POLL_TIME,
-            expected=expected,
-        )
+        wait(has_come, self.program, idle=POLL_TIME, expected=expected)
 
 
 def _start(scene: Scene, role: Role, *links: _Link) -> Program:
@@ -135,10 +150,14 @@ class Worker:
 
     def tell(self, line: str, seconds: float) -> list[str]:
         """Send a line; return what is left of earlier ones, and what comes within this time."""
-        left = [text for _ in range(10) for text in self.outputs.take(0)]
+        texts = []
+        for _ in range(10):
+            texts += self.outputs.take(0)
         self.inputs.scene.note_step(f"send to {self.program.role}: {line}")
         self.inputs.send(line)
-        return left + (self.outputs.take(seconds) if seconds else [])
+        if seconds:
+            texts += self.outputs.take(seconds)
+        return texts
 
 
 class Server:
@@ -149,17 +168,21 @@ class Server:
         self.ports = [scene.new_port() for _ in range(4)]
         self.program = SERVER.listen(scene, *self.ports)
         bound = listening_ports()
-        self.unbound = [name for name, p in zip(SOCKETS, self.ports, strict=True) if p not in bound]
-        if not (habits := scene.known(Habits)).server_listens:
-            habits.server_listens, habits.unbound = True, self.unbound
+        sockets = zip(SOCKETS, self.ports, strict=True)
+        self.unbound = [name for name, port in sockets if port not in bound]
+        habits = scene.known(Habits)
+        if not habits.server_listens:
+            habits.server_listens = True
+            habits.unbound = self.unbound
         self.client_inputs = self._connect(0, "REQ", "REP")
         self.client_outputs = self._connect(1, "SUB", "PUB")
 
-    def _connect(self, place: int, kind: str, its_kind: str) -> _Link:
-        name, port = SOCKETS[place], self.ports[place]
+    def _connect(self, place: int, kind: str, server_kind: str) -> _Link:
+        name = SOCKETS[place]
+        port = self.ports[place]
         link = _Link(self.scene, SERVER, kind, name, port)
         link.talk_to(self.program)
-        expected = f"the server binds {name}, a {its_kind} socket, to port {port}"
+        expected = f"the server binds {name}, a {server_kind} socket, to port {port}"
         # Some servers bind a PUB socket only when they have something to publish.
         if kind != "SUB" or name not in self.unbound or link.is_reversed:
             wait(link.is_connected, self.program, idle=1, expected=expected)
@@ -224,8 +247,11 @@ class Screen:
     """What a client prints from now on. Many print answers only after a line is typed."""
 
     def __init__(self, client: Program, line: str = "", pause: float = 0.4) -> None:
-        self.client, self.line, self.pause = client, line, pause
-        self.begin, self.pressed = len(client.out), time.monotonic()
+        self.client = client
+        self.line = line
+        self.pause = pause
+        self.begin = len(client.out)
+        self.pressed = time.monotonic()
 
     @property
     def text(self) -> str:
@@ -238,5 +264,6 @@ class Screen:
         # Lines pile up in a client that is still busy with one, but not every system shows that.
         if not match and late > 0 and (self.client.awaits_input() or late > _BUSY_TIME):
             self.client.type(self.line)
-            self.pressed, self.pause = time.monotonic(), self.pause * 1.3
+            self.pressed = time.monotonic()
+            self.pause *= 1.3
         return match

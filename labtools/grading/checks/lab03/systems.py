@@ -39,16 +39,19 @@ def some_command(scene: Scene, worker: Role) -> str:
     if worker is PRIME:
         return f"isprime {primes.easy(scene.random, 2)[0]}"
     factor = scene.random.randint(2, 30)
-    return "gcd {} {}".format(*(factor * k for k in scene.random.sample([3, 4, 5, 7, 11, 13], 2)))
+    a, b = scene.random.sample([3, 4, 5, 7, 11, 13], 2)
+    return f"gcd {factor * a} {factor * b}"
 
 
 def any_pairs(scene: Scene) -> list[str]:
     """Return commands for gcd with every combination of signs, with numbers of any length."""
-    rng, commands = scene.random, []
-    for signs in itertools.product((1, -1, 0), repeat=2):
+    rng = scene.random
+    commands = []
+    for sign_a, sign_b in itertools.product((1, -1, 0), repeat=2):
         length = rng.randint(1, primes.DIGITS - 1)
         common = rng.randrange(2, 10**length)
-        a, b = (sign * common * primes.of_any_length(rng, primes.DIGITS - length) for sign in signs)
+        a = sign_a * common * primes.of_any_length(rng, primes.DIGITS - length)
+        b = sign_b * common * primes.of_any_length(rng, primes.DIGITS - length)
         commands.append(f"gcd {a} {b}")
     return commands
 
@@ -72,7 +75,9 @@ class Bench:
                 scene.note_step("connect the workers 1 s after the client")
                 pass_time(1)
             self.server.connect_workers()
-        self.workers = {word: Worker(scene, r) for word, r in WORKERS.items() if r in roles}
+        self.workers = {
+            word: Worker(scene, role) for word, role in WORKERS.items() if role in roles
+        }
 
     def ask(self, command: str, client: int = 0, everywhere: bool = False) -> str:
         """Carry a command from a client to its worker; return the answer once it is back."""
@@ -88,8 +93,9 @@ class Bench:
             self.server.client_outputs.expect(answer)
             confirmation = self.server.confirmation()
             self.scene.known(Habits).confirmation = confirmation.replace(command, "{}")
-        for each in self.clients if everywhere else self.clients[client : client + 1]:
-            each.show(answer)
+        receivers = self.clients if everywhere else self.clients[client : client + 1]
+        for receiver in receivers:
+            receiver.show(answer)
         return answer
 
     def tell(self, line: str) -> str:
@@ -98,7 +104,10 @@ class Bench:
             self.server.submit(line)
             self.scene.trace.fault(self.server.program.lane, "no worker answers")
             self.server.confirmation()
-        return "\n".join(text for each in self.workers.values() for text in each.tell(line, 0.2))
+        texts = []
+        for worker in self.workers.values():
+            texts += worker.tell(line, 0.2)
+        return "\n".join(texts)
 
 
 class Together:
@@ -111,31 +120,40 @@ class Together:
         # A server that reads its sockets in turn subscribes at the workers only after the first
         # command. The delay lets that subscription win against the command every time.
         delays = 0, 0, 0.04, 0
-        self.relays = [TcpRelay(scene, p, delay=d) for p, d in zip(ports, delays, strict=True)]
+        self.relays = [
+            TcpRelay(scene, port, delay=delay) for port, delay in zip(ports, delays, strict=True)
+        ]
         for relay in self.relays:
             relay.lanes = ()
         workers = [role for role in WORKERS.values() if role in roles]
         clients = [CLIENT] * max(1, roles.count(CLIENT))
-        programs = list(map(self._join, clients + workers if workers_last else workers + clients))
+        order = clients + workers if workers_last else workers + clients
+        programs = [self._join(role) for role in order]
         self.clients = [program for program in programs if program.role == "client"]
         self.workers = [program for program in programs if program.role != "client"]
         pass_time(JOIN_TIME)
 
     def _join(self, role: Role) -> Program:
         relays = self.relays[:2] if role is CLIENT else self.relays[2:]
-        before = sum(relay.connections for relay in relays)
+
+        def connections() -> int:
+            return sum(relay.connections for relay in relays)
+
+        before = connections()
         program = role.start(self.scene, *(relay.port for relay in relays))
         expected = f"{program.title} connects to the server"
-        wait(lambda: sum(r.connections for r in relays) > before, program, expected=expected)
+        wait(lambda: connections() > before, program, expected=expected)
         return program
 
     def ask(self, command: str, client: int = 0, everywhere: bool = False, nudge: str = "") -> str:
         """Type a command, and `nudge` while the answer is due; return the line with the answer."""
         asking = self.clients[client]
-        screens = [Screen(each, nudge, 0.8) for each in (self.clients if everywhere else [asking])]
+        receivers = self.clients if everywhere else [asking]
+        screens = [Screen(receiver, nudge, 0.8) for receiver in receivers]
         self.scene.note_step(f"type in the {asking.lane}: {command}")
         asking.type(command)
-        return [self._answer(screen, command) for screen in screens][0]
+        answers = [self._answer(screen, command) for screen in screens]
+        return answers[0]
 
     def pattern(self, command: str) -> str:
         """Return a pattern for the line in which a client prints the answer to a command."""
@@ -177,7 +195,9 @@ def working(scene: Scene, *roles: Role) -> list[Role]:
 def system(scene: Scene, *roles: Role, workers_last: bool = False) -> Bench | Together:
     """Start the programs that a check is about: alone, unless they need their own partners."""
     together = scene.known(Habits).together
-    if all(r.works(scene) for r in roles) or not all(r.name in together for r in roles):
+    work_alone = all(role.works(scene) for role in roles)
+    work_together = all(role.name in together for role in roles)
+    if work_alone or not work_together:
         return Bench(scene, roles, workers_last)
     if PRIME not in roles and GCD not in roles:
         roles += tuple(working(scene, PRIME, GCD))

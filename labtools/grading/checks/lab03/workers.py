@@ -1,6 +1,5 @@
 """The checks of the two workers, with the grader as their server where it can be."""
 
-import functools
 import re
 from collections.abc import Sequence
 
@@ -33,8 +32,10 @@ def _check_verdicts(scene: Scene, numbers: list[int]) -> None:
 def _check_divisors(scene: Scene, commands: list[str]) -> None:
     programs = system(scene, GCD)
     for command in commands:
-        answer, wanted = programs.ask(command), right_answer(command)
-        found, (a, b, divisor) = (re.findall(r"-?\d+", text) for text in (answer, wanted))
+        answer = programs.ask(command)
+        wanted = right_answer(command)
+        found = re.findall(r"-?\d+", answer)
+        a, b, divisor = re.findall(r"-?\d+", wanted)
         is_right = found[-1:] == [divisor] or found == [divisor, a, b]
         require(is_right, wanted, repr(answer), certain=True)
 
@@ -79,7 +80,8 @@ def answers_have_the_given_words(scene: Scene) -> None:
     def take(row: Sequence[str]) -> None:
         command, *needs = row
         with relying_on(scene, *needs):
-            answer, wanted = programs.ask(command), right_answer(command)
+            answer = programs.ask(command)
+            wanted = right_answer(command)
             result = r"-?\d+" if command.startswith("gcd") else "(not )?prime"  # right or wrong
             pattern = rf"\b{wanted.split(' is ')[0]} is {result}\b[.!]?"
             is_right = fits(pattern, " ".join(answer.lower().split()))
@@ -89,7 +91,8 @@ def answers_have_the_given_words(scene: Scene) -> None:
     rows = [["isprime 17"], ["isprime 15"], ["isprime 2", hard], ["isprime 1000002", hard]]
     rows += [["isprime 1", hard, "one_is_not_prime"]]  # A worker may have stopped at 2.
     rows += [["gcd 12 18"], ["gcd 35 14"], ["gcd -12 0", "gcd_takes_any_two_integers"]]
-    each_row(scene, [row for row in rows if WORKERS[row[0].split()[0]] in workers], take, 1)
+    rows = [row for row in rows if WORKERS[row[0].split()[0]] in workers]
+    each_row(scene, rows, take, most_failures=1)
 
 
 @check(points=9, requirement="R2", milestone=2, name="gcd is answered")
@@ -103,14 +106,19 @@ def gcd_is_answered(scene: Scene) -> None:
 @check(points=3, requirement="R2", milestone=2, name="gcd takes negative integers and zero")
 def gcd_takes_any_two_integers(scene: Scene) -> None:
     """gcd.py answers gcd A B with the greatest common divisor of the two integers."""
-    n, *long = (scene.random.randrange(10 ** (k - 1), 10**k) for k in (3, *[primes.DIGITS] * 2))
-    pairs = (n, n), (1, n), (n, n * scene.random.randint(2, 99)), long
-    _check_divisors(scene, [*(f"gcd {a} {b}" for a, b in pairs), *any_pairs(scene)])
+    rng = scene.random
+    short = rng.randrange(100, 1000)
+    long_pair = [rng.randrange(10 ** (primes.DIGITS - 1), 10**primes.DIGITS) for _ in range(2)]
+    multiple = short * rng.randint(2, 99)
+    pairs = (short, short), (1, short), (short, multiple), long_pair
+    commands = [f"gcd {a} {b}" for a, b in pairs]
+    _check_divisors(scene, commands + any_pairs(scene))
 
 
 def is_result(text: str, known: str) -> bool:
     """Tell a result from a complaint: it begins as R3 says, or has only words of a known text."""
-    text, known = text.lower(), f"{known} is not a prime number composite true false for".lower()
+    text = text.lower()
+    known = f"{known} is not a prime number composite true false for".lower()
     if re.match(r"\W*(\w+ is (not )?prime\b|gcd for .* is -?\d)", text):
         return True
     is_plain = set(re.findall("[a-z]+", text)) <= set(re.findall("[a-z]+", known))
@@ -125,7 +133,8 @@ def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[
         steps[line] = list(programs.scene.tried)
     known = " ".join(lines)
     try:
-        for command in (some_command(programs.scene, worker) for worker in workers):
+        for worker in workers:
+            command = some_command(programs.scene, worker)
             # What comes may also be a late complaint, whose words must not count.
             if answer := re.search(any_answer(command), programs.ask(command) + "\n"):
                 known += f" {answer[0]}"
@@ -142,12 +151,18 @@ def other_lines_change_nothing(scene: Scene) -> None:
     """A worker gives no result for any other line, and goes on working."""
     workers = working(scene, PRIME, GCD)
     lines = ["isprime abc", "gcd 5", "isprime 5 7 x", "gcd 4 6 8", "gcd a b", "isprime", "hello"]
-    ignores = functools.partial(_check_ignores, workers=workers, lines=lines)
-    if failure := attempt(scene, lambda scene: ignores(system(scene, *workers))):
+
+    def trial(scene: Scene) -> None:
+        _check_ignores(system(scene, *workers), workers, lines)
+
+    def trial_together(scene: Scene) -> None:
+        _check_ignores(Together(scene, workers), workers, lines)
+
+    if failure := attempt(scene, trial):
         if failure.certain:
             raise failure
         scene.note_step("see whether the server or the client holds such lines back")
-        if attempt(scene, lambda scene: ignores(Together(scene, workers))):
+        if attempt(scene, trial_together):
             raise failure
         scene.remark("A line of another format would stop a worker, but it never gets there.")
 
