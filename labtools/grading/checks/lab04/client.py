@@ -10,10 +10,10 @@ from labtools.grading.checks import primes
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
 from labtools.grading.checks.lab04.habits import check_connects, working_client
 from labtools.grading.checks.lab04.messages import (
-    in_order,
     method_of,
     parts,
     some_words,
+    text_and_delimiter,
     texts,
     values,
     verdicts,
@@ -43,7 +43,8 @@ def _check_twice(
     scene: Scene, function: str, give: Callable[[Client, _T], None], first: _T, second: _T
 ) -> None:
     """Give a client two commands. The second has an excuse only if it works in a new client."""
-    give(client := Client(scene, function), first)
+    client = Client(scene, function)
+    give(client, first)
     try:
         give(client, second)
     except Failed as failed:
@@ -60,33 +61,44 @@ def _reverse(client: Client, text: str) -> None:
     answers = [answer.strip() for answer in texts(client.replies) if answer.strip()]
     if text not in map(str.strip, client.arguments) and text[::-1] not in answers:
         raise client.failure(f"the client sends the text {text!r}")
-    expected = "the client prints the server's reply"
-    _expect(client, lambda: any(answer in client.output for answer in answers), expected)
+
+    def is_printed() -> bool:
+        return any(answer in client.output for answer in answers)
+
+    _expect(client, is_printed, "the client prints the server's reply")
 
 
 def _split(client: Client, words: list[str]) -> None:
     client.command(f"split {' '.join(words)}")
-    text, delimiter, *_ = *in_order(method_of(client.scene, "split"), client.arguments), "", ""
+    text, delimiter = text_and_delimiter(method_of(client.scene, "split"), client.arguments)
     got = [part for part in parts(client.replies) if part]
     if words not in (text.split(delimiter or None), got):
         raise client.failure(f"the client sends {' '.join(words)!r}, and a blank as the delimiter")
-    patterns = ["(?s)" + ".*".join(word for part in got for word in re.findall(r"\w+", part))]
+    got_words = [word for part in got for word in re.findall(r"\w+", part)]
+    patterns = ["(?s)" + ".*".join(got_words)]
     # A client can print the number only if the reply has one.
-    if counts := [str(value) for value in values(client.replies) if str(value).isdigit()]:
+    counts = [str(value) for value in values(client.replies) if str(value).isdigit()]
+    if counts:
         patterns.append(rf"\b({len(words)}|{counts[0]})\b")
+
+    def is_printed() -> bool:
+        return bool(got) and all(re.search(pattern, client.output) for pattern in patterns)
+
     expected = "the client prints the number of parts and the parts from the server's reply"
-    _expect(client, lambda: got and all(re.search(p, client.output) for p in patterns), expected)
+    _expect(client, is_printed, expected)
 
 
 def _isprime(client: Client, numbers: list[int]) -> None:
     def are_sent() -> bool:
         sent = map(int, re.findall(r"\d+", str(values(client.requests))))
-        is_over = len(verdicts(client.replies)) >= len(numbers) or all(c.done for c in client.calls)
-        return [n for n in sent if n] == numbers and is_over
+        is_answered = len(verdicts(client.replies)) >= len(numbers)
+        is_over = is_answered or all(call.done for call in client.calls)
+        return [number for number in sent if number] == numbers and is_over
 
     def are_printed() -> bool:
         pieces = re.split(r"\\n|[\n,;]|(?<=prime) (?=\d)", client.output)
-        printed, got = map(primes.verdict, pieces), verdicts(client.replies)
+        printed = map(primes.verdict, pieces)
+        got = verdicts(client.replies)
         return bool(got) and all(verdict in printed for verdict in got)  # in this order
 
     client.command(f"isprime {' '.join(map(str, numbers))}")
@@ -122,9 +134,8 @@ def client_splits(scene: Scene) -> None:
     """For split TEXT, the client calls split with a blank as the delimiter, and prints the
     number of parts and the parts.
     """
-    _check_twice(
-        scene, "split", _split, ["hello", "there!"], some_words(scene, scene.random.randint(4, 7))
-    )
+    words = some_words(scene, scene.random.randint(4, 7))
+    _check_twice(scene, "split", _split, ["hello", "there!"], words)
 
 
 @check(
@@ -137,9 +148,9 @@ def client_asks_for_primes(scene: Scene) -> None:
     """For isprime N1 N2 ..., the client sends all the numbers to isprime, and prints each
     answer.
     """
-    _check_twice(
-        scene, "isprime", _isprime, primes.easy(scene.random, 4), primes.spread(scene.random)
-    )
+    first = primes.easy(scene.random, 4)
+    second = primes.spread(scene.random)
+    _check_twice(scene, "isprime", _isprime, first, second)
 
 
 @check(points=5, requirement="R9", milestone=4, name="exit ends the client")

@@ -24,7 +24,8 @@ def check_answers(server: Server, function: str, lane: str = GRADER) -> None:
 
 def _learn_whether_it_takes_lines(server: Server) -> None:
     """Some servers have one method, which is given the typed line; an echo does not count."""
-    habits, replies = server.scene.known(Habits), []
+    habits = server.scene.known(Habits)
+    replies = []
     habits.takes_lines = True
     with contextlib.suppress(Failed):
         replies = texts(server.call("reverse", "abcd"))
@@ -56,9 +57,10 @@ def check_connects(scene: Scene, host: str = HOST) -> None:
 
 def gate(scene: Scene) -> None:
     """The server listens, or the client connects."""
-    of_server = SERVER.learn(scene, _learn_functions)
-    if CLIENT.learn(scene, check_connects) and of_server:
-        raise of_server
+    server_failure = SERVER.learn(scene, _learn_functions)
+    client_failure = CLIENT.learn(scene, check_connects)
+    if server_failure and client_failure:
+        raise server_failure
     note_broken(scene, [SERVER, CLIENT])
 
 

@@ -15,7 +15,10 @@ def replies_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
     """No reply has a word, or is about a number, that only another client has sent."""
     calls = history.of(Call)
     # Replies are read first, so the request of each is among those that are read next.
-    told = [(call, each) for call in calls for each in subjects(texts(list(call.replies)))]
+    told: list[tuple[Call, str]] = []
+    for call in calls:
+        replies = texts(list(call.replies))
+        told += [(call, subject) for subject in subjects(replies)]
     askers: dict[str, dict[str, Call]] = {}
     for call in history.of(Call):
         sent = " ".join(map(str, values(list(call.requests))))
@@ -38,4 +41,5 @@ def subjects(replies: list[str]) -> list[str]:
     """Return the words and numbers that these texts are certainly about."""
     lines = [line for text in replies for line in text.splitlines()]
     numbers = [verdict[1] for verdict in map(_VERDICT.fullmatch, lines) if verdict]
-    return numbers + [word for line in lines for word in _WORD.findall(f"{line} {line[::-1]}")]
+    words = [word for line in lines for word in _WORD.findall(f"{line} {line[::-1]}")]
+    return numbers + words

@@ -34,7 +34,8 @@ def method_of(scene: Scene, function: str) -> MethodDescriptor:
     methods: list[MethodDescriptor] = scene.services.methods
     if takes_lines(scene):
         return methods[0]
-    if len(methods) == 3 and not any(NAMES[function] in each.name.lower() for each in methods):
+    is_named = any(NAMES[function] in method.name.lower() for method in methods)
+    if len(methods) == 3 and not is_named:
         return methods[list(NAMES).index(function)]
     return scene.services.find(NAMES[function], f"a function {function}")
 
@@ -51,7 +52,8 @@ def texts(messages: Iterable[Message]) -> list[str]:
 
 def parts(messages: Sequence[Message]) -> list[str]:
     """Return the parts in the replies of split: their list, or without one, all their texts."""
-    lists = [value for message in messages for value in unfold(message) if isinstance(value, list)]
+    unfolded = [value for message in messages for value in unfold(message)]
+    lists = [value for value in unfolded if isinstance(value, list)]
     return [value for value in flat(lists) if isinstance(value, str)] or texts(messages)
 
 
@@ -65,22 +67,31 @@ def verdicts(messages: Iterable[Message]) -> list[bool]:
 def build(kind: Descriptor, single: Sequence[object], many: Sequence[object] = ()) -> Message:
     """Return a message with `single` in its plain fields, and `many` in a repeated one."""
     message: Message = fill(kind, single)
-    fields = sorted(kind.fields, key=lambda each: each.number)
-    for each, value in zip(fields, unfold(message), strict=True):
+    for descriptor, value in zip(_fields_in_order(kind), unfold(message), strict=True):
         if isinstance(value, list):
-            is_text = each.type == FieldDescriptor.TYPE_STRING
+            is_text = descriptor.type == FieldDescriptor.TYPE_STRING
             with contextlib.suppress(TypeError, AttributeError):  # it is for something else
-                getattr(message, each.name).extend(map(str, many) if is_text else many)
+                getattr(message, descriptor.name).extend(map(str, many) if is_text else many)
     return message
+
+
+def _fields_in_order(kind: Descriptor) -> list[FieldDescriptor]:
+    return sorted(kind.fields, key=lambda descriptor: descriptor.number)
 
 
 def in_order(method: MethodDescriptor, arguments: Sequence[str]) -> list[str]:
     """Swap the text and the delimiter, if the method's request has the delimiter first."""
-    fields = sorted(method.input_type.fields, key=lambda each: each.number)
+    fields = _fields_in_order(method.input_type)
     # A first field such as `delimited_text` is the text, if a later one names the delimiter.
-    named = [each for each in fields if DELIMITER.match(each.name)]
+    named = [descriptor for descriptor in fields if DELIMITER.match(descriptor.name)]
     is_swapped = bool(fields) and named == fields[:1]
     return list(reversed(arguments) if is_swapped else arguments)
+
+
+def text_and_delimiter(method: MethodDescriptor, arguments: Sequence[str]) -> tuple[str, str]:
+    """Return the two among the texts of a request; "" stands for one that is missing."""
+    padded = [*in_order(method, arguments), "", ""]
+    return padded[0], padded[1]
 
 
 def some_words(scene: Scene, count: int) -> list[str]:

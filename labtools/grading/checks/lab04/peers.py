@@ -24,12 +24,14 @@ class Server:
     """The submission's server, running."""
 
     def __init__(self, scene: Scene) -> None:
-        self.scene, self.port = scene, scene.new_port()
+        self.scene = scene
+        self.port = scene.new_port()
         self.program = SERVER.listen(scene, self.port)
 
     def call(self, function: str, *arguments: str, lane: str = GRADER) -> list[Message]:
         """Call reverse or split; return the replies."""
-        self.scene.note_step(f"call {function}({', '.join(map(repr, arguments)):.200})")
+        shown = ", ".join(map(repr, arguments))
+        self.scene.note_step(f"call {function}({shown:.200})")
         call = Call(self, function, lane)
         call.send(*in_order(call.method, arguments))
         return call.finish()
@@ -41,7 +43,8 @@ class Server:
         if takes_lines(self.scene):
             return self.call("isprime", " ".join(map(str, numbers)), lane=lane)
         replies = []
-        for group in [numbers] if is_stream else [[number] for number in numbers]:
+        groups = [numbers] if is_stream else [[number] for number in numbers]
+        for group in groups:
             call = Call(self, "isprime", lane)
             for number in group:
                 call.send(number)
@@ -53,8 +56,11 @@ class Call:
     """An open call of the grader, on a connection of its own."""
 
     def __init__(self, server: Server, function: str, lane: str = GRADER) -> None:
-        self.scene, self.program, self.lane = server.scene, server.program, lane
-        self.function, self.method = function, method_of(self.scene, function)
+        self.scene = server.scene
+        self.program = server.program
+        self.lane = lane
+        self.function = function
+        self.method = method_of(self.scene, function)
         self.replies: list[Message] = []
         self.error = ""
         self.done = False

@@ -36,7 +36,8 @@ def server_reverses_any_text(scene: Scene) -> None:
 
 
 def _check_split(server: Server, text: str, delimiter: str, with_number: bool) -> None:
-    replies, wanted = server.call("split", text, delimiter), text.split(delimiter)
+    replies = server.call("split", text, delimiter)
+    wanted = text.split(delimiter)
     found = values(replies)
     got = [part for part in parts(replies) if part != str(len(wanted))]
     has_number = str(len(wanted)) in map(str, found)
@@ -64,7 +65,9 @@ def server_splits_by_the_delimiter(scene: Scene) -> None:
     server = Server(scene)
     _check_split(server, ",".join(some_words(scene, 3)), ",", with_number=False)
     # A dot or a bar is special in a regular expression, and the last text has empty parts.
-    long, special, other = (scene.random.choice(marks) for marks in ("-=:", ".|", ";/#"))
+    long = scene.random.choice("-=:")
+    special = scene.random.choice(".|")
+    other = scene.random.choice(";/#")
     for form, delimiter in (
         (f"a{{0}}b{long}c{{0}}d", long * scene.random.randint(2, 4)),
         ("a{0}b", special),
@@ -121,7 +124,8 @@ def _check_verdicts(scene: Scene, *groups: list[int]) -> None:
     server = Server(scene)
     for numbers in groups:
         replies = server.ask(numbers)
-        found, seen = verdicts(replies), f"{values(replies)!r:.600}"
+        found = verdicts(replies)
+        seen = f"{values(replies)!r:.600}"
         require(len(found) == len(numbers), f"one answer to each of {numbers}", seen, certain=True)
         for number, verdict in zip(numbers, found, strict=True):
             require(verdict is primes.is_prime(number), primes.sentence(number), seen, certain=True)

@@ -23,15 +23,17 @@ _LANES = [f"{GRADER} as client {k}" for k in range(1, 5)]
 
 def _serve_beside_streams(scene: Scene, count: int) -> None:
     """Call the server while other clients are in the middle of a call of isprime, if it has one."""
-    server, served = Server(scene), scene.known(Habits).served or list(NAMES)
+    server = Server(scene)
+    served = scene.known(Habits).served or list(NAMES)
     calls = []
     for k in range(count):
         lane = f"{GRADER} as client {k + 2}"
         if "isprime" in served and method_of(scene, "isprime").client_streaming:
             scene.note_step(f"client {k + 2} opens an isprime stream, and keeps it open")
-            calls.append(Call(server, "isprime", lane))
-            calls[-1].send(7)
-            calls[-1].has_replies(1, idle=0.5)  # some answer only at the end
+            call = Call(server, "isprime", lane)
+            calls.append(call)
+            call.send(7)
+            call.has_replies(1, idle=0.5)  # some answer only at the end
         else:
             check_answers(server, served[0], lane)
     for function in served:
@@ -59,7 +61,9 @@ def _ask(server: Server, function: str, lane: str, items: Sequence[Any]) -> Sequ
     """Return the verdicts on some numbers, or the words that the replies to some are about."""
     if function == "isprime":
         return verdicts(server.ask(list(items), lane))
-    replies = [reply for word in items for reply in server.call(function, word, " ", lane=lane)]
+    replies = []
+    for word in items:
+        replies += server.call(function, word, " ", lane=lane)
     return invariants.subjects(texts(replies))
 
 
@@ -70,9 +74,12 @@ def _interleave_streams(server: Server, lists: Sequence[Sequence[object]]) -> li
     answers_at_once = True
     for count, numbers in enumerate(zip(*lists, strict=True), 1):
         turns = list(zip(calls, numbers, strict=True))
-        for call, number in turns if count == 1 else server.scene.random.sample(turns, len(turns)):
+        if count > 1:
+            turns = server.scene.random.sample(turns, len(turns))
+        for call, number in turns:
             call.send(number)
-            answers_at_once = answers_at_once and call.has_replies(count, idle=0.5)
+            if answers_at_once:
+                answers_at_once = call.has_replies(count, idle=0.5)
     return [verdicts(call.finish()) for call in calls]
 
 
@@ -95,7 +102,7 @@ def each_client_gets_its_own_answers(scene: Scene) -> None:
     """Clients that call the server at the same time each get the answers to their own requests."""
     served = scene.known(Habits).served
     server = Server(scene)
-    check_answers(server, next(iter(served), "reverse"))
+    check_answers(server, served[0] if served else "reverse")
 
     def take(function: str) -> None:
         items = primes.easy(scene.random, 32) if function == "isprime" else some_words(scene, 12)

@@ -16,9 +16,9 @@ from labtools.grading.checks.lab04.messages import (
     NAMES,
     Habits,
     build,
-    in_order,
     method_of,
     takes_lines,
+    text_and_delimiter,
     texts,
     values,
 )
@@ -31,7 +31,7 @@ def _answer(
     """Yield the replies of a right server."""
     kind = message_factory.GetMessageClass(method.input_type)
     for request in map(kind.FromString, requests):
-        text, delimiter, *_ = *in_order(method, texts([request])), "", ""
+        text, delimiter = text_and_delimiter(method, texts([request]))
         if function == "reverse":
             yield build(method.output_type, [text[::-1]])
         elif function == "split":
@@ -51,7 +51,8 @@ def fake_server(scene: Scene) -> int:
         return (reply.SerializeToString() for reply in replies)
 
     handler: grpc.RpcMethodHandler[bytes, bytes]
-    port, handlers = scene.new_port(), {}
+    port = scene.new_port()
+    handlers = {}
     for function in NAMES:
         with contextlib.suppress(Failed):  # the .proto lacks it
             handler = grpc.stream_stream_rpc_method_handler(functools.partial(handle, function))
@@ -68,20 +69,27 @@ class Client:
     """
 
     def __init__(self, scene: Scene, *functions: str) -> None:
-        self.scene, port = scene, scene.new_port()
+        self.scene = scene
+        port = scene.new_port()
         if functions and set(functions) <= set(scene.known(Habits).served):
             server = Server(scene)
-            target, lane, others = server.port, server.program.lane, [server.program]
+            target = server.port
+            lane = server.program.lane
+            others = [server.program]
             scene.note_step(f"relay port {port} to {target}, to see the calls")
         else:
-            target, lane, others = fake_server(scene), f"{GRADER} as server", []
+            target = fake_server(scene)
+            lane = f"{GRADER} as server"
+            others = []
             scene.note_step(f"serve the .proto's functions on port {port}")
         self.relay = GrpcRelay(scene, port, target, "client", lane)
         self.program = CLIENT.start(scene, port)
         self.programs = [self.program, *others]
         # Before the last command. A client may keep one stream open for all its commands.
         self._ended: set[int] = set()
-        self._requests = self._replies = self._printed = 0
+        self._requests = 0
+        self._replies = 0
+        self._printed = 0
 
     def command(self, line: str) -> None:
         """Type a line, and wait until the client has made a call."""
@@ -97,7 +105,9 @@ class Client:
     ask = command
 
     def _is_answered(self) -> bool:
-        has_ended = (c.done or (c.method.client_streaming and self.replies) for c in self.calls)
+        has_ended = (
+            call.done or (call.method.client_streaming and self.replies) for call in self.calls
+        )
         return bool(self.requests) and any(has_ended)
 
     @property
@@ -106,17 +116,21 @@ class Client:
 
     @property
     def requests(self) -> list[Message]:
-        return [each for call in self.relay.calls for each in call.requests][self._requests :]
+        requests = [request for call in self.relay.calls for request in call.requests]
+        return requests[self._requests :]
 
     @property
     def replies(self) -> list[Message]:
-        return [each for call in self.relay.calls for each in call.replies][self._replies :]
+        replies = [reply for call in self.relay.calls for reply in call.replies]
+        return replies[self._replies :]
 
     @property
     def arguments(self) -> list[str]:
         """The texts that it has sent for the last command."""
         sent = texts(self.requests)
-        return [line.partition(" ")[2] for line in sent] if takes_lines(self.scene) else sent
+        if takes_lines(self.scene):
+            return [line.partition(" ")[2] for line in sent]
+        return sent
 
     @property
     def output(self) -> str:
@@ -124,6 +138,7 @@ class Client:
 
     def failure(self, expected: str) -> Failed:
         """Return a failure with the messages of the last command."""
-        sent, got = ("; ".join(map(show, each)) for each in (self.requests, self.replies))
+        sent = "; ".join(map(show, self.requests))
+        got = "; ".join(map(show, self.replies))
         seen = f"it sent {sent or 'nothing'}, and got {got or 'nothing'}"
         return failure(expected, seen, *self.programs)
