@@ -15,8 +15,14 @@ PEER_ID_LAST = re.compile(rf"{ADDRESS}[^\d.]{{1,30}}(\d+)(?![\d.])")
 DENIED = r"\bnot?\b|n['’]t|cannot|already|error|fail|unab|unavail|unsucc|none|collis|wrong|missing"
 AGREED = r"sav|stor|remov|found|delet|\bok|succe|compl|done|locat|node"
 REFUSALS = (
-    *("NOT_FOUND", "ALREADY_EXISTS", "INVALID_ARGUMENT", "FAILED_PRECONDITION"),
-    *("RESOURCE_EXHAUSTED", "OUT_OF_RANGE", "ABORTED", "PERMISSION_DENIED"),
+    "NOT_FOUND",
+    "ALREADY_EXISTS",
+    "INVALID_ARGUMENT",
+    "FAILED_PRECONDITION",
+    "RESOURCE_EXHAUSTED",
+    "OUT_OF_RANGE",
+    "ABORTED",
+    "PERMISSION_DENIED",
 )
 
 
@@ -32,7 +38,8 @@ def verdict(text: str) -> bool | None:
 def ids_in(text: str) -> list[int]:
     """Return the numbers in a result that may be a node's id."""
     text = re.sub(ADDRESS, "", text)
-    return list(map(int, re.findall(r"(?i)node\D{0,12}(\d+)", text) or re.findall(r"\d+", text)))
+    numbers = re.findall(r"(?i)node\D{0,12}(\d+)", text) or re.findall(r"\d+", text)
+    return list(map(int, numbers))
 
 
 def peers_in(text: str) -> list[tuple[int, int]]:
@@ -72,25 +79,27 @@ def ports_in(messages: Iterable[Message]) -> set[int]:
 def numbers_named(word: str, message: Any) -> set[int] | None:
     """Return the numbers in the fields with this word in their names; None if there is none."""
     fields = sorted(message.DESCRIPTOR.fields, key=lambda field: field.number)
-    named = zip((field.name.lower() for field in fields), unfold(message), strict=True)
-    values = [value for name, value in named if word in name]
+    names = [field.name.lower() for field in fields]
+    values = [value for name, value in zip(names, unfold(message), strict=True) if word in name]
     text = re.sub(r"(\d+\.){3}\d+", "", " ".join(map(str, flat(values))))
     return set(map(int, re.findall(r"\d+", text))) if values else None
 
 
 def is_about(message: Message, key: str) -> bool:
     """Tell whether a message is a request for this key, and no list of keys, such as a handoff."""
-    return any(
-        is_about(value, key)
-        if isinstance(value, Message)
-        else isinstance(value, str) and value.split()[:1] == [key]
-        for _, value in message.ListFields()
-    )
+    for _, value in message.ListFields():
+        if isinstance(value, Message):
+            if is_about(value, key):
+                return True
+        elif isinstance(value, str) and value.split()[:1] == [key]:
+            return True
+    return False
 
 
 def replied(call: Call) -> str:
     """Return the values of a call's reply as a text."""
-    return " ".join(map(str, flat([_in_rows(unfold(reply)) for reply in call.replies])))
+    values = flat([_in_rows(unfold(reply)) for reply in call.replies])
+    return " ".join(map(str, values))
 
 
 def _in_rows(values: list[object]) -> list[object]:
@@ -121,8 +130,9 @@ class Result:
         if not self.call or not self.call.replies:
             return False if self.call and is_refusal(self.call) else None
         said = verdict(self.wire)
+        printed = verdict(self.printed)
         has_flag = re.search(r"\b(True|False)\b", self.wire)
-        return said if has_flag or verdict(self.printed) is None else verdict(self.printed)
+        return said if has_flag or printed is None else printed
 
     @property
     def flag(self) -> bool | None:
@@ -138,14 +148,19 @@ class Result:
 
     @property
     def peers(self) -> list[tuple[int, int]]:
-        if not (shown := peers_in(self.printed)):
+        shown = peers_in(self.printed)
+        if not shown:
             return peers_in(self.wire)
         # A printed protobuf message leaves out the id 0.
         ports = {port for _, port in shown}
-        return [it for it in peers_in(self.wire) if it[0] == 0 and it[1] not in ports] + shown
+        sent = peers_in(self.wire)
+        left_out = [(node, port) for node, port in sent if node == 0 and port not in ports]
+        return left_out + shown
 
     def __str__(self) -> str:
-        reply = self.call.error or self.wire or "none" if self.call else "none, it made no call"
+        reply = "none, it made no call"
+        if self.call:
+            reply = self.call.error or self.wire or "none"
         printed = (self.preamble + self.printed).strip(" >\n")
         told = self.obstacle or f"the reply was: {reply}"
         return f"the client printed: {printed}\n{told}" if printed else told

@@ -33,9 +33,11 @@ class Client:
     """A user of the ring. The student's client connects to relays, so that its calls are seen."""
 
     def __init__(self, scene: Scene, lane: str = "client") -> None:
-        self.scene, self.lane = scene, lane
+        self.scene = scene
+        self.lane = lane
         self._habits = scene.known(Habits)
-        self.separator, self.quotes = self._habits.separator, self._habits.quotes
+        self.separator = self._habits.separator
+        self.quotes = self._habits.quotes
         self._terminal: Terminal | None = None
         self._address = ""
         self._callers: dict[int, Caller] = {}
@@ -110,7 +112,8 @@ class Client:
 
         So a fault of the client costs only the checks of the client.
         """
-        methods, habits = self.scene.services.methods, self._habits
+        methods = self.scene.services.methods
+        habits = self._habits
         name = habits.direct.get("list" if relay.receiver == "registry" else command)
         if not name and command not in habits.broken and "client" in self.scene.scripts:
             result = self.type(relay, command, *values)
@@ -144,7 +147,8 @@ class Client:
 
     def call(self, relay: GrpcRelay, method: MethodDescriptor, request: Message) -> Call:
         """Call the program behind a relay; return the record of that call."""
-        scene, error = self.scene, ""
+        scene = self.scene
+        error = ""
         if relay.target not in self._callers:
             caller = Caller(f"{HOST}:{relay.target}", scene, relay.receiver, self.lane)
             self._callers[relay.target] = caller
@@ -159,9 +163,12 @@ class Client:
                 caller.send(method, request, ANSWER_TIME)
         except grpc.RpcError as failure:
             error = status_of(failure).partition("\n")[0][:200]
-        own = (call for call in reversed(scene.history.of(Call)) if call.request is request)
-        call = next(own, Call(method, done=True))  # a stream may fail before its request is sent
-        call.error, call.replies = error, [relay.translate(it, GRADER) for it in call.replies]
+        records = (call for call in reversed(scene.history.of(Call)) if call.request is request)
+        # A stream may fail before its request is sent.
+        call = next(records, Call(method, done=True))
+        replies = [relay.translate(reply, GRADER) for reply in call.replies]
+        call.error = error
+        call.replies = replies
         return call
 
 
@@ -171,7 +178,8 @@ def _result(exchange: Exchange, relay: GrpcRelay, key: str) -> Result:
     if not key and peers_in(exchange.printed):  # some keep the list that `connect` has brought
         calls = relay.calls
     calls = [call for call in calls if call.error != "UNIMPLEMENTED"]
-    if with_key := [call for call in calls if key and has_key(call, key)]:
+    with_key = [call for call in calls if key and has_key(call, key)]
+    if with_key:
         call = with_key[-1]
         return Result(exchange.after(call), call, preamble=exchange.before(call))
     return Result(exchange.printed, calls[-1] if calls else None)
@@ -187,8 +195,10 @@ def request_for(method: MethodDescriptor, values: Sequence[str]) -> Message:
 def _named_for(command: str, methods: list[MethodDescriptor]) -> list[MethodDescriptor]:
     """Return the RPCs that may serve a command: first the task's own, then the shortest."""
     named = [method for method in methods if re.search(_RPCS[command], method.name, re.I)]
-    fits = _needs_no_id if command == "get_info" else lambda method: method.input_type.fields
     exact = ["getchordinfo", "getfingertable"] if command == "get_info" else [command]
+
+    def fits(method: MethodDescriptor) -> bool:
+        return _needs_no_id(method) if command == "get_info" else bool(method.input_type.fields)
 
     def rank(method: MethodDescriptor) -> tuple[bool, int]:
         return method.name.lower().replace("_", "") not in exact, len(method.name)

@@ -1,7 +1,6 @@
 """A registry and its nodes: start them, let them join and leave, and wait until all know."""
 
 import contextlib
-import itertools
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -66,7 +65,8 @@ class Cluster:
     """A registry and `count` nodes that know of each other."""
 
     def __init__(self, scene: Scene, count: int, m: int = M, port: int = 0) -> None:
-        self.scene, self.m = scene, m
+        self.scene = scene
+        self.m = m
         self.nodes: list[Node] = []
         self.client = Client(scene)
         self.is_orderly = True  # so far, the task has promised that no key is lost
@@ -102,10 +102,12 @@ class Cluster:
         return next(key for key in iter(self.word, None) if ring.key_id(key) == k)
 
     def _start(self, programs: author.Cluster, number: int) -> Program:
-        lane, port = programs.lanes[number], programs.ports[number]
+        lane = programs.lanes[number]
+        port = programs.ports[number]
         if number == _REGISTRY:
             return REGISTRY.start(self.scene, port, m=self.m, lane=lane)
-        return NODE.start(self.scene, self._relay(lane, _REGISTRY).port, port=port, lane=lane)
+        relay = self._relay(lane, _REGISTRY)
+        return NODE.start(self.scene, relay.port, port=port, lane=lane)
 
     def _relay(self, lane: str, number: int) -> GrpcRelay:
         relay: GrpcRelay = self._all.relay(lane, number)
@@ -135,9 +137,11 @@ class Cluster:
             self.learn()
             return {node.port: node.id for node in nodes}
         ids = {}
-        for port in [self.scene.new_port() for _ in range(count)]:
+        ports = [self.scene.new_port() for _ in range(count)]
+        for port in ports:
             call = self.register(port)
-            require(told := ids_in(replied(call)), "register returns an id", call.error or "none")
+            told = ids_in(replied(call))
+            require(told, "register returns an id", call.error or "none")
             ids[port] = told[0]
         return ids
 
@@ -145,7 +149,8 @@ class Cluster:
         """Return the ids that the registry lists, by port; none if there is no way to ask."""
         if "list" in self.scene.known(Habits).broken:
             return {}
-        return {port: i for i, port in self.client.ask(self.front, "get_info").peers}
+        result = self.client.ask(self.front, "get_info")
+        return {port: node_id for node_id, port in result.peers}
 
     # Joining and leaving
 
@@ -153,14 +158,16 @@ class Cluster:
         if why := self.scene.known(Habits).no_node:
             raise Failed(*why, certain=True)
         port = self.scene.new_port()
-        program = self._all.join(lane := f"node on {port}", port)
+        lane = f"node on {port}"
+        program = self._all.join(lane, port)
         program.title = f"the {lane}"
         front = self._relay("client", self._all.ports.index(port))
         return Node(port, program, front, self._all.relay(lane, _REGISTRY))
 
     def admit(self, node: Node) -> Node:
         """Wait until a node that was started listens and has registered."""
-        expected, call = "the node registers its address", wait(node.registration, node.program)
+        expected = "the node registers its address"
+        call = wait(node.registration, node.program)
         if not call or call.replies:  # A node whose call has failed may have ended for that.
             self._all.await_port(node.program)
             call = wait(node.registration, node.program, timeout=_JOIN_TIME)
@@ -187,7 +194,8 @@ class Cluster:
         if "list" not in self.scene.known(Habits).broken:
             wait(has_all, timeout=_JOIN_TIME, every=0.1)
         for node in self.nodes:
-            told = ids_in(replied(call)) if (call := node.registration()) else []
+            call = node.registration()
+            told = ids_in(replied(call)) if call else []
             require(node.port in listed or told, "the registry gives an id", self.registry.tail())
             node.id = listed[node.port] if node.port in listed else told[0]
             self.scene.trace.rename(node.lane, f"node {node.id}")
@@ -199,22 +207,25 @@ class Cluster:
         A successor that hears of the new node from the registry first may hand over the wrong arc.
         The task leaves that race to its optional part, so here the handoff wins it.
         """
-        began, node = time.perf_counter(), self.start_node()
+        began = time.perf_counter()
+        node = self.start_node()
 
         def own_calls() -> list[Call]:
             return [call for call in self.calls_between_nodes(began) if call.sender == node.lane]
 
-        def tells_of_it(call: Call) -> bool:
+        def announces_the_node(call: Call) -> bool:
             is_poll = call.receiver == "registry" and call.sender not in (node.lane, "client")
             return is_poll and bool(node.back.calls)
 
         what = "the other nodes hear of the new one only after its first call to a node"
-        held = self.scene.network.hold(tells_of_it, what, replies=True)
+        held = self.scene.network.hold(announces_the_node, what, replies=True)
         wait(lambda: node.back.calls, node.program, timeout=10, expected="the node registers")
         # A registry that waits for the others before it replies has chosen the order itself.
         is_in = wait(node.registration, timeout=_HOLD_TIME / 2)
         calls = self.scene.history.of(Call)
-        is_waiting = not is_in and any(it.sender == "registry" and not it.done for it in calls)
+        is_waiting = not is_in and any(
+            call.sender == "registry" and not call.done for call in calls
+        )
         left = _HOLD_TIME if is_in else _HOLD_TIME / 2
         is_first = is_waiting or bool(wait(own_calls, timeout=left))
         # That call may be one that tells its receiver to poll, and so waits for the hold to end.
@@ -240,7 +251,9 @@ class Cluster:
 
     def drop(self, node: Node, began: float) -> str:
         """Finish a leave, if need be by force, and wait until all know; return what was amiss."""
-        if fault := f"it did not end\n{node.program.tail()}" if node.program.running else "":
+        fault = ""
+        if node.program.running:
+            fault = f"it did not end\n{node.program.tail()}"
             node.program.stop()  # One that has ended by itself keeps its traceback for the report.
         if node.port in self.listed():
             fault = fault or f"the registry still lists it\n{node.program.tail()}"
@@ -256,7 +269,7 @@ class Cluster:
         late = "DEADLINE_EXCEEDED", "CANCELLED", "UNAVAILABLE"
         calls = self.calls_between_nodes(began)
         calls = [call for call in calls if is_join or call.sender == node.lane]
-        self.is_orderly &= not any(not call.done or call.error in late for call in calls)
+        self.is_orderly &= all(call.done and call.error not in late for call in calls)
 
     def is_between_nodes(self, call: Call) -> bool:
         return {call.sender, call.receiver} <= set(self._all.lanes) - {"registry"}
@@ -279,27 +292,30 @@ class Cluster:
         def has_asked(node: Node) -> bool:
             return bool(node.polls(since)) or not node.program.running
 
+        def has_learned(node: Node) -> bool:
+            return node.has_learned(since) or not node.program.running
+
         if not self._await_polls(nodes or self.nodes, has_asked):
             self._patience = _ROUND_TIME  # they ask only for a lookup, or never
         # Nothing but its next poll shows that a node has read a reply.
-        if sure and all(it.program.running and it.polls(since) for it in self.nodes):
-            self._await_polls(
-                self.nodes, lambda it: it.has_learned(since) or not it.program.running
-            )
+        if sure and all(node.program.running and node.polls(since) for node in self.nodes):
+            self._await_polls(self.nodes, has_learned)
         else:
             wait(lambda: not nodes and self.is_steady(), timeout=0.1)
 
     def _await_polls(self, nodes: list[Node], is_done: Callable[[Node], bool]) -> bool:
         """Wait for all nodes. A late one gets a get_info, since some ask only for such a cause."""
         wait(lambda: all(map(is_done, nodes)), timeout=_LATE_POLL)
-        for node in nodes if "get_info" in self.scene.known(Habits).direct else ():
-            if not is_done(node):
-                self.client.attempt(node.front, "get_info")
+        if "get_info" in self.scene.known(Habits).direct:
+            for node in nodes:
+                if not is_done(node):
+                    self.client.attempt(node.front, "get_info")
 
         def have_all() -> bool:
-            if not (are_done := all(map(is_done, nodes))):
-                self._require_answers(nodes)
-            return are_done
+            if all(map(is_done, nodes)):
+                return True
+            self._require_answers(nodes)
+            return False
 
         are_done = wait(have_all, timeout=self._patience - _LATE_POLL)
         if not are_done and nodes is self.nodes:
@@ -309,7 +325,9 @@ class Cluster:
     def overdue_call(self, nodes: list[Node], seconds: float = ANSWER_TIME) -> Call | None:
         """Return a call of these nodes for which the registry has owed the answer so long."""
         for node in nodes:
-            for call in itertools.takewhile(lambda it: not it.replies, node.back.calls[::-1]):
+            for call in node.back.calls[::-1]:
+                if call.replies:
+                    break
                 is_stream = call.method.client_streaming or call.method.server_streaming
                 is_old = call.began < time.perf_counter() - seconds
                 if is_old and not is_stream and call.error in ("", "DEADLINE_EXCEEDED"):
@@ -323,9 +341,11 @@ class Cluster:
 
     def told_predecessors(self, node: Node) -> set[int] | None:
         """Return the nodes that the latest reply to its polls names as its predecessor."""
-        replies = (reply for call in node.polls(self._changed)[::-1] for reply in call.replies)
-        told = next(filter(None, (numbers_named("pred", reply) for reply in replies)), None)
-        return told and {it.id for it in self.nodes if told & {it.id, it.port}}
+        for call in reversed(node.polls(self._changed)):
+            for reply in call.replies:
+                if told := numbers_named("pred", reply):
+                    return {other.id for other in self.nodes if told & {other.id, other.port}}
+        return None
 
     def is_steady(self) -> bool:
         """Tell whether all nodes run, and know of the last join or leave, or do not ask for it."""

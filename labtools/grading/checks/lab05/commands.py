@@ -28,7 +28,9 @@ def _smallest_ring(scene: Scene) -> Cluster:
 
 
 def _in_the_task(scene: Scene, *commands: str) -> list[str]:
-    return [it for it in commands if it != "remove" or "removed_key_is_gone" not in scene._dropped]
+    if "removed_key_is_gone" in scene._dropped:
+        return [command for command in commands if command != "remove"]
+    return list(commands)
 
 
 @check(
@@ -40,7 +42,7 @@ def _in_the_task(scene: Scene, *commands: str) -> list[str]:
 def command_lines_are_as_assigned(scene: Scene) -> None:
     """The registry gets its address and m; a node gets the registry's address, then its own."""
     known = scene.known(CommandLines)
-    known.forms = {role: it for role, it in known.forms.items() if it in REGISTRY.forms[:2]}
+    known.forms = {role: form for role, form in known.forms.items() if form in REGISTRY.forms[:2]}
     known.fixed = {}
     Cluster(scene, 0).join()
 
@@ -55,13 +57,15 @@ def client_tells_registry_from_node(scene: Scene) -> None:
     """connect says what it has reached; where nothing answers, it says so and the client goes
     on.
     """
-    ring, client = _ring(scene), Client(scene)
+    ring = _ring(scene)
+    client = Client(scene)
     client.separator = ":"
     terminal = client.terminal
     program = terminal.program
     kinds = {"Registry": ring.front, "Node": ring.nodes[0].front}
     for kind, other in itertools.permutations(kinds):
-        relay, before = kinds[kind], len(kinds[kind].calls)
+        relay = kinds[kind]
+        before = len(relay.calls)
         # Other words are allowed, but they may also be those of a line before the answer.
         text = client.connect_to(relay, re.compile(rf"(?i)connected.*{kind[:6]}").search)
         is_agreed = re.search(kind[:6], text, re.I) or not re.search(DENIED, text, re.I)
@@ -79,7 +83,9 @@ def client_tells_registry_from_node(scene: Scene) -> None:
 
 def _check_silence(ring: Cluster, terminal: Terminal) -> None:
     """Connect to a registry that takes calls and does not answer, and again when it is back."""
-    scene, relay, node = ring.scene, ring.front, ring.nodes[0].front
+    scene = ring.scene
+    relay = ring.front
+    node = ring.nodes[0].front
     program = terminal.program
     silence = scene.network.hold(lambda call: call in relay.calls, "the registry is silent")
     before = len(node.calls)
@@ -107,7 +113,9 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
     """get_info prints id and address of each node in the reply; quit ends the client."""
     ring = Cluster(scene, 2)
     lists = {"registry_lists_all_nodes": ring.front, "finger_tables_are_right": ring.nodes[1].front}
-    for relay in (lists[name] for name in lists if name not in scene._dropped):
+    for name, relay in lists.items():
+        if name in scene._dropped:
+            continue
         others = [node for node in ring.nodes if node.front is not relay]
         is_listed = functools.partial(_lists_the_reply, others)
         result = ring.client.type(relay, "get_info", is_right=is_listed)
@@ -128,7 +136,8 @@ def _lists_the_reply(nodes: list[Node], result: Result) -> bool:
 def client_prints_the_results(scene: Scene) -> None:
     """Each command calls the connected node, and prints the owner's id or the failure."""
     ring = _ring(scene)
-    key = ring.key_at(k := ring.topology.plainest())
+    k = ring.topology.plainest()
+    key = ring.key_at(k)
     owner = ring.node(ring.topology.successor(k))
     commands: dict[str, str] = {}  # by RPC
     is_printed = functools.partial(_prints_the_reply, owner.id)
@@ -156,10 +165,13 @@ def _prints_the_reply(owner: int, result: Result) -> bool:
 def key_and_text_may_have_blanks(scene: Scene) -> None:
     """The key of save stands in quotes; the rest of the line is the text, quotes included."""
     ring = _ring(scene)
-    client, relay = ring.client, ring.nodes[0].front
+    client = ring.client
+    relay = ring.nodes[0].front
     client.quotes = client.quotes or QUOTES[0]
-    left, right = client.quotes[0], client.quotes[1]
-    key, text = f"some {ring.key_at(0)}", f"some {left}text{right} here"
+    left = client.quotes[0]
+    right = client.quotes[1]
+    key = f"some {ring.key_at(0)}"
+    text = f"some {left}text{right} here"
     result = client.type(relay, "save", key, text)
     sent = [str(value).strip() for value in asked(result.call)] if result.call else []
     expected = f"save sends the key `{key}` and the text `{text}`"

@@ -13,17 +13,27 @@ _WRITES = "save", "remove"
 def contradictions(answers: list[Answer]) -> Iterator[tuple[str, str, bool]]:
     """Yield each key's first impossible answer: expected, seen, and whether that is proven."""
     for key in dict.fromkeys(answer.key for answer in answers):
-        own = sorted((it for it in answers if it.key == key), key=lambda it: it.returned)
-        if not _is_possible(own, FOREVER):
-            wrong = next(it for it in own if not _is_possible(own, it.returned))
-            before = [it for it in own if it is not wrong and it.called < wrong.returned]
-            story = [
-                f"{'earlier' if it.returned < wrong.called else 'meanwhile'}: {told(it)}"
-                for it in [it for it in before if it.step.command in _WRITES and it.success][-3:]
-            ]
-            seen = "\n".join([told(wrong), *(story or ["no save of this key has returned True"])])
+        of_key = [answer for answer in answers if answer.key == key]
+        of_key.sort(key=lambda answer: answer.returned)
+        if not _is_possible(of_key, FOREVER):
+            wrong = next(answer for answer in of_key if not _is_possible(of_key, answer.returned))
             expected = f"the answers about the key {key} are those of one dictionary"
-            yield expected, seen, all(it.is_proof for it in own)
+            yield expected, _story(wrong, of_key), all(answer.is_proof for answer in of_key)
+
+
+def _story(wrong: Answer, answers: list[Answer]) -> str:
+    """Return an impossible answer in words, with the last writes that began before it came."""
+    before = [
+        answer for answer in answers if answer is not wrong and answer.called < wrong.returned
+    ]
+    writes = [answer for answer in before if answer.step.command in _WRITES and answer.success]
+    lines = [told(wrong)]
+    for write in writes[-3:]:
+        when = "earlier" if write.returned < wrong.called else "meanwhile"
+        lines.append(f"{when}: {told(write)}")
+    if not writes:
+        lines.append("no save of this key has returned True")
+    return "\n".join(lines)
 
 
 def _is_possible(answers: list[Answer], until: float) -> bool:
@@ -42,7 +52,9 @@ def _apply(answer: Answer, text: str | None) -> object:
     if answer.step.command == "save":
         if answer.success is False:  # A node may have other reasons, and nothing is lost.
             return text
-        return answer.text if text is None else IMPOSSIBLE if answer.success else text
+        if text is None:
+            return answer.text
+        return IMPOSSIBLE if answer.success else text
     if answer.success not in (None, text is not None):
         return IMPOSSIBLE
     if answer.step.command == "get" and text is not None and text not in answer.text:

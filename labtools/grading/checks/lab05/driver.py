@@ -22,7 +22,8 @@ class Driver:
     """A registry with this m, and `count` nodes. Raises Failed if they do not start."""
 
     def __init__(self, scene: Scene, m: int, count: int) -> None:
-        self._scene, self._cluster = scene, Cluster(scene, count, m)
+        self._scene = scene
+        self._cluster = Cluster(scene, count, m)
         ids = self.topology.nodes
         # If not even the example's ring can be built, the checks that need a ring earn nothing.
         with setting_up() if m == M else setting_up("ids_are_those_of_the_example"):
@@ -33,7 +34,8 @@ class Driver:
         self._require_nodes()
         self.read = scene.known(Habits).read
         self.keys: list[Key] = []  # of all scenarios that have used this ring
-        self._requests, self._has_shrunk = Requests(self._cluster), False
+        self._requests = Requests(self._cluster)
+        self._has_shrunk = False
         self._clients = {node: Client(scene, f"client of {node}") for node in ids}
 
     def _require_nodes(self) -> None:
@@ -65,23 +67,29 @@ class Driver:
     def free(self, k: int) -> list[Answer]:
         """Remove the keys with this id as far as that works; return the answers."""
         answers = []
-        for key in [key for key in self._requests.stored if key.id == k]:
+        keys = [key for key in self._requests.stored if key.id == k]
+        for key in keys:
             if not self.has_hung:
                 answers.append(self.ask(Ask("remove", key, self.topology.successor(k))))
         return answers
 
     def table(self, node_id: int) -> Table:
-        cluster, node = self._cluster, self._cluster.node(node_id)
+        cluster = self._cluster
+        node = self._cluster.node(node_id)
         result = cluster.client.attempt(node.front, "get_info")
-        peers = [(it, port) for it, port in result.peers if port != node.port]
-        ports = {each.id: each.port for each in cluster.nodes}
-        ids = [it if ports.get(it, port) == port else None for it, port in peers]
-        shown = [f"{it}" if it in ids else f"{it} with the wrong port {port}" for it, port in peers]
+        peers = [(finger, port) for finger, port in result.peers if port != node.port]
+        ports = {member.id: member.port for member in cluster.nodes}
+        ids = [finger if ports.get(finger, port) == port else None for finger, port in peers]
+        shown = [
+            f"{finger}" if finger in ids else f"{finger} with the wrong port {port}"
+            for finger, port in peers
+        ]
         words = f"[{', '.join(shown)}]" if peers else str(result)
         return Table(node_id, ids, cluster.told_predecessors(node), words, node.polls(0)[-1:])
 
     def join(self, keys: list[Key]) -> Change:
-        before, began = self.topology, time.perf_counter()
+        before = self.topology
+        began = time.perf_counter()
         node = self._cluster.grow()
         self._require_nodes()
         if self._cluster.was_late and not self._has_received_its_keys(node, began):
@@ -90,18 +98,23 @@ class Driver:
 
     def _has_received_its_keys(self, node: Node, began: float) -> bool:
         """Tell whether a handoff has shown all keys of a new node, so that no race has cost one."""
-        ring, words = self._cluster.topology, self._requests.words
+        ring = self._cluster.topology
+        words = self._requests.words
         came = traffic.received(self._cluster.calls_between_nodes(began), node.lane)
         own = (key for key in self._requests.stored if ring.successor(key.id) == node.id)
         return all(words[key] in came for key in own)
 
     def leave(self, node_id: int, keys: list[Key], probe: Ask | None) -> Change:
-        cluster, node = self._cluster, self._cluster.node(node_id)
+        cluster = self._cluster
+        node = self._cluster.node(node_id)
         if probe:
             self.free(probe.key.id)
-            cluster.client.prepare((neighbour := cluster.node(probe.node)).front, "save")
+            neighbour = cluster.node(probe.node)
+            cluster.client.prepare(neighbour.front, "save")
             cluster.settle([neighbour])  # Then the registry does not tell it first.
-        self._has_shrunk, before, began = True, self.topology, time.perf_counter()
+        self._has_shrunk = True
+        before = self.topology
+        began = time.perf_counter()
         if not probe:
             cluster.leave(node)
             fault = cluster.drop(node, began)
@@ -132,8 +145,9 @@ class Driver:
             if node.program.running and is_lingering():
                 key = Key(probe.key.id, len(self.keys))
                 self.keys.append(key)
-                early.append(self.ask(probe._replace(key=key)))
-                early[0].is_certain = False  # A busy neighbour may not have acted on the news yet.
+                answer = self.ask(probe._replace(key=key))
+                answer.is_certain = False  # A busy neighbour may not have acted on the news yet.
+                early.append(answer)
 
         self._cluster.leave(node, probe_early)
         if early:
@@ -148,7 +162,9 @@ class Driver:
 
     def _handoff(self, keys: list[Key], before: Topology, began: float) -> Change:
         """Wait for the keys that move, for which the task sets no time; read their texts."""
-        cluster, requests, ring = self._cluster, self._requests, self.topology
+        cluster = self._cluster
+        requests = self._requests
+        ring = self.topology
         moved = [key for key in keys if ring.successor(key.id) != before.successor(key.id)]
 
         def is_there(key: Key) -> bool | None:
@@ -158,16 +174,19 @@ class Driver:
         if not moved or self.read == "get":
             return Change(moved)
         heir = cluster.node(ring.successor(moved[0].id)).lane
-        now, ever = (traffic.received(cluster.calls_between_nodes(at), heir) for at in (began, 0))
+        now = traffic.received(cluster.calls_between_nodes(began), heir)
+        ever = traffic.received(cluster.calls_between_nodes(0), heir)
         texts = traffic.carried_texts(now, ever, requests.words, requests.stored)
         return Change(moved, {key: texts[key] for key in moved if key in texts})
 
     def together(self, kind: str, rounds: list[list[Ask]]) -> list[Answer]:
-        network, is_hop = self._scene.network, self._cluster.is_between_nodes
+        network = self._scene.network
+        is_hop = self._cluster.is_between_nodes
         if kind == steps.LATE:
             fault = network.disturb(delay=0.04, when=is_hop)
         else:
-            is_reply, times = kind == steps.LOST_REPLY, int(kind in steps.LOSSES)
+            is_reply = kind == steps.LOST_REPLY
+            times = 1 if kind in steps.LOSSES else 0
             fault = network.lose(is_hop, kind, replies=is_reply, times=times)
         answers: list[Answer] = []
         for requests in rounds:
@@ -177,12 +196,15 @@ class Driver:
         return answers
 
     def _at_once(self, requests: list[Ask], kind: str) -> list[Answer]:
-        cluster, nodes = self._cluster, {request.node for request in requests}
-        start, held = threading.Barrier(len(nodes)), None
+        cluster = self._cluster
+        nodes = {request.node for request in requests}
+        start = threading.Barrier(len(nodes))
+        held = None
 
         def run(node: int) -> list[Answer]:
             own = [request for request in requests if request.node == node]
-            if not start.wait() and held:
+            is_chosen = start.wait() == 0  # true in exactly one of the threads
+            if is_chosen and held:
                 threading.Timer(0.2, held.lift).start()
             return [self._requests.ask(request, self._clients[node]) for request in own]
 

@@ -18,7 +18,8 @@ _of_tables = functools.partial(check, requirement="R6", milestone=2, batch="fing
 @_of_tables(points=7, name="Each node has the right finger table", starts_early=True)
 def finger_tables_are_right(scene: Scene) -> None:
     """The fingers of p are the successors of p+1, p+2, p+4, and so on."""
-    ring, once = Ring(scene, nodes=6), "fingers_are_listed_once"
+    ring = Ring(scene, nodes=6)
+    once = "fingers_are_listed_once"
     ring.judge_tables(model.judge_fingers)
     is_older = once not in scene.rubric and not scene._job.source  # a rubric, and no variation
     if is_older or once not in scene._dropped:
@@ -38,7 +39,8 @@ def fingers_are_listed_once(scene: Scene) -> None:
 def nodes_ask_the_registry_every_second(scene: Scene) -> None:
     """A node renews its predecessor and its fingers once a second."""
     ring = Cluster(scene, scene.known(Habits).fewest_nodes)
-    node, expected = ring.nodes[0], "a call for the finger table every second"
+    node = ring.nodes[0]
+    expected = "a call for the finger table every second"
 
     def count_polls(meanwhile: Callable[[], object]) -> tuple[set[int], str]:
         begun = time.perf_counter()
@@ -51,8 +53,9 @@ def nodes_ask_the_registry_every_second(scene: Scene) -> None:
     counts, seen = count_polls(lambda: None)
     require({2, 3} & counts, expected, seen, certain=not counts)
     # A request may make a node ask more often, but must not put off its next call.
-    command = next((it for it in ("find", "get_info") if it in scene.known(Habits).direct), "")
-    if command:
+    commands = [name for name in ("find", "get_info") if name in scene.known(Habits).direct]
+    if commands:
+        command = commands[0]
         values = [ring.word()] if command == "find" else []
         counts, seen = count_polls(lambda: ring.client.attempt(node.front, command, *values))
         require(max(counts, default=0) >= 2, f"{expected}, also while requests come", seen)
@@ -69,12 +72,14 @@ def lookup_takes_the_farthest_finger(scene: Scene) -> None:
             ring.judge_tables(model.judge_fingers)
     for k in dict.fromkeys([topology.plainest(), *map(topology.middle, ring.nodes)]):
         with setting_up("save_goes_to_the_owner"):
-            saved = ring.save(key := ring.key(k))
+            key = ring.key(k)
+            saved = ring.save(key)
             expected = f"node {ring.owner(key)} keeps a key with the id {k}"
             is_kept = not saved.hops or ring.owner(key) in saved.ids
             require(is_kept, expected, outcome(saved), certain=True)
         for node in sorted({*ring.nodes} - {ring.owner(key)}):
-            ring.judge_route(again := ring.ask("save", key, node))
+            again = ring.ask("save", key, node)
+            ring.judge_route(again)
             with ring.judging(again):
                 model.judge_arrival(topology, again)
         ring.judge_route(ring.ask("find", key, ring.far(key)))

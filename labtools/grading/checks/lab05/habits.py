@@ -5,34 +5,43 @@ import functools
 import itertools
 import re
 
-from labtools.author import Failed, GrpcRelay, Scene, failure, wait
+from labtools.author import Failed, GrpcRelay, Program, Scene, failure, wait
 from labtools.grading.checks.habits import attempt
 from labtools.grading.checks.lab05.answers import Result, asked, has_key, peers_in, replied
 from labtools.grading.checks.lab05.client import ANSWER_TIME, Client, request_for
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import NODE, QUOTES, REGISTRY, Habits
 
-_KEY, _TEXT = "probe", "sample"
+_KEY = "probe"
+_TEXT = "sample"
 
 
 def gate(scene: Scene) -> None:
     """The registry listens. All else that fails here costs only the checks that need it."""
-    if not (failed := attempt(scene, _learn_all)):  # most submissions need no search
+    failed = attempt(scene, _learn_all)
+    if not failed:  # most submissions need no search
         return
     if not any(program.role == "node" for program in scene.programs):
-        if unheard := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0)):
-            raise unheard
+        if registry_failure := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0)):
+            raise registry_failure
         failed.certain = False  # That was the registry's failure.
-    if failed := failed if failed.certain else NODE.learn(scene, _learn_all):
+    if not failed.certain:
+        failed = NODE.learn(scene, _learn_all)
+    if failed:
         scene.known(Habits).no_node = failed.expected, failed.seen
 
 
 def _learn_all(scene: Scene) -> None:
     client = Client(scene)
     has_client = "client" in scene.scripts
-    ring = scene.concurrently(lambda: _lone_node(scene), lambda: has_client and client.program)[0]
+
+    def start_client() -> Program | None:
+        return client.program if has_client else None
+
+    ring, _ = scene.concurrently(lambda: _lone_node(scene), start_client)
     assert isinstance(ring, Cluster)
-    ring.client, habits = client, scene.known(Habits)
+    ring.client = client
+    habits = scene.known(Habits)
     if has_client:
         _learn_syntax(client, ring.nodes[0].front)
     overdue = functools.partial(ring.overdue_call, ring.nodes, 1)
@@ -52,11 +61,15 @@ def _lone_node(scene: Scene) -> Cluster:
 
 def _learn_syntax(client: Client, relay: GrpcRelay) -> None:
     habits = client.scene.known(Habits)
-    for habits.separator, habits.quotes in itertools.product(": ", [*QUOTES, ""]):
-        client.separator, client.quotes = habits.separator, habits.quotes
+    for separator, quotes in itertools.product(": ", [*QUOTES, ""]):
+        habits.separator = separator
+        habits.quotes = quotes
+        client.separator = separator
+        client.quotes = quotes
         if has_key(client.type(relay, "save", "first", _TEXT).call, "first"):
             return
-    habits.separator, habits.quotes = ":", QUOTES[0]
+    habits.separator = ":"
+    habits.quotes = QUOTES[0]
     client.separator = habits.separator
     habits.broken.add("save")
 
@@ -68,7 +81,8 @@ def _is_plain(result: Result, *values: str) -> bool:
 
 
 def _learn_lists(ring: Cluster) -> None:
-    habits, (node,) = ring.scene.known(Habits), ring.nodes
+    habits = ring.scene.known(Habits)
+    (node,) = ring.nodes
     for name, relay in (("list", ring.front), ("get_info", node.front)):
         result = ring.client.attempt(relay, "get_info")
         if name == "list" and not result.call:
@@ -82,12 +96,13 @@ def _learn_lists(ring: Cluster) -> None:
         if name == "list":
             reply = result.call.replies[0]
             fields = reply.DESCRIPTOR.fields_by_name
-            habits.other_lists = [it for it in fields if getattr(reply, it) in ([], {})]
+            habits.other_lists = [field for field in fields if getattr(reply, field) in ([], {})]
 
 
 def _learn_keys(ring: Cluster) -> bool:
     """Note each command whose reply says True in a field of its own; tell whether save works."""
-    habits, relay = ring.scene.known(Habits), ring.nodes[-1].front
+    habits = ring.scene.known(Habits)
+    relay = ring.nodes[-1].front
     sent: list[object] = []
 
     def learn(command: str, *values: str) -> bool:
@@ -127,6 +142,9 @@ def _takes_fake_nodes(scene: Scene) -> bool:
     """Register two, so that the registry has met one as a newcomer and as an older node."""
     with contextlib.suppress(Failed):
         ring = Cluster(scene, 0)
-        calls = (ring.register(scene.new_port()) for _ in range(2))
-        return all(it.replies and not re.search(r"-1\b|False", replied(it)) for it in calls)
+        for _ in range(2):
+            call = ring.register(scene.new_port())
+            if not call.replies or re.search(r"-1\b|False", replied(call)):
+                return False
+        return True
     return False

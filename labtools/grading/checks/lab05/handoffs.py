@@ -45,12 +45,14 @@ def _require_handoffs(ring: Ring, changes: list[Change]) -> None:
 )
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
     """A new node fetches the keys that it owns from its successor, with their texts."""
-    ring, changes = Ring(scene, nodes=scene.known(Habits).fewest_nodes), []
+    ring = Ring(scene, nodes=scene.known(Habits).fewest_nodes)
+    changes = []
     # Node 24 gives keys to 26, to 2 (those around zero) and to 16. Then 2 passes some on to 31,
     # which shows even without `get` whether it has kept their texts.
     while len(ring.nodes) < 5:
         ring.fill()
-        changes.append(change := ring.join())
+        change = ring.join()
+        changes.append(change)
         ring.judge_keys([*change.moved, *ring.entries])
     with setting_up("find_is_the_same_everywhere"):  # No node may still look in the old place.
         for key, node in itertools.product(change.moved[:1], ring.nodes):
@@ -68,7 +70,8 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
     with setting_up():
         require(ring.entries, "keys are saved and found", ring.slip)
     with setting_up("keys_move_to_a_node_that_joins"):
-        ring.judge_keys(moved := ring.join().moved)
+        moved = ring.join().moved
+        ring.judge_keys(moved)
     with setting_up("save_goes_to_the_owner"):
         require(moved, "keys with the new node's ids are saved and found", ring.slip)
     with relying_on(scene, _REMOVES), setting_up(_REMOVES):
@@ -91,7 +94,8 @@ def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
     # The highest leaves its keys to the lowest, which leaves next.
     for choose in (max, min, min)[: 4 - scene.known(Habits).fewest_nodes]:
         ring.fill(per_id=2)
-        changes.append(change := ring.leave(choose(ring.nodes)))
+        change = ring.leave(choose(ring.nodes))
+        changes.append(change)
         ring.judge_keys([*change.moved, *ring.entries])
     _require_handoffs(ring, changes)
 
@@ -135,7 +139,8 @@ def finger_tables_follow_a_leave(scene: Scene) -> None:
 def keys_survive_changes_under_load(scene: Scene) -> None:
     """No saved key is missing while clients work and two nodes join, or leave, at once."""
     try:
-        ring, done = Cluster(scene, 2), threading.Event()
+        ring = Cluster(scene, 2)
+        done = threading.Event()
         ring.is_orderly = False  # A request may go round the ring until an arc has arrived.
         work = functools.partial(_work, scene, Requests(ring), done)
         users = [functools.partial(work, node.id) for node in ring.nodes]
@@ -155,11 +160,13 @@ def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) ->
             raise Failed(f"{step.command} {answer.key}: True", answer.words)
         return answer
 
-    keys, read = [Key(k, node) for k in range(0, 2**M, 3)], scene.known(Habits).read
+    keys = [Key(k, node) for k in range(0, 2**M, 3)]
+    read = scene.known(Habits).read
     answers = [ask(Ask("save", key, node)) for key in keys]
     while not done.wait(0.1):
-        keys.append(Key(scene.random.randrange(2**M), node + len(keys) * 2**M))
-        answers.append(ask(Ask("save", keys[-1], node)))
+        new_key = Key(scene.random.randrange(2**M), node + len(keys) * 2**M)
+        keys.append(new_key)
+        answers.append(ask(Ask("save", new_key, node)))
         answers.append(ask(Ask(read, scene.random.choice(keys), node)))
     last = [ask(Ask(read, key, node)) for key in keys]
     for expected, seen, _ in contradictions(answers + last):
@@ -169,7 +176,7 @@ def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) ->
 
 def _come_and_go(ring: Cluster, done: threading.Event) -> None:
     def is_handoff(call: Call) -> bool:
-        return ring.is_between_nodes(call) and any(call.sender == it.lane for it in new)
+        return ring.is_between_nodes(call) and any(call.sender == node.lane for node in new)
 
     try:
         new = [ring.start_node(), ring.start_node()]

@@ -9,8 +9,10 @@ from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab05.subject import Ring
 
-_SAVES, _REMOVES = "save_goes_to_the_owner", "removed_key_is_gone"
-_FINDS, _MISSES = "find_is_the_same_everywhere", "missing_key_is_not_found"
+_SAVES = "save_goes_to_the_owner"
+_REMOVES = "removed_key_is_gone"
+_FINDS = "find_is_the_same_everywhere"
+_MISSES = "missing_key_is_not_found"
 _REFUSES = "second_save_of_a_key_fails"
 _of_keys = functools.partial(check, requirement="R11", milestone=3, outcome=model.LOST)
 _of_six = functools.partial(_of_keys, batch="six nodes")
@@ -26,7 +28,8 @@ def save_goes_to_the_owner(scene: Scene) -> None:
         ring.save(key, node)
     ring.stored_key()
     for k, node in itertools.product(ring.topology.edges(), ring.nodes):
-        saved = ring.save(key := ring.key(k), node)
+        key = ring.key(k)
+        saved = ring.save(key, node)
         if ring.owner(key) not in saved.ids:  # Is only the reply wrong, or is the key lost?
             ring.judge("find", key)
         ring.judge_owner(saved)
@@ -46,17 +49,23 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
 
 
 def _cross(scene: Scene, ring: Ring) -> None:
-    middle, successor = ring.topology.middle, ring.topology.successor
+    middle = ring.topology.middle
+    successor = ring.topology.successor
     for commands, needs in (["save"], []), (["save", "remove"], [_REMOVES]):
         ahead = {node: ring.key(middle(successor(node + 1))) for node in ring.nodes}
-        rounds = [[Ask(it, ahead[node], node) for node in ahead] for it in commands]
+        rounds = []
+        for command in commands:
+            rounds.append([Ask(command, key, node) for node, key in ahead.items()])
         with relying_on(scene, *needs):
             ring.judge_together(steps.CROSSING, rounds)
 
 
 def _overlap(scene: Scene, ring: Ring) -> None:
+    def from_all_nodes(command: str, key: Key) -> list[Ask]:
+        return [Ask(command, key, node) for node in ring.nodes]
+
     def rounds(key: Key, commands: list[str]) -> list[list[Ask]]:
-        return [[Ask(it, key, node) for node in ring.nodes] for it in commands]
+        return [from_all_nodes(command, key) for command in commands]
 
     commands = ["save", ring.read, "remove", "find"]
     with relying_on(scene, _SAVES, _FINDS, _REFUSES):
@@ -64,16 +73,19 @@ def _overlap(scene: Scene, ring: Ring) -> None:
     with relying_on(scene, _SAVES, _FINDS, _REFUSES, _REMOVES, _MISSES):
         ring.judge_together(steps.MEETING, rounds(ring.key(), commands))
         for key in ring.key(), ring.key(ring.nodes[0]):
-            mixed = [Ask(it, key, n) for it, n in zip(itertools.cycle(commands), ring.nodes * 3)]
+            turns = zip(itertools.cycle(commands), ring.nodes * 3)
+            mixed = [Ask(command, key, node) for command, node in turns]
             ring.judge_together(steps.LATE, [*rounds(key, commands), mixed])
 
 
 def _lose(scene: Scene, ring: Ring) -> None:
     for removes, fault in itertools.product((False, True), steps.LOSSES):
-        owner, before = ring.near(key := ring.key())
+        key = ring.key()
+        owner, before = ring.near(key)
         script = [("save", owner), ("remove", before)] if removes else [("save", before)]
         script += [(ring.read, owner), (ring.read, before)]
-        with relying_on(scene, *[_REMOVES, _MISSES] if removes else [_FINDS]):
+        needs = [_REMOVES, _MISSES] if removes else [_FINDS]
+        with relying_on(scene, *needs):
             ring.judge_together(fault, [[Ask(command, key, node)] for command, node in script])
 
 
@@ -96,13 +108,15 @@ def _judge_whole_ring(scene: Scene, ring: Ring) -> None:
     def judge_keys() -> None:
         ring.judge_tables(model.judge_predecessor)
         for k, node in itertools.product(ring.topology.edges(), ring.nodes):
-            ring.save(key := ring.key(k), node)
+            key = ring.key(k)
+            ring.save(key, node)
             ring.judge("find", key)
 
     def judge_owners() -> None:
         with relying_on(scene, _SAVES, _FINDS):
             for k, node in itertools.product(ring.topology.edges(), ring.nodes):
-                ring.judge_owner(ring.save(key := ring.key(k), node))
+                key = ring.key(k)
+                ring.judge_owner(ring.save(key, node))
                 ring.judge_owner(ring.judge("find", key))
 
     each_row(scene, (judge_tables, judge_keys, judge_owners), lambda judge: judge())
@@ -113,7 +127,8 @@ def find_is_the_same_everywhere(scene: Scene) -> None:
     """find returns True and the id of the node that has the key."""
     ring = Ring(scene, nodes=6)
     with setting_up():
-        ring.save(ordinary := ring.key())
+        ordinary = ring.key()
+        ring.save(ordinary)
     ring.judge("find", ordinary)
     key, node = ring.example()
     with setting_up(_SAVES):
@@ -123,11 +138,14 @@ def find_is_the_same_everywhere(scene: Scene) -> None:
     for node in ring.nodes:
         ring.judge("find", ordinary, node)
     with setting_up(_SAVES):
-        ring.save(key := ring.key(), ring.near(ordinary)[1])
+        key = ring.key()
+        _, before = ring.near(ordinary)
+        ring.save(key, before)
     ring.judge(ring.read, key)  # That save must have brought its text along.
     for k in ring.topology.edges():
         with setting_up(_SAVES):
-            ring.save(key := ring.key(k))
+            key = ring.key(k)
+            ring.save(key)
         for node in *ring.near(key), ring.far(key):
             ring.judge("find", key, node)
     # The owners come last, so that a wrong one hides no lost key.
@@ -154,13 +172,16 @@ def removed_key_is_gone(scene: Scene) -> None:
             ring.judge_gone(command, ordinary, node)
         ring.judge("save", ordinary)
         ring.judge(ring.read, ordinary)
-    for k in sorted({*map(ring.topology.middle, ring.nodes)} - {*ring.topology.edges()}):
+    middles = {ring.topology.middle(node) for node in ring.nodes}
+    for k in sorted(middles - set(ring.topology.edges())):
         with setting_up(_SAVES):
-            ring.save(key := ring.key(k))
+            key = ring.key(k)
+            ring.save(key)
         ring.judge_owner(ring.judge("remove", key, ring.far(key)))
     for k, node in zip(ring.topology.edges(), itertools.cycle(ring.nodes)):
         with setting_up(_SAVES):
-            ring.save(key := ring.key(k), node)
+            key = ring.key(k)
+            ring.save(key, node)
         ring.judge_owner(ring.judge("remove", key, node))
 
 
@@ -186,7 +207,8 @@ def keys_of_one_id_do_not_collide(scene: Scene) -> None:
     """Different keys may have the same id."""
     ring = Ring(scene, nodes=3)
     first = ring.stored_key()
-    second, unsaved = ring.key(first.id), ring.key(first.id)
+    second = ring.key(first.id)
+    unsaved = ring.key(first.id)
     if ring.ask("find", ring.key()).success is False:  # Otherwise it finds keys of any id.
         ring.judge("find", unsaved)
     ring.judge("save", second)
@@ -203,7 +225,8 @@ def keys_of_one_id_do_not_collide(scene: Scene) -> None:
 def second_save_of_a_key_fails(scene: Scene) -> None:
     """save returns False for a key that is stored, and the key keeps its text."""
     ring = Ring(scene, nodes=3)
-    key, refused = ring.stored_key(), []
+    key = ring.stored_key()
+    refused = []
     for node in ring.near(key):
         refused.append(ring.judge("save", key, node).text)
         ring.judge(ring.read, key)

@@ -48,9 +48,15 @@ def judge_verdict(entry: Entry, answer: Answer) -> None:
     wanted = is_save == (entry.text is None)
     if answer.success is wanted:
         return
-    why, harm = "was never saved", IMPOSSIBLE_ANSWERS
-    if entry.text or entry.was_removed:
-        why, harm = ("is stored", LOST) if entry.text else ("was removed", CAME_BACK)
+    if entry.text:
+        why = "is stored"
+        harm = LOST
+    elif entry.was_removed:
+        why = "was removed"
+        harm = CAME_BACK
+    else:
+        why = "was never saved"
+        harm = IMPOSSIBLE_ANSWERS
     if answer.step.command in ("save", "remove"):
         harm = IMPOSSIBLE_ANSWERS  # Only a read shows what has become of the key.
     if answer.success is None or (is_save and wanted):
@@ -60,7 +66,8 @@ def judge_verdict(entry: Entry, answer: Answer) -> None:
 
 def judge_text(entry: Entry, answer: Answer) -> None:
     """R11: a key keeps its text. Without `get`, the text shows only in a handoff."""
-    step, text = answer.step, entry.text
+    step = answer.step
+    text = entry.text
     expected = f"the key {answer.key} keeps its text {text}"
     if step.command == "get" and text and text not in answer.text:
         raise _wrong(answer, expected, LOST)
@@ -71,7 +78,8 @@ def judge_text(entry: Entry, answer: Answer) -> None:
 
 def judge_owner(ring: Topology, answer: Answer) -> None:
     """R9: a reply names the successor of the key's id."""
-    if (owner := ring.successor(answer.step.key.id)) not in answer.ids:
+    owner = ring.successor(answer.step.key.id)
+    if owner not in answer.ids:
         raise _wrong(answer, f"{command(answer)}: True and node {owner}")
 
 
@@ -79,7 +87,8 @@ def judge_hops(ring: Topology, answer: Answer, certain: bool) -> None:
     """R10: each hop goes to the farthest finger that does not pass the key's id."""
     k = answer.step.key.id
     for sender, receiver in answer.hops:
-        if (right := ring.next_hops(sender, k)) and receiver not in right:
+        right = ring.next_hops(sender, k)
+        if right and receiver not in right:
             best = k if k in right else right[0]
             expected = f"node {sender} passes a request for the id {k} to its finger {best}"
             seen = f"it chose node {receiver}; its fingers are {ring.fingers(sender)}"
@@ -88,7 +97,8 @@ def judge_hops(ring: Topology, answer: Answer, certain: bool) -> None:
 
 def judge_arrival(ring: Topology, answer: Answer) -> None:
     """R10: the nodes pass a request on until it has reached the key's owner."""
-    if (owner := ring.successor(answer.step.key.id)) in answer.route:
+    owner = ring.successor(answer.step.key.id)
+    if owner in answer.route:
         return
     if answer.asked_registry:
         raise _wrong(answer, f"{command(answer)}: a call to a finger", "", "a call to the registry")
@@ -121,8 +131,10 @@ def judge_concurrent(fault: str, answers: list[Answer]) -> None:
     for answer in answers:
         if answer.success is None and fault not in LOSSES:
             expected = f"{command(answer)}: an answer, while other clients work too"
-            is_blocked = fault == CROSSING and not (answer.has_raised or answer.has_looped)
-            raise _wrong(answer, expected, seen=outcome(answer) + _BLOCKS * is_blocked)
+            seen = outcome(answer)
+            if fault == CROSSING and not (answer.has_raised or answer.has_looped):
+                seen += _BLOCKS
+            raise _wrong(answer, expected, seen=seen)
 
 
 def judge_fingers(ring: Topology, table: Table) -> None:
@@ -137,7 +149,7 @@ def judge_duplicates(ring: Topology, table: Table) -> None:
     """R6: each finger is listed once."""
     # The last node to join has a table even if it never asks again.
     is_empty = not table.ids and table.node == ring.nodes[-1]
-    is_repeated = any(table.ids.count(it) > 1 for it in table.ids if it is not None)
+    is_repeated = any(table.ids.count(finger) > 1 for finger in table.ids if finger is not None)
     expected = f"node {table.node} lists its fingers, each once"
     require(not is_empty and not is_repeated, expected, table.words, certain=True)
 
@@ -150,7 +162,8 @@ def judge_members(ring: Topology, table: Table) -> None:
 
 def judge_predecessor(ring: Topology, table: Table) -> None:
     """R7: the registry names to each node the last node before it."""
-    before, told = ring.predecessor(table.node), table.predecessors
+    before = ring.predecessor(table.node)
+    told = table.predecessors
     if told is not None and before not in told:
         expected = f"the registry names to node {table.node} its predecessor, node {before}"
         raise Failed(expected, f"it names {sorted(told)}", certain=True)

@@ -47,7 +47,9 @@ def ids_are_those_of_the_example(scene: Scene) -> None:
 
 def _other_draws() -> list[list[int]]:
     """Return the first six ids of other fair ways to draw them with seed 0."""
-    bits, pool, free = random.Random(0), random.Random(0), list(range(2**M))
+    bits = random.Random(0)
+    pool = random.Random(0)
+    free = list(range(2**M))
     fractions = random.Random(0)
     draws = (
         [bits.getrandbits(M) for _ in free],
@@ -63,7 +65,8 @@ def full_ring_takes_no_node(scene: Scene) -> None:
     ring = Cluster(scene, 0, m=1)
     ids = sorted(_populate(ring, 2).values())
     require(len(set(ids)) == 2, "two different ids for m=1", ids, certain=True)
-    before, expected = ring.listed(), "register returns -1 and a reason: the ring is full"
+    before = ring.listed()
+    expected = "register returns -1 and a reason: the ring is full"
     if ring.nodes:
         third = ring.start_node()
         wait(lambda: third.back.calls, third.program, timeout=10, expected="the node registers")
@@ -74,17 +77,29 @@ def full_ring_takes_no_node(scene: Scene) -> None:
     require(is_refused, expected, call.error or replied(call), certain=bool(call.replies))
     after = ring.listed()
     require(after == before, f"the registry lists its two nodes as before: {before}", after)
-    if scene.milestone in (0, 4, 5) and before and _has_deregistered(ring, port := min(before)):
-        told = ids_in(seen := replied(call := ring.register(port)))
-        is_back = before[port] in told and ring.listed() == before
-        expected = f"a node that comes back gets the free id {before[port]}"
-        require(is_back, expected, call.error or seen)
+    if scene.milestone in (0, 4, 5) and before:
+        _check_id_is_reused(ring, before)
+
+
+def _check_id_is_reused(ring: Cluster, ids: dict[int, int]) -> None:
+    """Deregister a node of a full ring, and register it again. `ids` has the ids by port."""
+    port = min(ids)
+    if not _has_deregistered(ring, port):
+        return
+    call = ring.register(port)
+    reply = replied(call)
+    is_back = ids[port] in ids_in(reply) and ring.listed() == ids
+    expected = f"a node that comes back gets the free id {ids[port]}"
+    require(is_back, expected, call.error or reply)
 
 
 def _has_deregistered(ring: Cluster, port: int) -> bool:
     """Take an address out of the registry, unless a node runs there; tell whether that works."""
+    if ring.nodes:
+        return False
     with contextlib.suppress(Failed):  # Other checks are about that.
-        if not ring.nodes and port in (listed := ring.listed()):
+        listed = ring.listed()
+        if port in listed:
             ring.deregister(listed[port])
             return port not in ring.listed()
     return False
@@ -102,6 +117,7 @@ def unknown_id_is_not_deregistered(scene: Scene) -> None:
 
 def _check_refusal(ring: Cluster, unknown: int) -> None:
     result = ring.deregister(unknown)
-    seen = (result.call and result.call.error) or result.wire or "an empty reply"
+    error = result.call.error if result.call else ""
+    seen = error or result.wire or "an empty reply"
     is_answered = bool(result.wire) or seen.startswith("UNKNOWN")  # Its handler has raised.
     require(result.success is False, f"deregister({unknown}) returns False", seen, is_answered)

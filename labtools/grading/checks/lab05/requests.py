@@ -20,7 +20,8 @@ class Requests:
     """The requests of all clients of one ring."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self._cluster, self._habits = cluster, cluster.scene.known(Habits)
+        self._cluster = cluster
+        self._habits = cluster.scene.known(Habits)
         self.words: dict[Key, str] = {}
         self.stored: dict[Key, list[str]] = {}  # the texts of its saves, the accepted one first
         self.has_hung = False
@@ -32,26 +33,31 @@ class Requests:
 
     def _is_circling(self, call: Call) -> bool:
         """Tell whether a hop is taken a third time. A loop would take up all threads of a ring."""
-        cluster, request = self._cluster, call.request
+        cluster = self._cluster
+        request = call.request
         askers = [at for at, key in list(self._in_flight) if request and is_about(request, key)]
         if not askers or not cluster.is_orderly or not cluster.is_between_nodes(call):
             return False
         hop = call.sender, call.receiver, call.requests
-        calls = (it for it in cluster.calls_between_nodes(min(askers)) if not it.done)
-        return sum((it.sender, it.receiver, it.requests) == hop for it in calls) > 2 * len(askers)
+        open_calls = [other for other in cluster.calls_between_nodes(min(askers)) if not other.done]
+        times = sum((other.sender, other.receiver, other.requests) == hop for other in open_calls)
+        return times > 2 * len(askers)
 
     def ask(self, step: Ask, client: Client | None = None) -> Answer:
         """Give a command. Each save has a text of its own."""
-        cluster, node = self._cluster, self._cluster.node(step.node)
+        cluster = self._cluster
+        node = self._cluster.node(step.node)
         if step.key not in self.words:
             self.words.setdefault(step.key, cluster.key_at(step.key.id))  # Clients may race here.
         key = self.words[step.key]
         values = [key, cluster.word()] if step.command == "save" else [key]
-        is_steady, called = cluster.is_orderly and cluster.is_steady(), time.perf_counter()
+        is_steady = cluster.is_orderly and cluster.is_steady()
+        called = time.perf_counter()
         self._in_flight.append((called, key))
         result = (client or cluster.client).attempt(node.front, step.command, *values)
         self._in_flight.remove((called, key))
-        returned, success = time.perf_counter(), result.success
+        returned = time.perf_counter()
+        success = result.success
         has_hung = success is None and returned - called > ANSWER_TIME * 0.9
         self.has_hung |= has_hung
         if step.command == "remove" and success:
@@ -60,12 +66,16 @@ class Requests:
             self.stored.setdefault(step.key, []).append(values[1])
         text = values[1] if step.command == "save" else result.wire
         answer = Answer(step, key, success, text, frozenset(result.ids), called=called)
-        answer.returned, answer.words = returned, _in_words(result)
+        answer.returned = returned
+        answer.words = _in_words(result)
         answer.has_flag = success is not None and result.flag == success
         is_read = step.command in self._habits.direct and result.flag == success
-        answer.is_proof = is_read and is_steady and all(it.program.running for it in cluster.nodes)
+        answer.is_proof = (
+            is_read and is_steady and all(member.program.running for member in cluster.nodes)
+        )
         answer.asked_registry = any(has_key(call, key) for call in node.polls(called))
-        self._add_calls(answer, calls := cluster.calls_between_nodes(called))
+        calls = cluster.calls_between_nodes(called)
+        self._add_calls(answer, calls)
         if result.call and is_steady and returned - called < _TIMEOUT:
             errors = {call.error.partition(":")[0] for call in (result.call, *calls)}
             answer.has_raised = "UNKNOWN" in errors and "DEADLINE_EXCEEDED" not in errors
@@ -75,25 +85,28 @@ class Requests:
         return answer
 
     def _add_calls(self, answer: Answer, calls: list[Call]) -> None:
-        nodes = self._nodes = self._nodes | {node.lane: node for node in self._cluster.nodes}
+        nodes = self._nodes | {node.lane: node for node in self._cluster.nodes}
+        self._nodes = nodes
         among = [call for call in calls if call.sender in nodes and call.receiver in nodes]
-        hops = [it for it in among if it.request and is_about(it.request, answer.key)]
+        hops = [call for call in among if call.request and is_about(call.request, answer.key)]
         for call in calls:
             self._told[call.sender] |= ports_in(call.replies)
         route = traffic.route_of(hops, self._cluster.node(answer.step.node).lane)
         answer.route = tuple(nodes[lane].id for lane in route)
-        chosen = (it for it in hops if nodes[it.receiver].port not in self._told[it.sender])
-        answer.hops = tuple((nodes[it.sender].id, nodes[it.receiver].id) for it in chosen)
+        chosen = (hop for hop in hops if nodes[hop.receiver].port not in self._told[hop.sender])
+        answer.hops = tuple((nodes[hop.sender].id, nodes[hop.receiver].id) for hop in chosen)
         answer.has_hidden_route = bool(among) and not hops
         if answer.success is False:
             wait(lambda: all(call.done for call in calls), timeout=_TIMEOUT)
             has_failed = any(not (call.returned or is_refusal(call)) for call in calls)
-            is_troubled = re.search(_TROUBLE, re.sub(r"(?i)\b[^\Waeiou]{8}\b", "", answer.words))
+            without_keys = re.sub(r"(?i)\b[^\Waeiou]{8}\b", "", answer.words)
+            is_troubled = re.search(_TROUBLE, without_keys)
             is_slow = answer.returned - answer.called > _TIMEOUT
             answer.is_doubtful = bool(has_failed or is_troubled or is_slow)
 
 
 def _in_words(result: Result) -> str:
+    error = result.call.error if result.call else ""
     if result.success is None:
-        return f"no answer ({result.call and result.call.error or result})"
-    return " ".join((result.wire or (result.call.error if result.call else "")).split())
+        return f"no answer ({error or result})"
+    return " ".join((result.wire or error).split())

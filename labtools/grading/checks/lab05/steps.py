@@ -5,8 +5,12 @@ from typing import NamedTuple
 
 from labtools.author import Call
 
-CROSSING, MEETING, LATE = "crossing calls", "overlapping calls", "late calls"
-LOSSES = LOST_CALL, LOST_REPLY = "a lost call", "a lost reply"
+CROSSING = "crossing calls"
+MEETING = "overlapping calls"
+LATE = "late calls"
+LOST_CALL = "a lost call"
+LOST_REPLY = "a lost reply"
+LOSSES = LOST_CALL, LOST_REPLY
 
 
 class Key(NamedTuple):

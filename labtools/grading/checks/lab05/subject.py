@@ -31,12 +31,14 @@ class Ring:
     """A settled ring of so many nodes. In a batch, that of the check before serves if it fits."""
 
     def __init__(self, scene: Scene, nodes: int, m: int = M) -> None:
-        drivers, span = scene.known(list[Driver]), None
+        drivers = scene.known(list[Driver])
+        span = None
         if not drivers or not drivers[-1].fits(m, nodes):
             scene.stop_programs()
             with scene.steps.unlisted() as span, unless_dead(scene, m, nodes):
                 drivers.append(Driver(scene, m, nodes))
-        self._scene, self._driver = scene, drivers[-1]
+        self._scene = scene
+        self._driver = drivers[-1]
         self.read = self._driver.read  # the command that tells most about a key
         self.entries: dict[Key, Entry] = {}
         self.slip = "none"  # the last wrong answer that `fill` has passed over
@@ -66,10 +68,13 @@ class Ring:
 
     def key(self, k: int | None = None) -> Key:
         """Return a new key; by default with an unused id inside the most ordinary arc."""
-        ring, keys = self.topology, self._driver.keys
+        ring = self.topology
+        keys = self._driver.keys
         if k is None:
-            inner = ring.arc(ring.successor(ring.plainest()))[1:-1] or [ring.plainest()]
-            k = min(inner, key=[key.id for key in keys].count)
+            widest_arc = ring.arc(ring.successor(ring.plainest()))
+            inner = widest_arc[1:-1] or [ring.plainest()]
+            used = [key.id for key in keys]
+            k = min(inner, key=used.count)
         keys.append(Key(k, len(keys)))
         return keys[-1]
 
@@ -84,8 +89,8 @@ class Ring:
             own = [step for step in story if step.answer and step.answer.step.key.id == k]
             own = own[:1] + own[-_LAST_REQUESTS:]
             shown = [step for step in story if not step.answer or step in own]
-            failed.steps = [it.words for it in shown]
-            failed.spans = {number: it.span for number, it in enumerate(shown, 1) if it.span}
+            failed.steps = [step.words for step in shown]
+            failed.spans = {number: step.span for number, step in enumerate(shown, 1) if step.span}
             failed.picture = wording.picture(self.topology, answer) if answer else None
             raise
 
@@ -99,7 +104,8 @@ class Ring:
     @contextlib.contextmanager
     def _step(self, words: str) -> Iterator[_Step]:
         with self.judging(), self._scene.steps.unlisted() as span:
-            self._story.append(step := _Step(words, span))
+            step = _Step(words, span)
+            self._story.append(step)
             yield step
 
     # Keys
@@ -107,7 +113,8 @@ class Ring:
     def ask(self, command: str, key: Key, at: int | None = None) -> Answer:
         """Give a command to a node, by default to the key's owner, and judge nothing."""
         with self._scene.steps.unlisted() as span:
-            answer = self._driver.ask(Ask(command, key, self.owner(key) if at is None else at))
+            node = self.owner(key) if at is None else at
+            answer = self._driver.ask(Ask(command, key, node))
         self._story.append(_Step(wording.told(answer), span, answer))
         return answer
 
@@ -129,7 +136,8 @@ class Ring:
         if not self._driver.has_hung:
             unsaved = self.ask(command, self.key(key.id), at)
             self._story.pop()
-            if (answer := self.ask(command, key, at)).success != unsaved.success:
+            answer = self.ask(command, key, at)
+            if answer.success != unsaved.success:
                 self._judged(answer)
 
     def judge_owner(self, answer: Answer) -> None:
@@ -167,23 +175,31 @@ class Ring:
     def stored_key(self) -> Key:
         """Save and find an ordinary key at its owner. Without that, a check earns nothing."""
         with setting_up():
-            self.save(key := self.key())
+            key = self.key()
+            self.save(key)
             self.judge("find", key)
         return key
 
     def fill(self, per_id: int = 1) -> None:
         """Have keys of every id on their owners. Those that fail are left to other checks."""
-        ring, held, misses = self.topology, [key.id for key in self.entries], 0
+        ring = self.topology
+        held = [key.id for key in self.entries]
+        misses = 0
         ids = sorted(range(ring.size), key=lambda k: ring.distance(ring.plainest(), k))
         for count, k in itertools.product(range(per_id), ids):
             if held.count(k) > count or misses >= _MOST_MISSES or self._driver.has_hung:
                 continue
             try:
-                self.judge("save", self.key(k)) if count else self.save(self.key(k))
-                for key in [key for key in self.entries if key.id == k]:
+                if count:
+                    self.judge("save", self.key(k))
+                else:
+                    self.save(self.key(k))
+                keys = [key for key in self.entries if key.id == k]
+                for key in keys:
                     self.judge(self.read, key)
             except Failed as failed:
-                self.slip, misses = f"{failed.expected}; but: {failed.seen}", misses + 1
+                self.slip = f"{failed.expected}; but: {failed.seen}"
+                misses += 1
 
     def example(self) -> tuple[Key, int]:
         """Return the key and the node of the task's example."""
@@ -234,7 +250,8 @@ class Ring:
         stored = [key for key, entry in self.entries.items() if entry.text]
         with self._step(f"press Ctrl-C in node {node}") as step:
             change = self._driver.leave(node, stored, probe)
-        step.words += "".join(f", and at once {wording.told(it)}" for it in change.answers)
+        for answer in change.answers:
+            step.words += f", and at once {wording.told(answer)}"
         return self._changed(change)
 
     def _changed(self, change: Change) -> Change:

@@ -36,7 +36,8 @@ class Topology(NamedTuple):
 
     def middle(self, node: int) -> int:
         """Return the id in the middle of a node's arc."""
-        return (arc := self.arc(node))[(len(arc) - 1) // 2]
+        arc = self.arc(node)
+        return arc[(len(arc) - 1) // 2]
 
     def plainest(self) -> int:
         """Return an id far from the ends of its arc and from the wrap, where few faults show."""
@@ -45,7 +46,8 @@ class Topology(NamedTuple):
 
     def edges(self) -> list[int]:
         """Return the ids at which intervals go wrong: both ends of the ring and of each arc."""
-        return sorted({0, self.size - 1, *self.nodes, *(self.arc(it)[0] for it in self.nodes)})
+        firsts = [self.arc(node)[0] for node in self.nodes]
+        return sorted({0, self.size - 1, *self.nodes, *firsts})
 
     def fingers(self, node: int) -> list[int]:
         """Return a node's fingers, the nearest first, without the node itself."""
@@ -54,6 +56,8 @@ class Topology(NamedTuple):
 
     def next_hops(self, node: int, k: int) -> list[int]:
         """Return where a node may send a request: its last finger before the owner, or that."""
-        fingers, owner = self.fingers(node), self.successor(k)
-        before = [it for it in fingers if self.distance(node, it) < self.distance(node, owner)]
+        fingers = self.fingers(node)
+        owner = self.successor(k)
+        to_owner = self.distance(node, owner)
+        before = [finger for finger in fingers if self.distance(node, finger) < to_owner]
         return [*before[-1:], owner] if owner in fingers else before[-1:]

@@ -10,12 +10,14 @@ from labtools.grading.checks.lab05.steps import Key
 
 def route_of(hops: list[Call], first: str) -> list[str]:
     """Return the lanes that got a request, up to the first that got it twice."""
-    lanes, last = [first], None
+    lanes = [first]
+    last = None
     for hop in hops:
         # In an iterative lookup, all hops leave one node. To ask a node again is only a retry.
         is_next = last and hop.sender == first and 0 < last.answered < hop.began
         if hop.sender == lanes[-1] or (is_next and hop.receiver not in lanes):
-            lanes.append((last := hop).receiver)
+            lanes.append(hop.receiver)
+            last = hop
             if hop.receiver in lanes[:-1]:
                 break
     return lanes
@@ -23,8 +25,13 @@ def route_of(hops: list[Call], first: str) -> list[str]:
 
 def received(calls: list[Call], lane: str) -> str:
     """Return the values of all messages that a lane has got in these calls."""
-    own = (call for call in calls if lane in (call.sender, call.receiver))
-    return " ".join(text_of(it.requests if it.receiver == lane else it.replies) for it in own)
+    texts = []
+    for call in calls:
+        if call.receiver == lane:
+            texts.append(text_of(call.requests))
+        elif call.sender == lane:
+            texts.append(text_of(call.replies))
+    return " ".join(texts)
 
 
 def carried_texts(
@@ -36,14 +43,15 @@ def carried_texts(
     texts of all saves of each key, the accepted one first.
     """
     spelled = {words[key]: key for key in sent}
-    owners, seen = (
-        {text: key for key in sent for text in sent[key]},
-        re.findall("[A-Za-z]+", handoff),
-    )
-    keys, texts = [spelled[it] for it in seen if it in spelled], [it for it in seen if it in owners]
+    owners = {text: key for key in sent for text in sent[key]}
+    seen = re.findall("[A-Za-z]+", handoff)
+    keys = [spelled[word] for word in seen if word in spelled]
+    texts = [word for word in seen if word in owners]
     if len(set(keys)) == len(keys) and sorted(keys) == sorted(owners[text] for text in texts):
         return dict(zip(keys, texts, strict=True))
-    found = {key: next((it for it in sent[key] if it in ever), "") for key in keys}
+    found = {}
+    for key in keys:
+        found[key] = next((text for text in sent[key] if text in ever), "")
     # Bytes that are no key, text or address may be the missing texts, compressed or encoded.
     rest = re.sub("|".join([ADDRESS, r"\s", *spelled, *owners]), "", handoff)
     missing = "".join(sent[key][0] for key, text in found.items() if not text)

@@ -19,8 +19,13 @@ def told(answer: Answer) -> str:
 def outcome(answer: Answer) -> str:
     """Return the reply to a request, and its route."""
     nodes = ", ".join(map(str, answer.route))
-    way = f"went {'in a loop ' if answer.has_looped else ''}through the nodes {nodes}"
-    return f"{answer.words}\nThe request {way if answer.route[1:] else f'stayed at node {nodes}'}."
+    if len(answer.route) <= 1:
+        way = f"stayed at node {nodes}"
+    elif answer.has_looped:
+        way = f"went in a loop through the nodes {nodes}"
+    else:
+        way = f"went through the nodes {nodes}"
+    return f"{answer.words}\nThe request {way}."
 
 
 def picture(ring: Topology, answer: Answer) -> RingPicture:
