@@ -26,7 +26,7 @@ from labtools.author import (
     wait,
 )
 
-# A client that ignores the host in its argument misses this one. Only Linux always has it.
+# A client that ignores its host argument does not reach this address. Only Linux always has it.
 OTHER_HOST = "127.0.0.2" if sys.platform == "linux" else HOST
 SEARCH_TIME = 30.0  # s for the forms of one program, so that the gate has time for the others
 SERVER_NAMES = "server", "srv", "main_server"  # of files
@@ -109,7 +109,10 @@ class Role:
         return server
 
     def learn(self, scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
-        """Note the first form with which `trial` passes; else return its failure in the task's."""
+        """Note the first form with which `trial` passes.
+
+        If none works, return the failure with the task's own form.
+        """
         fixed = self._fixed_ports(scene)
         again = self.forms[:1] if fixed else []
         others = [*again, *self.named_options(scene), *self.forms[1:]]
@@ -146,7 +149,8 @@ class Role:
             "host|ip|addr|server": ["{host}" if has_port else "{host}:{0}"],
         }
         form = named_form(options, values)
-        swapped = re.sub(r"\{0\}(.*)\{1\}", r"{1}\1{0}", form)  # "input" is read from either side
+        # One side's input is the other's output, so an option such as --input may mean either port.
+        swapped = re.sub(r"\{0\}(.*)\{1\}", r"{1}\1{0}", form)
         return list(dict.fromkeys([form, swapped])) if form else []
 
     def _fixed_ports(self, scene: Scene) -> list[int]:
@@ -205,7 +209,7 @@ def forget(scene: Scene) -> None:
 
 @contextlib.contextmanager
 def unless_dead(scene: Scene, *kind: object) -> Iterator[None]:
-    """Take a set-up, unless one of its kind has failed in this batch; then fail as that has."""
+    """Run a set-up. If one of its kind has failed in this batch, raise that failure at once."""
     dead = scene.known(dict[object, tuple[Failed, list[str]]])
     if kind in dead:
         failed, steps = dead[kind]
@@ -220,7 +224,7 @@ def unless_dead(scene: Scene, *kind: object) -> Iterator[None]:
 
 
 def note_broken(scene: Scene, roles: Iterable[Role]) -> None:
-    """End the gate: a check need not be repeated if a program ends that has never worked."""
+    """Note the programs that never worked in the gate. If one ends, a check is not retried."""
     scene.broken[:] = [role.name for role in roles if not role.works(scene)]
 
 
