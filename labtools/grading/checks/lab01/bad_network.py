@@ -57,7 +57,10 @@ def own_programs_survive_a_bad_network(scene: Scene) -> None:
 
 @scenario_of(own_programs_survive_a_bad_network)
 def without_any_fault(scene: Scene) -> None:
-    """Each may suit the fake peer and yet not the other. That caps the lab, if it is seen twice."""
+    """Both programs may work with the fake peers, but not with each other.
+
+    That caps the lab, if it is seen twice.
+    """
     if Pair(scene).copies():
         return
     pair = Pair(scene)
@@ -92,7 +95,11 @@ class Pair:
         return bool(self._file.saved()) if self.client.crashed else self._file.arrives()
 
     def copies_through(self, plan: dict[int, list[str]]) -> bool:
-        """Carry the datagrams. `plan` has the fates of a message's first sends; ALL is the last."""
+        """Relay the datagrams, with faults; tell whether the file arrives.
+
+        Args:
+            plan: by a message's number, the faults of its first sends. ALL is the last message.
+        """
         front = UdpPeer(self._scene, show=show)
         back = UdpPeer(self._scene, self._server, show=show)
         self._start_client(front.port)

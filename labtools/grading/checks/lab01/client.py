@@ -29,7 +29,7 @@ from labtools.grading.checks.lab01.protocol import (
 
 _check = partial(check, milestone=5)
 _early = partial(_check, starts_early=True)  # for checks that take long, or often fail
-_each = partial(each_row, most_failures=2)  # A client that hangs takes seconds in each row.
+_each_row = partial(each_row, most_failures=2)  # A client that hangs takes seconds in each row.
 
 
 @_check(points=5, requirement="R16", milestone=4, name="Both programs take the task's arguments")
@@ -62,7 +62,7 @@ def client_sends_start(scene: Scene) -> None:
         server.expect_size()
 
     has_plain_names = peers.lacks(scene, "server_works_with_the_reference")
-    _each(scene, [OWN_NAME] if has_plain_names else NAMES, scenario)
+    _each_row(scene, [OWN_NAME] if has_plain_names else NAMES, scenario)
 
 
 @_early(points=5, requirement="R11", name="The client sends the whole file, numbered one by one")
@@ -81,7 +81,7 @@ def client_sends_file(scene: Scene) -> None:
         server.expect_the_file()
 
     with peers.without_a_cap():
-        _each(scene, [3, scene.known(Habits).many_pieces], scenario)
+        _each_row(scene, [3, scene.known(Habits).many_pieces], scenario)
 
 
 @_check(
@@ -95,7 +95,7 @@ def client_sends_any_file(scene: Scene) -> None:
     peers.require_any_file(scene)
     habits = scene.known(Habits)
     if not habits.client_sends_a_file:
-        peers.leave_unknown_habit(scene)
+        peers.leave_to_teacher_if_incompatible(scene)
 
     def scenario(data: bytes) -> None:
         server = FakeServer(scene, data)
@@ -136,9 +136,9 @@ def client_keeps_to_buf_size(scene: Scene) -> None:
             expected = f"no data message is longer than {buf_size} bytes"
             raise server.wrong_in(server.messages.index(message), expected, seen)
 
-    _each(scene, [1500, 417], scenario)
-    # A client with small pieces of a fixed size shows only now. But one that follows the buf_size
-    # may leave so much room for the header that 120 is too few.
+    _each_row(scene, [1500, 417], scenario)
+    # Only a tiny buf_size exposes a client with small pieces of a fixed size. A client that follows
+    # the buf_size is spared this: it may reserve so much for the header that 120 bytes are too few.
     if longest[417] >= longest[1500]:
         scenario(120)
     scenario(417, scene.known(Habits).many_pieces)  # The header grows with each digit of the seqno.
@@ -192,7 +192,7 @@ def client_repeats_what_is_not_acked(scene: Scene) -> None:
         server.ack_up_to(LAST)
 
     with peers.without_a_cap():
-        _each(scene, [START, FIRST, MIDDLE, LAST], scenario)
+        _each_row(scene, [START, FIRST, MIDDLE, LAST], scenario)
 
 
 @_early(points=2, requirement="R14", name="The client's timeout is 0.5 s")
@@ -209,7 +209,7 @@ def client_waits_half_a_second(scene: Scene) -> None:
         if not 0.35 < waited < 0.75:
             raise server.wrong("a retry after 0.5 s", f"after {waited:.1f} s", certain=False)
 
-    _each(scene, [START, MIDDLE], scenario)
+    _each_row(scene, [START, MIDDLE], scenario)
 
 
 @scenario_of(client_waits_half_a_second)

@@ -16,7 +16,7 @@ from labtools.grading.checks.lab01.protocol import (
 )
 
 _MOST_READ = 2_000_000  # bytes of a wrong file; more than any check sends
-_PROOF = 16  # bytes that are not equal by chance
+_MATCH_LENGTH = 16  # bytes that are not equal by chance
 
 
 class Target:
@@ -30,11 +30,11 @@ class Target:
         self.data = data
         self._stem = Path(name).stem
         self._older = _read(self._path())
-        self.odd_step = 0  # the first that has sent some of its data again, or too early
+        self.out_of_order_step = 0  # the first step that has sent data again, or too early
 
     def saved(self) -> list[str]:
         """Return the names of all files that have the data."""
-        paths = self._files() if self.data else self._namesakes()
+        paths = self._files() if self.data else self._files_with_the_stem()
         most = len(self.data) + 1
         return [path.name.strip() for path in paths if _read(path, most) == self.data]
 
@@ -73,16 +73,16 @@ class Target:
         # A file that is being written is a beginning of the data, perhaps in reserved space.
         if is_final or (self._older is None and same < len(found.rstrip(b"\0"))):
             seen = f"the file has {len(found)} bytes, of which the first {same} are right"
-            again = self.data.find(found[same : same + _PROOF], 0, same)
-            if self.odd_step and again >= 0 and len(found) > same + _PROOF:
+            again = self.data.find(found[same : same + _MATCH_LENGTH], 0, same)
+            if self.out_of_order_step and again >= 0 and len(found) > same + _MATCH_LENGTH:
                 seen += f"; then those from {again} on come again: a duplicate was stored"
             corrupt = wrong(self._server, self._expected(), seen, harm=CORRUPT)
-            corrupt._labtools_notes.wrong_step = self.odd_step
+            corrupt._labtools_notes.wrong_step = self.out_of_order_step
             raise corrupt
 
     def expect_nothing_left(self) -> None:
         self._scene.tried.append(f"look for {self.name}")
-        left = self.saved() or [path.name for path in self._namesakes() if _read(path, 1)]
+        left = self.saved() or [path.name for path in self._files_with_the_stem() if _read(path, 1)]
         if left:
             raise wrong(self._server, "nothing is left of an abandoned file", f"there is {left[0]}")
 
@@ -93,11 +93,11 @@ class Target:
         paths = self._scene.folder.parent.rglob("*")
         return [path for path in paths if path.is_file() and not path.is_symlink()]
 
-    def _namesakes(self) -> list[Path]:
+    def _files_with_the_stem(self) -> list[Path]:
         return [path for path in self._files() if self._stem in path.name]
 
     def _is_done_with(self, path: Path) -> bool:
-        # The first new client may make it remove a session, and save after its ack.
+        # Ask twice: the first new client may make it remove a session, and save after its ack.
         if all(has_caught_up(self._scene, self._server) for _ in range(2)):
             with contextlib.suppress(psutil.Error, OSError):
                 processes = self._server.processes()
@@ -108,7 +108,8 @@ class Target:
     def _path(self) -> Path | None:
         """Return the one file that the server must mean for this transfer and for no other."""
         name = (self._habits.saved_as or OWN_NAME).replace("{}", self._stem)
-        paths = [path for path in self._namesakes() if path.name.strip() in (name, self.name)]
+        candidates = self._files_with_the_stem()
+        paths = [path for path in candidates if path.name.strip() in (name, self.name)]
         return paths[0] if len(paths) == 1 else None
 
 

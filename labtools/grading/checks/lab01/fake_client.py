@@ -26,14 +26,18 @@ _BUSY_GAP = 0.05  # s between the messages of a busy client, so that a timeout o
 
 
 class Server:
-    """The submission's server. A basic check is judged even if only its own client suits it."""
+    """The submission's server.
+
+    Args:
+        is_basic: judge the check even if the server works only with its own client.
+    """
 
     def __init__(self, scene: Scene, is_basic: bool = False) -> None:
         self.scene = scene
         self.habits = scene.known(Habits)
         self.clients = 0
         if not (is_basic or self.habits.saved_as):
-            peers.leave_unknown_habit(scene)
+            peers.leave_to_teacher_if_incompatible(scene)
         self.program = peers.start_server(scene)
 
     def restart(self) -> None:
@@ -46,7 +50,7 @@ class Server:
     def each(
         self, rows: Iterable[Any], scenario: Callable[[Any], object], most_failures: int = 3
     ) -> None:
-        """Take a scenario for each row. To save time they share the server, until one fails."""
+        """Run a scenario for each row. To save time they share the server, until one fails."""
         has_passed = False
 
         def take(row: Any) -> None:
@@ -79,7 +83,7 @@ class Server:
                 self.program.ends(gap)
         self._expect_running(0 if is_busy else seconds)
 
-    def outwait(self, lifetime: float, is_busy: bool = False) -> None:
+    def pause_until_expiry(self, lifetime: float, is_busy: bool = False) -> None:
         """Pause until a session with this lifetime must be gone."""
         has_sessions = self.habits.saved_as or self.habits.only_saving_fails
         require(has_sessions, "a server that takes data", "it saves no file", certain=True)
@@ -136,10 +140,10 @@ class FakeClient:
         self.cut(self._habits.buf_size)
         self.reply = b""  # the last one to the latest message
         self._asked = -1  # the highest message that a reply to it asks for
-        self.awaited = START  # by a right server
-        # So many messages get their acks without any duplicate, as the gate or a check has seen.
+        self.awaited = START  # the message that a correct server expects next
+        # How many messages get their acks if no duplicate is sent, as the gate or a check has seen.
         self.proven = len(self.messages) if self._habits.acks_a_file else 0
-        self._heard_at = time.monotonic()  # when the last message with an ack was sent
+        self._acked_send_time = time.monotonic()  # when the last message with an ack was sent
         self._has_repeated = False
         self._has_failed = False
 
@@ -158,8 +162,8 @@ class FakeClient:
 
     def send(self, number: int) -> None:
         """Send the awaited message or a duplicate, which must get its ack."""
-        tell = self._begin(number, " again" if number < self.awaited else "")
-        self._exchange(number, tell)
+        report = self._begin(number, " again" if number < self.awaited else "")
+        self._exchange(number, report)
 
     def send_up_to(self, last: int) -> None:
         """Send the next messages, each after the ack to the one before."""
@@ -169,7 +173,7 @@ class FakeClient:
             if number <= first + LAST:
                 self.send(number)
             else:  # A long run is one step of the report.
-                self._exchange(number, self._tell_run)
+                self._exchange(number, self._report_run)
 
     def send_the_rest(self) -> None:
         self.send_up_to(protocol.ALL)
@@ -184,9 +188,9 @@ class FakeClient:
 
     def offer(self, number: int, seconds: float = 0.1) -> int:
         """Send a message that needs no ack; return the message that an ack asks for, or -1."""
-        tell = self._begin(number)
+        report = self._begin(number)
         self._post(number, seconds + min(4 * self._habits.ack_time, 0.4))
-        tell(number)
+        report(number)
         if not self._program.running:
             raise self._server.wrong(f"the server survives {self._shown(number)}", self._answer())
         return self._asked
@@ -202,11 +206,11 @@ class FakeClient:
             expected = f"no ack to {self._shown(number)}, as this client has no session now"
             raise self._server.wrong(expected, self._answer(), certain=not self.awaited)
 
-    def _exchange(self, number: int, tell: Callable[[int], None]) -> None:
+    def _exchange(self, number: int, report: Callable[[int], None]) -> None:
         self._has_repeated |= number < self.awaited
         is_finished = self.awaited == len(self.messages)
         sent_at = time.monotonic()
-        expires = self._heard_at + (KEEP_FINISHED if is_finished else ABANDON_AFTER)
+        expires = self._acked_send_time + (KEEP_FINISHED if is_finished else ABANDON_AFTER)
         queues = self._queues and not self.awaited
         timeout = 0.5 if queues else min(_TIMEOUT + 4 * self._habits.ack_time, 0.5)
         first = None if self._scene.is_attached else timeout  # A breakpoint must cause no retry.
@@ -215,9 +219,9 @@ class FakeClient:
         timeouts = [first] + [timeout] * retries
         is_stalled = False
         if not any(self._post(number, seconds) for seconds in timeouts):
-            is_stalled = self._has_repeated and self._is_passed_over(expires)
+            is_stalled = self._has_repeated and self._is_ignored(expires)
             wait(lambda: self.is_acked(number), self._program)
-        tell(number)
+        report(number)
         if self._asked <= number:
             if self.awaited and sent_at > expires:
                 seen = "the session has timed out" if self._scene.is_attached else "it was held up"
@@ -226,20 +230,23 @@ class FakeClient:
             is_needed = number >= self.awaited - 1 or not self._program.running
             is_the_cause = number < max(self.awaited, self.proven)
             if is_stalled and is_needed and is_the_cause and not is_finished:
-                self._miss(number, True, protocol.STALLED)
-            self._miss(number, is_stalled or self._is_passed_over(expires))
+                self._fail_for_missing_ack(number, True, protocol.STALLED)
+            self._fail_for_missing_ack(number, is_stalled or self._is_ignored(expires))
         if self._fills and not self.awaited:
             self.cut(protocol.buf_size_in(self.reply))
         self.awaited = max(self.awaited, number + 1)
-        self._heard_at = sent_at
+        self._acked_send_time = sent_at
         self._expect_no_skip(number)
 
-    def _is_passed_over(self, expires: float) -> bool:
-        """Silence proves nothing, but an answer to a later client during the session does."""
+    def _is_ignored(self, expires: float) -> bool:
+        """Tell whether the server has read the message, and has left it without its ack.
+
+        Silence does not prove that. An answer to a later client before the session expires does.
+        """
         is_alive = time.monotonic() < expires and peers.has_caught_up(self._scene, self._program)
         return is_alive and time.monotonic() < expires
 
-    def _miss(self, number: int, certain: bool, harm: str = "") -> NoReturn:
+    def _fail_for_missing_ack(self, number: int, certain: bool, harm: str = "") -> NoReturn:
         expected = f"an ack with next_seqno {self._seqno0 + number + 1} to {self._shown(number)}"
         seen = self._answer()
         if harm:
@@ -291,10 +298,10 @@ class FakeClient:
         step = f"{sender} sends {self._shown(number)}{how}"
         reword = self._scene.steps.begin(step)
         if number not in (START, self.awaited):
-            self.file.odd_step = self.file.odd_step or len(self._scene.tried)
+            self.file.out_of_order_step = self.file.out_of_order_step or len(self._scene.tried)
         return lambda _: reword(f"{step} -> {self._answer()}")
 
-    def _tell_run(self, number: int) -> None:
+    def _report_run(self, number: int) -> None:
         self._scene.tried[-1] = f"and so on, up to {self._shown(number)} -> {self._answer()}"
 
     def _shown(self, number: int) -> str:

@@ -17,14 +17,14 @@ MIDDLE = 5
 LAST = protocol.ALL
 
 _HOLD_TIME = 0.12  # s; far less than the client's timeout
-_MOST_IN_VAIN = 200  # datagrams that bring nothing new; some clients retry for ever
+_MOST_WITHOUT_PROGRESS = 200  # datagrams that bring nothing new; some clients retry for ever
 
 
 class FakeServer:
     """Starts the client with a file, by default 13 pieces of text, and takes its start message.
 
     Args:
-        is_basic: the check is judged even if only its own server suits the client.
+        is_basic: judge the check even if the client works only with its own server.
     """
 
     def __init__(
@@ -52,7 +52,7 @@ class FakeServer:
         self.waits: list[float] = []  # s before each datagram, and before the client's end
         scene.tried.append(f"the file has {len(self._data)} bytes; wait for the start message")
         first = self._next(idle=3)
-        self._tell(first)
+        self._report(first)
         start = protocol.START.fullmatch(first)
         if not start:
             # An exception here is not final: the gate may yet find the client's command line.
@@ -79,11 +79,11 @@ class FakeServer:
                 message = self._next()
                 if message != self.messages[-1]:
                     break
-            self._tell(message)
+            self._report(message)
             data = DATA.fullmatch(message)
             if message == self.messages[-1] or not data:
                 if not (self._is_basic or self._habits.client_sends_a_file):
-                    peers.leave_unknown_habit(self._scene)
+                    peers.leave_to_teacher_if_incompatible(self._scene)
                 raise self._missing(f"the data message that follows {self._in_flight()}", message)
             self.messages.append(message)
             self.pieces.append(data[2])
@@ -135,7 +135,7 @@ class FakeServer:
             self._scene.tried.append(f"send `{show(self._ack())}`")
             self._udp.post(self._ack())
             message = self._next(idle=3)
-            self._tell(message)
+            self._report(message)
             if not message:
                 break
             if DATA.fullmatch(message):
@@ -185,7 +185,7 @@ class FakeServer:
             if left <= 0:
                 break
             message = self._udp.poll(left) or message
-        self._tell(message)
+        self._report(message)
         if message:
             self._expect_retry(message)
         if not self._client.running:
@@ -210,7 +210,7 @@ class FakeServer:
             return False
         step = f"take {self._in_flight()} for lost, and answer all with `{show(self._ack(-1))}`"
         self._scene.tried.append(step)
-        for _ in range(_MOST_IN_VAIN):
+        for _ in range(_MOST_WITHOUT_PROGRESS):
             self._udp.post(self._ack(-1))
             message = self._next()
             if not message or message.endswith(self.pieces[-1]):
@@ -234,7 +234,7 @@ class FakeServer:
         self._scene.tried.append(f"lose `{show(self._ack())}`")
         self._udp.post(self._ack(), lost=True)
         message = self._next(protocol.RETRY_TIME)
-        self._tell(message)
+        self._report(message)
         return message
 
     def _next(self, idle: float = 2.0) -> bytes:
@@ -243,7 +243,7 @@ class FakeServer:
         self.waits.append(time.monotonic() - begun)
         return message
 
-    def _tell(self, message: bytes) -> None:
+    def _report(self, message: bytes) -> None:
         self._scene.tried[-1] += f" -> {peers.answer(self._client, message)}"
 
     def _in_flight(self) -> str:

@@ -1,4 +1,4 @@
-"""The submission's two programs: how they start, and how their failures are told."""
+"""The submission's two programs: how they start, and how their failures are reported."""
 
 import contextlib
 import os
@@ -35,7 +35,7 @@ CLIENT_FORMS = (
     "{path} {name}",
 )
 CLIENT = Role("client", CLIENT_FORMS, (PORT,), words=["PORT"])
-SOURCE_DATE = 10**9  # of the file that a client is given, so that it never passes for a saved one
+SOURCE_DATE = 10**9  # the mtime of the client's file, which tells it from a saved copy
 
 
 def own_file(scene: Scene, name: str) -> Path | None:
@@ -82,7 +82,7 @@ def next_datagram(peer: UdpPeer, program: Program, idle: float = 2.0) -> bytes:
 
 
 def has_caught_up(scene: Scene, server: Program, idle: float = 2.0) -> bool:
-    """Tell whether a server has ended, or answers a new client, and so has read all before."""
+    """Tell whether a server has ended, or answers a new client and so has read all earlier data."""
     scene.steps.end_last()  # What it runs for this client is no part of that step.
     other = UdpPeer(scene, server, f"{GRADER} as another client", show=show)
     other.post(scene.known(Habits).dialect.join("s", 0, new_name(scene), 1000))
@@ -108,7 +108,7 @@ def wrong(
 
 @contextlib.contextmanager
 def without_a_cap() -> Iterator[None]:
-    """Let a harm in these steps only cost the check's points."""
+    """Turn an Unsafe into a plain failure, which costs the check's points and caps nothing."""
     try:
         yield
     except Unsafe as unsafe:
@@ -118,9 +118,10 @@ def without_a_cap() -> Iterator[None]:
 
 
 def lacks(scene: Scene, *checks: str) -> bool:
-    """Tell whether the task lacks the rule of one of these checks, for steps that have no excuse.
+    """Tell whether the task lacks the rule of one of these checks.
 
-    A rubric that marks only the client, or only the pair, says nothing about the single rules.
+    This is for steps whose failure no `relying_on` can excuse. A rubric that marks only the client,
+    or only the pair, says nothing about the single rules.
     """
     return "file_is_saved" not in scene._dropped and not scene._dropped.isdisjoint(checks)
 
@@ -130,7 +131,7 @@ def require_any_file(scene: Scene) -> None:
     require(not scene.known(Habits).takes_pictures, "the client sends any file", seen, certain=True)
 
 
-def leave_unknown_habit(scene: Scene) -> None:
+def leave_to_teacher_if_incompatible(scene: Scene) -> None:
     """Leave a check to the teacher if the transfer that it needs works only between the two."""
     if scene.known(Habits).needs_own_peer:
         raise Unobservable(

@@ -59,10 +59,10 @@ class Habits:
     client_steps: tuple[int, int] = 1, 1  # those of a Dialect
     client_sends_a_file: bool = False
     client_binds: bool = False  # unused, and kept for checks of version 1.2.0
-    takes_pictures: bool = False  # only
+    takes_pictures: bool = False  # The client sends nothing but pictures.
     own_file: str = ""  # which the client opens, whatever it is given
     first_acks: tuple[bytes, ...] = ()  # to `s | 0` and to `d | 1`
-    needs_own_peer: bool = False  # The two copy a file, but one does not with the grader's peer.
+    needs_own_peer: bool = False  # The two work together, but one fails with the fake peer.
     client_piece: int = 1016  # bytes in its first data message, for a buf_size of 1024
     many_pieces: int = 50  # of a long file; more would flood a socket, unless the client waits
 

@@ -155,7 +155,7 @@ def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
 @_check(points=1, requirement="R5", name="Duplicates of earlier messages do not damage the file")
 def late_duplicates_change_nothing(scene: Scene) -> None:
     """A duplicate is acknowledged again and changes nothing, however late it comes."""
-    server = server_that_takes_twice(scene, FIRST)
+    server = server_that_handles_duplicate(scene, FIRST)
     rows = [(sent, [late]) for sent in range(FIRST, LAST) for late in range(FIRST, sent)]
     server.each(rows, lambda row: send_again(server, *row))
 
@@ -163,7 +163,7 @@ def late_duplicates_change_nothing(scene: Scene) -> None:
 @scenario_of(late_duplicates_change_nothing)
 def late_start(scene: Scene) -> None:
     with relying_on(scene, duplicate_start_is_acked):
-        server = server_that_takes_twice(scene, START)
+        server = server_that_handles_duplicate(scene, START)
     server.each([FIRST, MIDDLE, LAST - 1], lambda sent: send_again(server, sent, [START]))
 
 
@@ -307,7 +307,7 @@ def send_again(server: Server, sent: int, duplicates: list[int]) -> None:
     client.finish()
 
 
-def server_that_takes_twice(scene: Scene, number: int) -> Server:
+def server_that_handles_duplicate(scene: Scene, number: int) -> Server:
     """Return a new server, once an ordinary duplicate of this message has worked."""
     server = Server(scene)
     cause = duplicate_start_is_acked if number == START else duplicate_data_is_acked_once_saved

@@ -17,14 +17,14 @@ from labtools.grading.checks.lab01.protocol import (
     NAMES,
     new_name,
 )
-from labtools.grading.checks.lab01.server import server_that_takes_twice, upload
+from labtools.grading.checks.lab01.server import server_that_handles_duplicate, upload
 
 _check = partial(check, milestone=3, outcome=CORRUPT)
 _early = partial(_check, starts_early=True)  # for the longest
 _IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
 _LISTEN_TIME = 0.4  # s for an ack that need not come
-_SEVERAL = "two_clients_at_once"
-_STRANGERS = "data_without_a_session_is_survived"
+_TWO_CLIENTS_CHECK = "two_clients_at_once"
+_NO_SESSION_CHECK = "data_without_a_session_is_survived"
 
 
 @_early(points=3, requirement="R7", name="A session whose client is silent is abandoned")
@@ -33,10 +33,11 @@ def silent_session_is_abandoned(scene: Scene) -> None:
     server = Server(scene)
     client = FakeClient(server)
     client.send_up_to(MIDDLE)
-    server.outwait(ABANDON_AFTER)
+    server.pause_until_expiry(ABANDON_AFTER)
     _expect_abandoned(server, client, MIDDLE + 1)
     if not server.habits.has_one_session:
-        with relying_on(scene, _SEVERAL):  # The client of `outwait` has a session too.
+        # The client that `pause_until_expiry` has used has a session too.
+        with relying_on(scene, _TWO_CLIENTS_CHECK):
             FakeClient(server, name=client.file.name, udp=client.udp).finish()
 
 
@@ -46,7 +47,7 @@ def busy_server_abandons_sessions(scene: Scene) -> None:
     server = Server(scene)
     client = FakeClient(server)
     client.send(START)
-    server.outwait(ABANDON_AFTER, is_busy=True)
+    server.pause_until_expiry(ABANDON_AFTER, is_busy=True)
     _expect_abandoned(server, client, FIRST)
 
 
@@ -54,21 +55,21 @@ def _expect_abandoned(server: Server, client: FakeClient, awaited: int) -> None:
     client.file.expect_nothing_left()
     if not server.habits.has_one_session:
         _expect_no_session(server, client, awaited)
-    # This server acknowledges anyone's data, so only a saved file shows that it kept the session.
+    # This server acknowledges data from any address, so only a saved file shows a kept session.
     elif all(client.offer(number, _LISTEN_TIME) > number for number in range(awaited, LAST + 1)):
         client.file.arrives()
     client.file.expect_nothing_left()
 
 
 def _expect_no_session(server: Server, client: FakeClient, number: int) -> None:
-    """Fail at an ack that shows a session. A crash, or an ack for any stranger, belongs to R8."""
+    """Fail at an ack that shows a session. A crash, or an ack to any address, belongs to R8."""
     try:
         client.send_without_a_session(number, _LISTEN_TIME)
     except Failed:
         is_kept = bool(client.reply)
         if server.habits.has_one_session:
-            is_kept = client.is_acked(number) and not lacks(server.scene, _STRANGERS)
-        needs = [] if is_kept else [_STRANGERS]
+            is_kept = client.is_acked(number) and not lacks(server.scene, _NO_SESSION_CHECK)
+        needs = [] if is_kept else [_NO_SESSION_CHECK]
         with relying_on(server.scene, *needs):
             raise
 
@@ -93,7 +94,7 @@ def duplicate_start_ends_a_silence(scene: Scene) -> None:
 
 def _pause_around_a_duplicate(scene: Scene, number: int, duplicate_check: str) -> None:
     with relying_on(scene, duplicate_check):
-        server = server_that_takes_twice(scene, number)
+        server = server_that_handles_duplicate(scene, number)
     with if_demanded(scene, "A duplicate ends a silence too"), without_a_cap():
         _pause_twice(server, number, number)
 
@@ -129,32 +130,32 @@ def finished_session_is_kept(scene: Scene) -> None:
             if last != START:  # R4 has a check of its own for saving an empty file.
                 client.finish()
 
-    # The second counts from the end, however long the file took and whoever comes next.
+    # The 1 s counts from the last message, however long the file took and whichever client is next.
     empty = START, 0, 0.1, "empty_file_is_saved", "duplicate_start_is_acked"
-    rows = (LAST, 1.0, KEEP_FINISHED - 0.35), (FIRST, 0, 0, _SEVERAL), empty
+    rows = (LAST, 1.0, KEEP_FINISHED - 0.35), (FIRST, 0, 0, _TWO_CLIENTS_CHECK), empty
     server.each(rows, lambda row: scenario(*row), most_failures=1)
 
 
 @_check(points=2, requirement="R9", name="A finished session is removed")
 def finished_session_is_removed(scene: Scene) -> None:
     """A finished session is removed after 1 s."""
-    _outwait_the_end(Server(scene), is_busy=False)
+    _expect_removal_after_the_end(Server(scene), is_busy=False)
 
 
 @scenario_of(finished_session_is_removed)
 def removed_while_another_client_sends(scene: Scene) -> None:
-    with relying_on(scene, _SEVERAL, busy_server_abandons_sessions):
-        _outwait_the_end(Server(scene), is_busy=True)
+    with relying_on(scene, _TWO_CLIENTS_CHECK, busy_server_abandons_sessions):
+        _expect_removal_after_the_end(Server(scene), is_busy=True)
 
 
-def _outwait_the_end(server: Server, is_busy: bool) -> None:
+def _expect_removal_after_the_end(server: Server, is_busy: bool) -> None:
     client = FakeClient(server)
     client.send_up_to(LAST)
-    server.outwait(KEEP_FINISHED, is_busy)
+    server.pause_until_expiry(KEEP_FINISHED, is_busy)
     _expect_no_session(server, client, LAST)
     if not (is_busy or server.habits.has_one_session):
         client.finish()  # The file must outlast its session.
-        with relying_on(server.scene, _SEVERAL):
+        with relying_on(server.scene, _TWO_CLIENTS_CHECK):
             FakeClient(server, udp=client.udp).finish()
 
 
