@@ -74,7 +74,8 @@ def client_prints_all_results(scene: Scene) -> None:
 
 
 def _check_results_are_the_servers(server: Server, dialect: Dialect) -> None:
-    # A short run clears most clients. But its last line may be "Asking whether N is prime".
+    # A short run shows that most clients are right. It cannot show that one is wrong, since its
+    # last line may be "Asking whether N is prime".
     run = _run_with_another_number(server, dialect, cut_after=2)
     wait(lambda: _first_verdict(run) is not None, run.client)
     if not _first_verdict(run):
@@ -164,7 +165,7 @@ def _hang_up(scene: Scene) -> Program:
 
 
 def _warn_of_reading_to_the_end(scene: Scene) -> None:
-    """Answer as the starter's server does. The messages are the student's, so this is no demand."""
+    """Answer as the starter's server does. The student chooses the messages, so this only warns."""
     client, sock = client_connects(scene)
 
     def sends() -> bool:

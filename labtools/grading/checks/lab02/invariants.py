@@ -29,7 +29,7 @@ def answers_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
     """No reply is about another client's number, and a number has one verdict for all clients."""
     questions = history.of(Question)
     first: dict[int, Answer] = {}
-    out_of_step = set()  # clients with a reply that may have left a rest for the next one
+    out_of_step = set()  # clients with an unknown reply, whose rest may come with the next one
     for answer in history.of(Answer):
         client = answer.receiver
         shown = show_bytes(answer.reply)

@@ -31,7 +31,7 @@ _MOST_VISITS = 33  # clients of one kind, which are enough for any usual pool
 _RESETS = "reset after an answer"
 _RESETS_EARLY = "reset before the answer"
 _HALF_CLOSES = "close the sending side after an answer"
-_GOES = "close without a word"
+_CLOSES = "close without a word"
 
 
 @check(
@@ -70,7 +70,7 @@ def two_working_clients(scene: Scene) -> None:
         if runs[0].results() != runs[1].results():
             raise runs[0].failure("both get the same results", runs[1].client.tail())
         return
-    # What it says to each client alone is the measure, so a wrong test of primes does not count.
+    # Compare with the answers to a single client, so that a wrong test of primes does not count.
     lists = numbers[:30], numbers[30:]
     alone = dict(zip(numbers, server.ask(lists[0]) + server.ask(lists[1]), strict=True))
     scene.note_step("let two clients ask at the same time: first slowly, then at full speed")
@@ -99,7 +99,7 @@ def _threads(server: Program) -> int:
 
 
 def _pool_size(server: Program, most: int) -> int:
-    """Return no fewer than the server has workers, within a limit."""
+    """Return an upper bound on the number of workers, capped at `most`; 20 if it is unknown."""
     try:
         return min(_threads(server) or 20, most)
     except Unobservable:
@@ -142,7 +142,7 @@ def _visit(server: Server, way: str) -> None:
     if way == _HALF_CLOSES:
         client.half_close()
     else:
-        client.close(reset=way != _GOES)
+        client.close(reset=way != _CLOSES)
     if dialect and not is_answered:
         server.ask([number])
 
@@ -160,7 +160,7 @@ def lost_clients_cost_no_worker(scene: Scene) -> None:
     server = Server(scene)
     server.check_serves()
     count = _pool_size(server.program, _MOST_VISITS)
-    for way in scene.random.sample([_RESETS, _RESETS_EARLY, _HALF_CLOSES, _GOES], 4):
+    for way in scene.random.sample([_RESETS, _RESETS_EARLY, _HALF_CLOSES, _CLOSES], 4):
         try:
             for _ in range(count):
                 _visit(server, way)
