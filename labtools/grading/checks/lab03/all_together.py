@@ -9,12 +9,12 @@ from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, Habits
 from labtools.grading.checks.lab03.systems import Together, right_answer, working
 
-_EACH = 3  # commands of each client at the same time
-_UNHEARD = 5  # commands of one client, while nothing is typed in the other
+_PER_CLIENT = 3  # commands of each client at the same time
+_ONE_CLIENT_ONLY = 5  # commands of one client, while nothing is typed in the other
 
 
 class _Terse(Together):
-    """Programs whose gcd.py answers with the result alone, so that has to identify the command."""
+    """Programs whose gcd.py answers with the result alone, which must then identify the command."""
 
     def pattern(self, command: str) -> str:
         result = right_answer(command).split()[-1]
@@ -71,22 +71,22 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
 
 def _check_conversation(scene: Scene, workers: list[Role]) -> None:
     programs = _joined(scene, workers)
-    numbers = primes.easy(scene.random, 2 * _EACH + _UNHEARD)
+    numbers = primes.easy(scene.random, 2 * _PER_CLIENT + _ONE_CLIENT_ONLY)
     # Most are for gcd.py, since prime.py also answers the nudges.
-    takers = workers[:1] * 2 + workers[-1:] * (len(numbers) - 2)
-    takers = scene.random.sample(takers, len(takers))
+    assigned = workers[:1] * 2 + workers[-1:] * (len(numbers) - 2)
+    assigned = scene.random.sample(assigned, len(assigned))
     commands = [
-        _command(scene, worker, number) for number, worker in zip(numbers, takers, strict=True)
+        _command(scene, worker, number) for number, worker in zip(numbers, assigned, strict=True)
     ]
 
     def ask_all(client: int, own: list[str]) -> None:
         for command in own:
             programs.ask(command, client, nudge=NUDGE)
 
-    halves = commands[:_EACH], commands[_EACH : 2 * _EACH]
+    halves = commands[:_PER_CLIENT], commands[_PER_CLIENT : 2 * _PER_CLIENT]
     asks = [functools.partial(ask_all, client, half) for client, half in enumerate(halves)]
     scene.concurrently(*asks)
-    ask_all(0, commands[2 * _EACH :])
+    ask_all(0, commands[2 * _PER_CLIENT :])
     for client in reversed(programs.clients):
         _check_catches_up(programs, client, commands)
 

@@ -52,7 +52,7 @@ def _learn(scene: Scene, role: Role) -> Failed | None:
 
 
 def insist_on_who_binds(scene: Scene) -> None:
-    """Stop following a program that binds where it should connect, or the reverse."""
+    """Require that only the server binds: stop adapting to a program that does it the other way."""
     scene.known(Habits).reverses.clear()
 
 

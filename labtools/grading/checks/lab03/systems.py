@@ -1,4 +1,4 @@
-"""Lab 3: two ways to ask a submission, which give the checks the same verbs."""
+"""Lab 3: two ways to run a submission, `Bench` and `Together`, with the same methods."""
 
 import itertools
 import math
