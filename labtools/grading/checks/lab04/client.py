@@ -42,7 +42,7 @@ def _expect(client: Client, fact: Callable[[], object], expected: str) -> None:
 def _check_twice(
     scene: Scene, function: str, give: Callable[[Client, _T], None], first: _T, second: _T
 ) -> None:
-    """Give a client two commands. The second has an excuse only if it works in a new client."""
+    """Give a client two commands. Excuse a failure of the second only if it works in a new one."""
     client = Client(scene, function)
     give(client, first)
     try:
@@ -99,7 +99,8 @@ def _isprime(client: Client, numbers: list[int]) -> None:
         pieces = re.split(r"\\n|[\n,;]|(?<=prime) (?=\d)", client.output)
         printed = map(primes.verdict, pieces)
         got = verdicts(client.replies)
-        return bool(got) and all(verdict in printed for verdict in got)  # in this order
+        # Each `in` consumes the iterator, so the verdicts must come in this order.
+        return bool(got) and all(verdict in printed for verdict in got)
 
     client.command(f"isprime {' '.join(map(str, numbers))}")
     _expect(client, are_sent, f"the client sends the numbers {numbers}")

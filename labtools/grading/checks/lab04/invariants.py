@@ -6,7 +6,7 @@ from labtools.author import Call, History, NothingToJudge, Unsafe
 from labtools.grading.checks.lab04.messages import texts, values
 
 MIXED = "answers that are mixed up between clients"
-# No server comes upon one of the grader's random words by itself, forwards or backwards.
+# No server produces one of the grader's random words by chance, forwards or backwards.
 _WORD = re.compile(r"w\d+[a-z]{4}z")
 _VERDICT = re.compile(r"\D*(\d{4,}) is (?:not )?(?:a )?prime\D*")
 

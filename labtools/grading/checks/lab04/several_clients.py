@@ -108,7 +108,7 @@ def each_client_gets_its_own_answers(scene: Scene) -> None:
         items = primes.easy(scene.random, 32) if function == "isprime" else some_words(scene, 12)
         lists = [items[k::4] for k in range(4)]
         asks = [functools.partial(_ask, server, function, _LANES[k], lists[k]) for k in range(4)]
-        # What each client gets alone is the measure, so a wrong answer hides no mixed one.
+        # Compare with what each client gets alone, so that a wrong answer hides no mixed one.
         with setting_up(_CHECK_OF[function]):
             alone = [ask() for ask in asks]
         scene.note_step("let the four clients do the same at once")

@@ -85,7 +85,8 @@ class Client:
         self.relay = GrpcRelay(scene, port, target, "client", lane)
         self.program = CLIENT.start(scene, port)
         self.programs = [self.program, *others]
-        # Before the last command. A client may keep one stream open for all its commands.
+        # The calls that had ended before the last command, and how many messages and characters
+        # came before it. A client may keep one stream open for all its commands.
         self._ended: set[int] = set()
         self._requests = 0
         self._replies = 0
