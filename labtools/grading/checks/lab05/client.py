@@ -89,7 +89,7 @@ class Client:
         """Give a command to the client.
 
         Args:
-            is_right: what the check demands, so that no pause of the client cuts its time short.
+            is_right: what the check demands. Until that holds, a pause does not end the wait.
         """
         self.connect_to(relay)
         words = [self.quotes[:1] + key + self.quotes[1:], text] if command == "save" else [key]
@@ -213,5 +213,5 @@ def _needs_no_id(method: MethodDescriptor) -> bool:
 
 
 def call_past(scene: Scene, relay: GrpcRelay, method: MethodDescriptor, *values: object) -> Call:
-    """Call the program behind a relay, as the grader."""
+    """Call the program behind a relay directly, as the grader."""
     return Client(scene, GRADER).call(relay, method, fill(method.input_type, values))

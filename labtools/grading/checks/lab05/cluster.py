@@ -17,7 +17,7 @@ from labtools.grading.checks.lab05.topology import Topology
 M = 5
 DEREGISTER = "(de|un)regist|^leave$"  # in the name of that RPC
 _REGISTRY = 0  # its place among the programs
-_LETTERS = "bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ"  # They make no word of an answer.
+_LETTERS = "bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ"  # No vowels, so no key spells a word.
 _JOIN_TIME = 3.0  # s for a node that listens to be in the ring
 _POLL_TIME = 11.0  # s; some ask for their finger table every 10 s
 LEAVE_TIME = _POLL_TIME  # Some nodes wait for the thread that polls.
@@ -71,9 +71,9 @@ class Cluster:
         self.client = Client(scene)
         self.is_orderly = True  # so far, the task has promised that no key is lost
         self.was_late = False  # The others could hear of the last new node before its first call.
-        self._patience = _POLL_TIME
+        self._poll_timeout = _POLL_TIME
         self._changed = time.perf_counter()
-        self._waited_out = 0.0  # when a wait for the polls of all nodes last ended without them
+        self._timed_out_at = 0.0  # when a wait for the polls of all nodes last timed out
         self._fakes: dict[int, author.GrpcPeer] = {}  # by port
         self.port = port or self.scene.new_port()
         self._all = author.Cluster(scene, "node", 0, start=self._start, swaps_ports=True)
@@ -250,7 +250,7 @@ class Cluster:
         self._changed = time.perf_counter()
 
     def drop(self, node: Node, began: float) -> str:
-        """Finish a leave, if need be by force, and wait until all know; return what was amiss."""
+        """Finish a leave, if need be by force, and wait until all know; return what went wrong."""
         fault = ""
         if node.program.running:
             fault = f"it did not end\n{node.program.tail()}"
@@ -296,7 +296,7 @@ class Cluster:
             return node.has_learned(since) or not node.program.running
 
         if not self._await_polls(nodes or self.nodes, has_asked):
-            self._patience = _ROUND_TIME  # they ask only for a lookup, or never
+            self._poll_timeout = _ROUND_TIME  # they ask only for a lookup, or never
         # Nothing but its next poll shows that a node has read a reply.
         if sure and all(node.program.running and node.polls(since) for node in self.nodes):
             self._await_polls(self.nodes, has_learned)
@@ -304,7 +304,7 @@ class Cluster:
             wait(lambda: not nodes and self.is_steady(), timeout=0.1)
 
     def _await_polls(self, nodes: list[Node], is_done: Callable[[Node], bool]) -> bool:
-        """Wait for all nodes. A late one gets a get_info, since some ask only for such a cause."""
+        """Wait for all nodes. A late one gets a get_info, since some poll only on a request."""
         wait(lambda: all(map(is_done, nodes)), timeout=_LATE_POLL)
         if "get_info" in self.scene.known(Habits).direct:
             for node in nodes:
@@ -317,13 +317,13 @@ class Cluster:
             self._require_answers(nodes)
             return False
 
-        are_done = wait(have_all, timeout=self._patience - _LATE_POLL)
+        are_done = wait(have_all, timeout=self._poll_timeout - _LATE_POLL)
         if not are_done and nodes is self.nodes:
-            self._waited_out = time.perf_counter()
+            self._timed_out_at = time.perf_counter()
         return bool(are_done)
 
     def overdue_call(self, nodes: list[Node], seconds: float = ANSWER_TIME) -> Call | None:
-        """Return a call of these nodes for which the registry has owed the answer so long."""
+        """Return a call of these nodes that the registry has not answered within `seconds`."""
         for node in nodes:
             for call in node.back.calls[::-1]:
                 if call.replies:
@@ -350,5 +350,5 @@ class Cluster:
     def is_steady(self) -> bool:
         """Tell whether all nodes run, and know of the last join or leave, or do not ask for it."""
         have_learned = all(node.has_learned(self._changed) for node in self.nodes)
-        is_over = have_learned or self._waited_out > self._changed
+        is_over = have_learned or self._timed_out_at > self._changed
         return is_over and all(node.program.running for node in self.nodes)

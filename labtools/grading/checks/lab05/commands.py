@@ -136,7 +136,7 @@ def _lists_the_reply(nodes: list[Node], result: Result) -> bool:
 def client_prints_the_results(scene: Scene) -> None:
     """Each command calls the connected node, and prints the owner's id or the failure."""
     ring = _ring(scene)
-    k = ring.topology.plainest()
+    k = ring.topology.ordinary_id()
     key = ring.key_at(k)
     owner = ring.node(ring.topology.successor(k))
     commands: dict[str, str] = {}  # by RPC

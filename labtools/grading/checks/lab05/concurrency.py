@@ -18,10 +18,10 @@ def contradictions(answers: list[Answer]) -> Iterator[tuple[str, str, bool]]:
         if not _is_possible(of_key, FOREVER):
             wrong = next(answer for answer in of_key if not _is_possible(of_key, answer.returned))
             expected = f"the answers about the key {key} are those of one dictionary"
-            yield expected, _story(wrong, of_key), all(answer.is_proof for answer in of_key)
+            yield expected, _describe(wrong, of_key), all(answer.is_proof for answer in of_key)
 
 
-def _story(wrong: Answer, answers: list[Answer]) -> str:
+def _describe(wrong: Answer, answers: list[Answer]) -> str:
     """Return an impossible answer in words, with the last writes that began before it came."""
     before = [
         answer for answer in answers if answer is not wrong and answer.called < wrong.returned

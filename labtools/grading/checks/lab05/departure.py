@@ -22,7 +22,7 @@ class Departure:
     began: float
 
     def is_silent(self, calls: list[Call], now: float) -> bool:
-        """Tell whether the node has deregistered, and seems to have told all that it will."""
+        """Tell whether the node has deregistered, and seems to have sent its last notice."""
         deregistration = self._deregistration(calls)
         if not deregistration:
             return False

@@ -58,8 +58,8 @@ class Driver:
         """Tell whether this ring is as good as a new one of that size."""
         cluster = self._cluster
         is_sound = cluster.is_orderly and all(node.program.running for node in cluster.nodes)
-        is_spent = self._has_shrunk or self.has_hung
-        return (cluster.m, len(cluster.nodes)) == (m, count) and is_sound and not is_spent
+        is_used_up = self._has_shrunk or self.has_hung
+        return (cluster.m, len(cluster.nodes)) == (m, count) and is_sound and not is_used_up
 
     def ask(self, step: Ask) -> Answer:
         return self._requests.ask(step)
@@ -119,15 +119,15 @@ class Driver:
             cluster.leave(node)
             fault = cluster.drop(node, began)
             return replace(self._handoff(keys, before, began), fault=fault)
-        answers, is_untold = self._leave_with_probes(node, probe)
+        answers, lacks_notice = self._leave_with_probes(node, probe)
         fault = cluster.drop(node, began)
         for answer in answers:  # Load can be the cause only if a call was late.
             answer.is_certain &= cluster.is_orderly and not self.had_a_timeout()
         change = self._handoff(keys, before, began)
-        return replace(change, answers=answers, is_untold=is_untold, fault=fault)
+        return replace(change, answers=answers, lacks_notice=lacks_notice, fault=fault)
 
     def _leave_with_probes(self, node: Node, probe: Ask) -> tuple[list[Answer], bool]:
-        """Let a node leave; return the probe's answers, and whether its node was left untold.
+        """Let a node leave; return the probe's answers, and whether its node got no notice.
 
         The probe comes when the node has ended. A node that ends late gives its neighbour the time
         to poll, so a further probe comes as soon as the node has deregistered and fallen silent.
@@ -157,8 +157,8 @@ class Driver:
         calls = history.of(Call)
         answers = [answer for answer in early if not departure.has_gone_on(calls, answer)]
         # A hop shows that the calls between these nodes do pass the relays.
-        is_untold = len(last.route) > 1 and not departure.has_reached_neighbour(calls)
-        return [*answers, last], is_untold
+        lacks_notice = len(last.route) > 1 and not departure.has_reached_neighbour(calls)
+        return [*answers, last], lacks_notice
 
     def _handoff(self, keys: list[Key], before: Topology, began: float) -> Change:
         """Wait for the keys that move, for which the task sets no time; read their texts."""
@@ -173,9 +173,9 @@ class Driver:
         wait(lambda: all(map(is_there, moved)), timeout=_FETCH_TIME, every=1)
         if not moved or self.read == "get":
             return Change(moved)
-        heir = cluster.node(ring.successor(moved[0].id)).lane
-        now = traffic.received(cluster.calls_between_nodes(began), heir)
-        ever = traffic.received(cluster.calls_between_nodes(0), heir)
+        new_owner = cluster.node(ring.successor(moved[0].id)).lane
+        now = traffic.received(cluster.calls_between_nodes(began), new_owner)
+        ever = traffic.received(cluster.calls_between_nodes(0), new_owner)
         texts = traffic.carried_texts(now, ever, requests.words, requests.stored)
         return Change(moved, {key: texts[key] for key in moved if key in texts})
 

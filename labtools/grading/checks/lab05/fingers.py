@@ -70,7 +70,7 @@ def lookup_takes_the_farthest_finger(scene: Scene) -> None:
     if "finger_tables_are_right" not in scene._dropped:  # Otherwise no node need show its table.
         with setting_up("finger_tables_are_right"):
             ring.judge_tables(model.judge_fingers)
-    for k in dict.fromkeys([topology.plainest(), *map(topology.middle, ring.nodes)]):
+    for k in dict.fromkeys([topology.ordinary_id(), *map(topology.middle, ring.nodes)]):
         with setting_up("save_goes_to_the_owner"):
             key = ring.key(k)
             saved = ring.save(key)

@@ -32,7 +32,7 @@ def _require_handoffs(ring: Ring, changes: list[Change]) -> None:
     """A scenario passes only if keys have moved in it, and their texts were seen."""
     moved = [key for change in changes for key in change.moved]
     with ring.judging():
-        require(moved, "keys are saved and found, so that some can move", ring.slip)
+        require(moved, "keys are saved and found, so that some can move", ring.last_failure)
     if ring.read != "get" and not any(change.texts for change in changes):
         raise Unobservable("the keys move, but no handoff shows their texts; the RPC get would")
 
@@ -68,17 +68,17 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
     ring = Ring(scene, nodes=2)
     ring.fill()
     with setting_up():
-        require(ring.entries, "keys are saved and found", ring.slip)
+        require(ring.entries, "keys are saved and found", ring.last_failure)
     with setting_up("keys_move_to_a_node_that_joins"):
         moved = ring.join().moved
         ring.judge_keys(moved)
     with setting_up("save_goes_to_the_owner"):
-        require(moved, "keys with the new node's ids are saved and found", ring.slip)
+        require(moved, "keys with the new node's ids are saved and found", ring.last_failure)
     with relying_on(scene, _REMOVES), setting_up(_REMOVES):
         for key in moved:
             ring.judge("remove", key)
             ring.judge_gone("find", key)
-    ring.leave(ring.nodes[-1])  # A copy that the successor has kept shows when the arc goes back.
+    ring.leave(ring.nodes[-1])  # The successor owns the ids again, so a copy that it kept shows.
     for key in moved:
         ring.judge_gone("find", key)
 
@@ -144,7 +144,7 @@ def keys_survive_changes_under_load(scene: Scene) -> None:
         ring.is_orderly = False  # A request may go round the ring until an arc has arrived.
         work = functools.partial(_work, scene, Requests(ring), done)
         users = [functools.partial(work, node.id) for node in ring.nodes]
-        scene.concurrently(functools.partial(_come_and_go, ring, done), *users)
+        scene.concurrently(functools.partial(_join_and_leave, ring, done), *users)
     except Failed as failed:
         failed.certain = True  # it gives no points, so it is not worth another try
         raise
@@ -174,7 +174,7 @@ def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) ->
     require(last[0].success, f"{read} {last[0].key}: True", last[0].words)
 
 
-def _come_and_go(ring: Cluster, done: threading.Event) -> None:
+def _join_and_leave(ring: Cluster, done: threading.Event) -> None:
     def is_handoff(call: Call) -> bool:
         return ring.is_between_nodes(call) and any(call.sender == node.lane for node in new)
 

@@ -111,7 +111,7 @@ def judge_notice(gone: int, neighbour: int, change: Change) -> None:
     """R14: a node that leaves tells its neighbours, and does not leave that to their polls."""
     expected = f"node {gone} tells its neighbour, node {neighbour}, that it leaves"
     seen = f"node {neighbour} got no call, so it learns of the leave only by asking the registry"
-    require(not change.is_untold, expected, seen)
+    require(not change.lacks_notice, expected, seen)
 
 
 def judge_bypass(gone: int, answer: Answer) -> None:
@@ -124,10 +124,10 @@ def judge_bypass(gone: int, answer: Answer) -> None:
 
 def judge_concurrent(fault: str, answers: list[Answer]) -> None:
     """R11 for concurrent clients. Only a lost call may fail a request."""
-    for expected, story, is_proof in contradictions(answers):
+    for expected, seen, is_proof in contradictions(answers):
         if is_proof:
-            raise Unsafe(expected, story, harm=IMPOSSIBLE_ANSWERS)
-        raise Failed(expected, story)
+            raise Unsafe(expected, seen, harm=IMPOSSIBLE_ANSWERS)
+        raise Failed(expected, seen)
     for answer in answers:
         if answer.success is None and fault not in LOSSES:
             expected = f"{command(answer)}: an answer, while other clients work too"

@@ -13,7 +13,9 @@ from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.steps import Answer, Ask, Key
 
 _TIMEOUT = 0.9  # s after which a False may mean that a node has given up on a call
-_TROUBLE = r"(?i)unavail|unreach|deadline|time.?out|timed out|connect|rpc|busy|ready|retry|again"
+_TRANSIENT_ERROR = (
+    r"(?i)unavail|unreach|deadline|time.?out|timed out|connect|rpc|busy|ready|retry|again"
+)
 
 
 class Requests:
@@ -25,13 +27,14 @@ class Requests:
         self.words: dict[Key, str] = {}
         self.stored: dict[Key, list[str]] = {}  # the texts of its saves, the accepted one first
         self.has_hung = False
-        # By lane, also those that have left, which one may do before the first request.
+        # By lane. Nodes that have left stay here, and one may leave before the first request.
         self._nodes: dict[str, Node] = {node.lane: node for node in cluster.nodes}
         self._in_flight: list[tuple[float, str]] = []
-        self._told: dict[str, set[int]] = defaultdict(set)  # ports that lookups gave to each lane
-        cluster.scene.network.lose(self._is_circling, "a request that goes in circles is dropped")
+        # The ports that lookups have given to each lane.
+        self._looked_up: dict[str, set[int]] = defaultdict(set)
+        cluster.scene.network.lose(self._is_looping, "a request that goes in circles is dropped")
 
-    def _is_circling(self, call: Call) -> bool:
+    def _is_looping(self, call: Call) -> bool:
         """Tell whether a hop is taken a third time. A loop would take up all threads of a ring."""
         cluster = self._cluster
         request = call.request
@@ -90,19 +93,21 @@ class Requests:
         among = [call for call in calls if call.sender in nodes and call.receiver in nodes]
         hops = [call for call in among if call.request and is_about(call.request, answer.key)]
         for call in calls:
-            self._told[call.sender] |= ports_in(call.replies)
+            self._looked_up[call.sender] |= ports_in(call.replies)
         route = traffic.route_of(hops, self._cluster.node(answer.step.node).lane)
         answer.route = tuple(nodes[lane].id for lane in route)
-        chosen = (hop for hop in hops if nodes[hop.receiver].port not in self._told[hop.sender])
+        chosen = (
+            hop for hop in hops if nodes[hop.receiver].port not in self._looked_up[hop.sender]
+        )
         answer.hops = tuple((nodes[hop.sender].id, nodes[hop.receiver].id) for hop in chosen)
         answer.has_hidden_route = bool(among) and not hops
         if answer.success is False:
             wait(lambda: all(call.done for call in calls), timeout=_TIMEOUT)
             has_failed = any(not (call.returned or is_refusal(call)) for call in calls)
             without_keys = re.sub(r"(?i)\b[^\Waeiou]{8}\b", "", answer.words)
-            is_troubled = re.search(_TROUBLE, without_keys)
+            is_transient = re.search(_TRANSIENT_ERROR, without_keys)
             is_slow = answer.returned - answer.called > _TIMEOUT
-            answer.is_doubtful = bool(has_failed or is_troubled or is_slow)
+            answer.is_doubtful = bool(has_failed or is_transient or is_slow)
 
 
 def _in_words(result: Result) -> str:

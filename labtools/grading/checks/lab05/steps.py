@@ -76,5 +76,5 @@ class Change:
     # The text with which each came to that owner, where the handoff could be read.
     texts: dict[Key, str] = field(default_factory=dict)
     answers: list[Answer] = field(default_factory=list)  # to requests right after a leave
-    is_untold: bool = False  # Only its polls can have told the asked node of the leave.
+    lacks_notice: bool = False  # Only its polls can have told the asked node of the leave.
     fault: str = ""  # why a leave had to be finished by force

@@ -28,7 +28,7 @@ class _Step:
 
 
 class Ring:
-    """A settled ring of so many nodes. In a batch, that of the check before serves if it fits."""
+    """A stable ring of so many nodes. A batch reuses the previous check's ring if it fits."""
 
     def __init__(self, scene: Scene, nodes: int, m: int = M) -> None:
         drivers = scene.known(list[Driver])
@@ -41,10 +41,10 @@ class Ring:
         self._driver = drivers[-1]
         self.read = self._driver.read  # the command that tells most about a key
         self.entries: dict[Key, Entry] = {}
-        self.slip = "none"  # the last wrong answer that `fill` has passed over
-        self._keeps_one = False  # A node has refused a second key of an id.
+        self.last_failure = "none"  # the last wrong answer that `fill` has ignored
+        self._keeps_one_key_per_id = False  # A node has refused a second key of an id.
         ids = ", ".join(map(str, self.nodes))
-        self._story = [_Step(f"start a registry with m={m}, and the nodes {ids}", span)]
+        self._steps = [_Step(f"start a registry with m={m}, and the nodes {ids}", span)]
         scene.trace.clear()
 
     @property
@@ -71,8 +71,8 @@ class Ring:
         ring = self.topology
         keys = self._driver.keys
         if k is None:
-            widest_arc = ring.arc(ring.successor(ring.plainest()))
-            inner = widest_arc[1:-1] or [ring.plainest()]
+            widest_arc = ring.arc(ring.successor(ring.ordinary_id()))
+            inner = widest_arc[1:-1] or [ring.ordinary_id()]
             used = [key.id for key in keys]
             k = min(inner, key=used.count)
         keys.append(Key(k, len(keys)))
@@ -85,27 +85,27 @@ class Ring:
             yield
         except Failed as failed:
             k = answer.step.key.id if answer else None
-            story = self._story_up_to(answer)
-            own = [step for step in story if step.answer and step.answer.step.key.id == k]
+            steps = self._steps_up_to(answer)
+            own = [step for step in steps if step.answer and step.answer.step.key.id == k]
             own = own[:1] + own[-_LAST_REQUESTS:]
-            shown = [step for step in story if not step.answer or step in own]
+            shown = [step for step in steps if not step.answer or step in own]
             failed.steps = [step.words for step in shown]
             failed.spans = {number: step.span for number, step in enumerate(shown, 1) if step.span}
             failed.picture = wording.picture(self.topology, answer) if answer else None
             raise
 
-    def _story_up_to(self, answer: Answer | None) -> list[_Step]:
+    def _steps_up_to(self, answer: Answer | None) -> list[_Step]:
         """Leave out the steps after an answer, since a report marks the last step as wrong."""
-        for number, step in enumerate(self._story, 1):
+        for number, step in enumerate(self._steps, 1):
             if answer and step.answer is answer:
-                return self._story[:number]
-        return self._story
+                return self._steps[:number]
+        return self._steps
 
     @contextlib.contextmanager
     def _step(self, words: str) -> Iterator[_Step]:
         with self.judging(), self._scene.steps.unlisted() as span:
             step = _Step(words, span)
-            self._story.append(step)
+            self._steps.append(step)
             yield step
 
     # Keys
@@ -115,7 +115,7 @@ class Ring:
         with self._scene.steps.unlisted() as span:
             node = self.owner(key) if at is None else at
             answer = self._driver.ask(Ask(command, key, node))
-        self._story.append(_Step(wording.told(answer), span, answer))
+        self._steps.append(_Step(wording.told(answer), span, answer))
         return answer
 
     def judge(self, command: str, key: Key, at: int | None = None) -> Answer:
@@ -135,7 +135,7 @@ class Ring:
         """A removed key may get the same answer as one that was never saved, right or wrong."""
         if not self._driver.has_hung:
             unsaved = self.ask(command, self.key(key.id), at)
-            self._story.pop()
+            self._steps.pop()
             answer = self.ask(command, key, at)
             if answer.success != unsaved.success:
                 self._judged(answer)
@@ -155,12 +155,12 @@ class Ring:
 
     def save(self, key: Key, at: int | None = None) -> Answer:
         """Judge a save, but make room for it in a node that keeps only one key of an id."""
-        if self._keeps_one:
+        if self._keeps_one_key_per_id:
             self._free(key.id)
         answer = self.ask("save", key, at)
-        if answer.success is False and not self._keeps_one and self._free(key.id):
-            self._keeps_one = True
-            self._story.pop()
+        if answer.success is False and not self._keeps_one_key_per_id and self._free(key.id):
+            self._keeps_one_key_per_id = True
+            self._steps.pop()
             answer = self.ask("save", key, at)
         return self._judged(answer)
 
@@ -185,7 +185,7 @@ class Ring:
         ring = self.topology
         held = [key.id for key in self.entries]
         misses = 0
-        ids = sorted(range(ring.size), key=lambda k: ring.distance(ring.plainest(), k))
+        ids = sorted(range(ring.size), key=lambda k: ring.distance(ring.ordinary_id(), k))
         for count, k in itertools.product(range(per_id), ids):
             if held.count(k) > count or misses >= _MOST_MISSES or self._driver.has_hung:
                 continue
@@ -198,7 +198,7 @@ class Ring:
                 for key in keys:
                     self.judge(self.read, key)
             except Failed as failed:
-                self.slip = f"{failed.expected}; but: {failed.seen}"
+                self.last_failure = f"{failed.expected}; but: {failed.seen}"
                 misses += 1
 
     def example(self) -> tuple[Key, int]:
@@ -207,11 +207,11 @@ class Ring:
 
     @contextlib.contextmanager
     def in_the_example(self) -> Iterator[None]:
-        """Take steps of the task's example, whose proven failure caps the lab."""
+        """Mark steps of the task's example. A proven failure in them caps the lab."""
         try:
             yield
         except Failed as failed:
-            last = self._story[-1].answer
+            last = self._steps[-1].answer
             assert last
             is_proven = last.has_raised or (last.is_proof and (last.has_flag or last.has_looped))
             is_unfinished = failure("", "", *self._scene.programs).certain
@@ -236,7 +236,7 @@ class Ring:
                 table = self._driver.table(node)
                 step.words += f" -> {table.words}"
                 rule(self.topology, table)
-            self._story.pop()
+            self._steps.pop()
 
     def join(self) -> Change:
         """Start a node, and wait until all know of it."""

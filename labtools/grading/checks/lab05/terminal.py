@@ -12,7 +12,7 @@ from labtools.author import Call, GrpcRelay, Program, Scene, wait
 
 _START_TIME = 2.0  # s from a banner until the client reads its first command
 _QUIET_TIME = 0.2  # s without output or calls, after which an answer is complete
-_LAST_CHANCE = 1.0  # s for a missing answer, which another thread of the client may still print
+_GRACE_TIME = 1.0  # s for a missing answer, which another thread of the client may still print
 
 
 @dataclass
@@ -106,7 +106,7 @@ class Terminal:
                 is_ready = has_text(printed) and (has_prompt or command in self._without_call)
             if is_answered:
                 return is_reading or (quiet_time > _QUIET_TIME and not self._shows_reading)
-            return is_ready and quiet_time > (_QUIET_TIME if is_wanted else _LAST_CHANCE)
+            return is_ready and quiet_time > (_QUIET_TIME if is_wanted else _GRACE_TIME)
 
         if relay:
             relay.loses_request = note_request  # It loses none, but runs before a call goes on.

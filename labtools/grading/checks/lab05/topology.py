@@ -39,7 +39,7 @@ class Topology(NamedTuple):
         arc = self.arc(node)
         return arc[(len(arc) - 1) // 2]
 
-    def plainest(self) -> int:
+    def ordinary_id(self) -> int:
         """Return an id far from the ends of its arc and from the wrap, where few faults show."""
         widest = max(self.nodes, key=lambda node: (0 not in self.arc(node), len(self.arc(node))))
         return self.middle(widest)
