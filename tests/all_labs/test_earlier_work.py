@@ -1,6 +1,7 @@
 """What students and teachers made with the course of an earlier release keeps its marks."""
 
 import json
+import re
 import shutil
 
 import pytest
@@ -77,8 +78,10 @@ def test_a_teacher_s_variation_gives_its_solution_the_same_mark(release, tmp_pat
     assert labs("author", "new", lab, "--example", "raft", cwd=unpacked(release)).returncode == 0
     for path in lab / "checks.py", lab / "solution/node.py":  # Its own timeouts take minutes.
         source = path.read_text()
-        assert "(2, 4), 0.5" in source
-        path.write_text(source.replace("(2, 4), 0.5", "(0.4, 0.8), 0.1"))
+        # Up to 1.7.0, the election timeout and the heartbeat are on one line.
+        source, count = re.subn(r"(?s)= \(2, 4\)(.*?)0\.5", r"= (0.4, 0.8)\g<1>0.1", source)
+        assert count == 1
+        path.write_text(source)
     done = labs("check", lab, lab / "solution")
     assert score(done) == (100, 100), done.stdout
 

@@ -59,7 +59,8 @@ def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
 def test_a_released_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
     with closing(Disk(unpack(name, tmp_path), 0, MEMBERS)) as disk:
         before = disk.load()
-        old, end = before.snapshot, before.snapshot.index + len(before.log)
+        old = before.snapshot
+        end = old.index + len(before.log)
         assert old.sessions[7] > 200 and len(old.values) == 30
         new = Snapshot(old.index, old.term, dict.fromkeys(old.values, "new"), old.sessions)
         disk.save(unsaved(first=end + 1, compacted=new))
@@ -70,23 +71,23 @@ def test_a_released_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
 def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
     cluster = start(3, "--data-dir", unpack("format1", tmp_path / "data"))
     cluster.write("new", "1")
-    for n, server in enumerate(cluster.servers):
-        wait_until(lambda n=n: cluster.value(n, "new"))
-        assert server.lines[1] == f"I am a follower. Term: {printed('format1', n)[0]}"
-        assert ({key: cluster.value(n, key) for key in VALUES}, server.err) == (VALUES, "")
+    for node_id, server in enumerate(cluster.servers):
+        wait_until(lambda node_id=node_id: cluster.value(node_id, "new"))
+        assert server.lines[1] == f"I am a follower. Term: {printed('format1', node_id)[0]}"
+        assert ({key: cluster.value(node_id, key) for key in VALUES}, server.err) == (VALUES, "")
 
 
 @pytest.mark.parametrize("name", ["format4", "format5", "format6"])
 def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, name, tmp_path):
-    for n in range(3):
-        unpack(f"{name}/{n}", tmp_path / "data")
+    for node_id in range(3):
+        unpack(f"{name}/{node_id}", tmp_path / "data")
     cluster = start(3, "--data-dir", tmp_path / "data")
     cluster.write("new", "1")
-    for n, server in enumerate(cluster.servers):
-        wait_until(lambda n=n: cluster.value(n, "new"))
-        assert server.lines[1] == f"I am a follower. Term: {printed(name, n)[0]}"
-        assert {key: cluster.value(n, key) for key in LATER_VALUES} == LATER_VALUES
-        assert (cluster.value(n, "lock"), server.err) == (None, "")
+    for node_id, server in enumerate(cluster.servers):
+        wait_until(lambda node_id=node_id: cluster.value(node_id, "new"))
+        assert server.lines[1] == f"I am a follower. Term: {printed(name, node_id)[0]}"
+        assert {key: cluster.value(node_id, key) for key in LATER_VALUES} == LATER_VALUES
+        assert (cluster.value(node_id, "lock"), server.err) == (None, "")
     cluster.write("lock", "b")  # Swaps that were applied again would now have other results.
     swap(cluster, client=8)
     swap(cluster, client=9)
@@ -145,7 +146,8 @@ def test_kill_9_at_each_statement_of_the_migration_loses_nothing(name, tmp_path)
     for count in itertools.count(1):
         directory = unpack(name, tmp_path / str(count))
         command = [sys.executable, "-c", KILLED_START, directory, str(count)]
-        if not (status := subprocess.run(command, cwd=ROOT / "lab06_raft").returncode):
+        status = subprocess.run(command, cwd=ROOT / "lab06_raft").returncode
+        if not status:
             break
         assert status == -signal.SIGKILL
         copy = shutil.copytree(directory, tmp_path / f"copy {count}")  # A look repairs the file.

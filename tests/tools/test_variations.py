@@ -78,7 +78,9 @@ def raft(tmp_path):
     """Return the example, with shorter timeouts that are still not those of lab 6."""
     assert main(["author", "new", str(tmp_path / "election"), "--example", "raft"]) == 0
     for name in "checks.py", "solution/node.py":
-        change(tmp_path / "election" / name, "(2, 4), 0.5", "(0.4, 0.8), 0.1")
+        path = tmp_path / "election" / name
+        change(path, "ELECTION_TIMEOUT = (2, 4)", "ELECTION_TIMEOUT = (0.4, 0.8)")
+        change(path, "HEARTBEAT = 0.5", "HEARTBEAT = 0.1")
     return tmp_path / "election"
 
 
