@@ -24,7 +24,8 @@ from labtools.grading import reports, submissions
 from labtools.grading.commands import cli
 from labtools.grading.common.files import Unusable, work_files
 from labtools.grading.common.results import LOST, NO_BUILD, UNOBSERVED, LabResult, Result
-from labtools.grading.engine.grade import Grader, Options
+from labtools.grading.engine.grade import Grader
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import tasks

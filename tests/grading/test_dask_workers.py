@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT, plain_folder
 from labtools.common.ports import free_port
 from labtools.common.processes import spawning
-from labtools.grading.engine.grade import Options
+from labtools.grading.engine.options import Options
 from labtools.grading.submissions import Unusable, pack
 from labtools.grading.term.basis import edition
 from tests.grading.scripted import ScriptedMachine, scores

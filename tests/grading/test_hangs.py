@@ -12,7 +12,8 @@ from labtools.grading.checks.habits import unless_dead
 from labtools.grading.commands import check_lab
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Job, Outcome
-from labtools.grading.engine.grade import Grader, Options
+from labtools.grading.engine.grade import Grader
+from labtools.grading.engine.options import Options
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.reports import console
 from tests.grading import test_own_lines

@@ -6,7 +6,8 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.engine.grade import Grader, Options
+from labtools.grading.engine.grade import Grader
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.reports import gradescope, review, words
 from labtools.grading.reports.marks import Sheet

@@ -11,7 +11,7 @@ from labtools.catalog import ROOT
 from labtools.grading.common import results
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.engine import grade
+from labtools.grading.engine.tries import concluded
 from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.reports import words
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
@@ -115,14 +115,14 @@ def test_a_violation_of_a_rule_that_is_not_in_the_rubric_is_a_remark():
 
 
 def test_no_retry_forgives_a_violation():
-    outcome = grade.concluded(replace(OK), [replace(BREAKS, status="failed", delayed=True)])
+    outcome = concluded(replace(OK), [replace(BREAKS, status="failed", delayed=True)])
     assert list(outcome.violations) == ["rule"]
 
 
 @pytest.mark.parametrize("last, final", [("failed", "failed"), ("unjudged", "passed")])
 def test_only_a_certain_failure_takes_back_a_pass_that_was_in_doubt(last, final):
     doubtful = replace(OK, delayed=True)
-    assert grade.concluded(replace(OK, status=last, certain=True), [doubtful]).status == final
+    assert concluded(replace(OK, status=last, certain=True), [doubtful]).status == final
 
 
 def test_tenths_add_up():

@@ -71,6 +71,12 @@ def test_a_failure_that_may_come_from_load_is_judged_again_alone(outcomes, statu
     assert len({job.seed for job in machine.jobs["a"]}) == 1
 
 
+def test_a_program_of_1_2_0_can_still_set_the_number_of_tries(monkeypatch):
+    monkeypatch.setattr("labtools.grading.grade.TRIES", 1)
+    [result] = graded(ScriptedMachine(a=[UNDELAYED]), row("a")).results
+    assert (result.status, result.tries) == ("failed", 1)
+
+
 @pytest.mark.parametrize("certain", [False, True])
 @pytest.mark.parametrize("milestone, status", [(2, "passed"), (4, "failed"), (5, "failed")])
 def test_a_try_that_ends_in_the_gap_of_a_later_milestone_is_repeated(milestone, status, certain):

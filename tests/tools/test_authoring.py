@@ -15,7 +15,7 @@ from labtools.catalog import ROOT
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.common.files import Unusable
-from labtools.grading.engine.grade import Options
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import find, pack
 from tests.support.edits import change

@@ -16,7 +16,7 @@ from labtools.course.starter import starter
 from labtools.grading import sandbox
 from labtools.grading.common.files import Unusable
 from labtools.grading.common.jobs import BUILD, Job
-from labtools.grading.engine.grade import Options
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known, recipes
 from labtools.grading.runner import building, judge
 from labtools.grading.submissions import find, pack

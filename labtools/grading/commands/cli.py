@@ -20,7 +20,7 @@ from labtools.catalog import HAS_SOLUTIONS, PACKAGE, LabId, label
 from labtools.common import system
 from labtools.grading.commands import lab_folders
 from labtools.grading.common.editions import parse_edition
-from labtools.grading.engine.grade import Options
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.reports.console import wrap
 from labtools.grading.runner.machine import Machine

@@ -23,7 +23,8 @@ from distributed import Client, Future, Security
 
 from labtools.grading.commands.cli import LATE, installed
 from labtools.grading.common.results import LabResult
-from labtools.grading.engine.grade import Grader, Options, unjudged
+from labtools.grading.engine.grade import Grader, unjudged
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Unusable, pack

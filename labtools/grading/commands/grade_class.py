@@ -23,7 +23,8 @@ from labtools.grading import reports, submissions
 from labtools.grading.commands import check_lab, cli, regrading
 from labtools.grading.commands.cli import parse_path
 from labtools.grading.common.results import LabResult
-from labtools.grading.engine.grade import Grader, Options
+from labtools.grading.engine.grade import Grader
+from labtools.grading.engine.options import Options
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages

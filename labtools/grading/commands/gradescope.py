@@ -17,7 +17,8 @@ from labtools.catalog import REQUIRED, LabId
 from labtools.grading import reports
 from labtools.grading.commands import cli
 from labtools.grading.common.results import LabResult
-from labtools.grading.engine.grade import Grader, Listener, unjudged
+from labtools.grading.engine.grade import Grader, unjudged
+from labtools.grading.engine.listener import Listener
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.runner import budget
 from labtools.grading.submissions import Unusable

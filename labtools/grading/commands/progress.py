@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 
 from labtools.grading.common.jobs import GATE
 from labtools.grading.common.results import LOST, LabResult, Result
-from labtools.grading.engine.grade import Listener
+from labtools.grading.engine.listener import Listener
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import console
 from labtools.grading.runner.machine import Machine

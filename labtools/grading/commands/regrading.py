@@ -12,7 +12,7 @@ from pathlib import Path
 
 from labtools.catalog import LabId
 from labtools.grading.commands import cli
-from labtools.grading.engine.grade import Options
+from labtools.grading.engine.options import Options
 from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import basis
 from labtools.grading.term.record import Run, Work

@@ -8,7 +8,7 @@ from labtools import __version__
 from labtools.catalog import PACKAGE, LabId
 from labtools.grading.common.files import work_files
 from labtools.grading.common.results import Test
-from labtools.grading.engine.grade import Options
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import digest
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading.common.results import NOT_FOUND, LabResult, Result, Test
-from labtools.grading.engine.grade import Options
+from labtools.grading.engine.options import Options
 from labtools.grading.reports.words import number
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.exports import MOODLE, Receipt

@@ -10,7 +10,8 @@ from labtools.catalog import OPTIONAL, REQUIRED, LabId, label
 from labtools.grading import submissions
 from labtools.grading.common.files import LITTER, encoding_of, is_library, work_files
 from labtools.grading.common.results import LabResult
-from labtools.grading.engine.grade import Options, seed_of
+from labtools.grading.engine.grade import seed_of
+from labtools.grading.engine.options import Options
 from labtools.grading.loader import known, languages
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark

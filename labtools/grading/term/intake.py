@@ -6,7 +6,8 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading import submissions
-from labtools.grading.engine.grade import Options, unjudged
+from labtools.grading.engine.grade import unjudged
+from labtools.grading.engine.options import Options
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.exports import MOODLE

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from labtools.catalog import OPTIONAL, REQUIRED, label, parse_lab
 from labtools.grading import reports, submissions
-from labtools.grading.engine import grade
+from labtools.grading.engine import grade, tries
 from labtools.grading.reports.words import status
 from labtools.grading.runner.machine import Machine
 from tests.grading.zoo import specimens
@@ -91,7 +91,7 @@ def repeat_command(specimen: Specimen, args: argparse.Namespace) -> str:
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     if args.once:
-        grade.TRIES = 1
+        tries.TRIES = 1
     rubric = submissions.read_rubric(submissions.DEFAULT_RUBRIC)
     missed = []
     with Machine(args.jobs) as machine, ThreadPoolExecutor(machine.budget.most) as executor:
