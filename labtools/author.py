@@ -22,7 +22,6 @@ from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import Lab, Signs, Variation, check, scenario_of
 from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
 from labtools.grading.harness.network import Fault
-from labtools.grading.harness.patience import failure, wait, wait_for
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
 from labtools.grading.harness.ports import listening_ports
 from labtools.grading.harness.program import HOST, Program
@@ -41,6 +40,7 @@ from labtools.grading.harness.verdicts import (
     expect,
     require,
 )
+from labtools.grading.harness.waits import failure, wait, wait_for
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer

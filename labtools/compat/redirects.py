@@ -132,6 +132,7 @@ _MOVED = {
     "grading.gradescope": "grading.commands.gradescope",
     "grading.harness.grpc_relay": "LONGEST_CALL=compat.single_names:LONGEST_CALL",
     "grading.harness.models": "compat.walks.models",
+    "grading.harness.patience": "grading.harness.waits",
     "grading.harness.shrinking": "compat.walks.shrinking",
     "grading.harness.trace": "grading.common.trace",
     "grading.harness.walks": "compat.walks.walk",

@@ -177,7 +177,7 @@ def empty_scene(seed=0):
         is_in_doubt=False,
         counts=collections.Counter(),
         stop_programs=lambda: None,
-        _goes_on_after=lambda failure: None,
+        _on_row_failure=lambda failure: None,
         with_exceptions=lambda seen: seen,
     )
 

@@ -115,10 +115,10 @@ def test_only_a_process_that_still_wants_a_processor_is_starved(monkeypatch):
     command = [sys.executable, "-c", "input()\nwhile True: pass"]
     with subprocess.Popen(command, stdin=subprocess.PIPE) as child:
         try:
-            wait_until(lambda: not measured.starve([child.pid]))
+            wait_until(lambda: not measured.may_explain_a_timeout([child.pid]))
             child.stdin.write(b"\n")
             child.stdin.flush()
-            wait_until(lambda: measured.starve([child.pid]))
+            wait_until(lambda: measured.may_explain_a_timeout([child.pid]))
         finally:
             child.kill()
 

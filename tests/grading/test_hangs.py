@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from labtools.catalog import plain_folder
-from labtools.grading.checks.habits import unless_dead
+from labtools.grading.checks.habits import unless_failed_before
 from labtools.grading.commands import check_lab
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Job, Outcome
@@ -210,7 +210,7 @@ def test_a_batch_takes_a_dead_set_up_once():
     scene.known = lambda kind: known
     for size in 6, 6, 1:
         scene.tried.clear()
-        with pytest.raises(Failed), unless_dead(scene, size):
+        with pytest.raises(Failed), unless_failed_before(scene, size):
             taken.append(size)
             scene.tried.append(f"start {size}")
             raise Failed("a ring", "none")

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.author import Failed, Unobservable
 from labtools.grading.common.jobs import Job
-from labtools.grading.harness import patience, ports, program
+from labtools.grading.harness import ports, program, waits
 from labtools.grading.runner import judge
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
@@ -21,7 +21,7 @@ def job(tmp_path):
 
 @pytest.fixture
 def scene(scene, monkeypatch):
-    for module in (program, patience):
+    for module in (program, waits):
         monkeypatch.setattr(module, "GRACE_TIME", 0)
     return scene
 
@@ -71,7 +71,7 @@ def test_a_wait_ends_when_an_exception_has_ended_a_thread(scene, limits):
     server = start(scene, "server", source)
     server.type("")
     with pytest.raises(Failed) as failure:
-        patience.wait(lambda: False, server, expected="an answer", **limits)
+        waits.wait(lambda: False, server, expected="an answer", **limits)
     assert server.running and "ZeroDivisionError" in failure.value.seen
 
 
@@ -86,7 +86,7 @@ def test_a_wait_goes_on_after_an_exception_that_the_program_has_caught(scene):
     scene.exceptions_are_final = True
     source = "import time, traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n"
     server = start(scene, "server", source + "time.sleep(1.5); print('done'); input()")
-    assert patience.wait(lambda: "done" in server.out, server, timeout=NEVER)
+    assert waits.wait(lambda: "done" in server.out, server, timeout=NEVER)
 
 
 def test_an_answer_is_complete_when_the_client_reads_again(scene, monkeypatch):

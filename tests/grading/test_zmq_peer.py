@@ -7,7 +7,7 @@ import zmq
 
 from labtools.author import Failed, wait
 from labtools.grading.checks.lab03 import peers as lab3
-from labtools.grading.harness import patience
+from labtools.grading.harness import waits
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
@@ -22,7 +22,7 @@ either_way = pytest.mark.parametrize("binds", [True, False], ids=["binds", "conn
 
 @pytest.fixture(autouse=True)
 def no_grace_time(monkeypatch):
-    monkeypatch.setattr(patience, "GRACE_TIME", 0)
+    monkeypatch.setattr(waits, "GRACE_TIME", 0)
 
 
 def start(scene, kind, verb, port, source):

@@ -110,7 +110,7 @@ def test_status_fails_for_two_leaders_of_one_term():
     judge = raft_client._status._judge
     member = raft_client._status.ServerStatus(0, "")
     replies = [messages.StatusReply(state=state) for state in (first, second)]
-    assert [judge(member, reply, first).is_level for reply in replies] == [True, False]
+    assert [judge(member, reply, first).is_caught_up for reply in replies] == [True, False]
 
 
 def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster):

@@ -47,6 +47,6 @@ def test_the_library_works_with_a_watched_cluster(watch):
         assert swapped == [1, 0, 1, 1]
         assert cluster.list() == {"city": ""}
         assert [cluster.delete("city"), cluster.delete("city")] == [True, False]
-        wait_until(lambda: all(server.is_level for server in cluster.status()))
+        wait_until(lambda: all(server.is_caught_up for server in cluster.status()))
     run.shows("rows", "Delete")
     assert not run.text("findings")

@@ -192,7 +192,7 @@ def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
     try:
         trial(scene)
     except Failed as failed:
-        scene._goes_on_after(failed)
+        scene._on_row_failure(failed)
         return failed
     finally:
         for program in scene.programs[before:]:
@@ -208,7 +208,7 @@ def forget(scene: Scene) -> None:
 
 
 @contextlib.contextmanager
-def unless_dead(scene: Scene, *kind: object) -> Iterator[None]:
+def unless_failed_before(scene: Scene, *kind: object) -> Iterator[None]:
     """Run a set-up. If one of its kind has failed in this batch, raise that failure at once."""
     dead = scene.known(dict[object, tuple[Failed, list[str]]])
     if kind in dead:

@@ -74,15 +74,15 @@ def gaps_due(seen: str, milestone: int) -> list[int]:
     return [gap for gap in map(int, GAP.findall(seen)) if not milestone or gap <= milestone]
 
 
-def apart(seen: str) -> tuple[str, str]:
+def split_off_output(seen: str) -> tuple[str, str]:
     """Return what was seen in a check's own words, and the output of programs that follows."""
     own, *output = _OUTPUT.split(seen, maxsplit=1)
     return own.rstrip("\n"), "".join(output)
 
 
-def in_short(seen: str, failure: Failure) -> str:
+def summary_of(seen: str, failure: Failure) -> str:
     """Return a check's own words; without any, the exception or the first program's last lines."""
-    own, output = apart(seen)
+    own, output = split_off_output(seen)
     if own or not output:
         return own
     title, *rest = output.split("\n")

@@ -1,6 +1,6 @@
 """Whether a report may say that a busy machine can have caused a failure. That changes no mark."""
 
-from labtools.grading.common.failures import Failure, Kind, apart
+from labtools.grading.common.failures import Failure, Kind, split_off_output
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.harness.tracebacks import OF_LOAD
 
@@ -21,7 +21,7 @@ def a_delay_explains(tries: list[Outcome]) -> bool:
 
 def _finding(outcome: Outcome) -> tuple[str, str]:
     """Return what a try has expected and seen, without the programs' output."""
-    seen, _output = apart(outcome.seen)
+    seen, _output = split_off_output(outcome.seen)
     return outcome.expected, seen
 
 

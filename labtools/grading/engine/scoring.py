@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
-from labtools.grading.common.failures import Kind, in_short
+from labtools.grading.common.failures import Kind, summary_of
 from labtools.grading.common.jobs import WALK, Outcome, outline
 from labtools.grading.common.results import IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
 from labtools.grading.harness.lab import Check
@@ -194,7 +194,7 @@ def _is_gap(run: Outcome | Result) -> bool:
 
 
 def _in_words(outcome: Outcome) -> str:
-    seen = " ".join(in_short(outcome.seen, outcome.failure).split())
+    seen = " ".join(summary_of(outcome.seen, outcome.failure).split())
     return f"Expected: {outcome.expected}. Seen: {seen}"
 
 

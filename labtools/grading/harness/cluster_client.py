@@ -17,11 +17,11 @@ from labtools.grading.harness.linearizability import (
     can_be_ordered,
     conflicting,
 )
-from labtools.grading.harness.patience import failure
 from labtools.grading.harness.program import HOST
 from labtools.grading.harness.protos import show, status_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import Failed, Unsafe
+from labtools.grading.harness.waits import failure
 
 _TRY_TIME = 3.0  # s for one reply
 _PAUSE = 0.05  # s before a retry

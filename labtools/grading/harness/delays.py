@@ -50,14 +50,14 @@ class Delays:
         waited = max((_waited(pid) - self._before.get(pid, 0) for pid in pids), default=0)
         return too_much(self._lateness(), waited, time.monotonic() - self._begun)
 
-    def starve(self, pids: list[int]) -> bool:
+    def may_explain_a_timeout(self, pids: list[int]) -> bool:
         """Tell whether the delays are long enough to explain an answer that has timed out.
 
         A process that only had a slow start, and now sleeps, has had time for all its work.
         """
         if self._lateness() > STALL:
             return True
-        return self.matter(pids) and any(map(_wants_a_processor, pids))
+        return self.matter(pids) and any(map(_is_runnable, pids))
 
 
 def too_much(late: float, waited: float, seconds: float) -> bool:
@@ -75,7 +75,7 @@ def _waited(pid: int) -> float:
     return longest / 1e9
 
 
-def _wants_a_processor(pid: int) -> bool:
+def _is_runnable(pid: int) -> bool:
     """Tell whether a thread of this process is runnable. This works only on Linux."""
     for path in Path(f"/proc/{pid}/task").glob("*/stat"):
         with contextlib.suppress(OSError):  # The thread has ended.

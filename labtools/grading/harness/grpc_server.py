@@ -10,10 +10,10 @@ from google.protobuf.message import Message
 
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.calls import Caller
-from labtools.grading.harness.patience import failure
 from labtools.grading.harness.program import ANSWER_TIME, GRACE_TIME, HOST, Program, Stage
 from labtools.grading.harness.protos import Services, fill, show, status_of
 from labtools.grading.harness.verdicts import Failed
+from labtools.grading.harness.waits import failure
 
 
 class GrpcServer:

@@ -147,7 +147,7 @@ def _freeze_report(scene: Scene, failed: Failed) -> Failed:
     failed.trace = trace_of(scene, failed)
     failed.seen = scene.with_exceptions(failed.seen)
     failed.steps, failed.spans = steps_of(scene, failed)
-    scene._goes_on_after(failed)
+    scene._on_row_failure(failed)
     return failed
 
 

@@ -23,11 +23,11 @@ from labtools.grading.harness import commands, ports, tested
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.network import Network
-from labtools.grading.harness.patience import wait, wait_for
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
 from labtools.grading.harness.protos import Services
 from labtools.grading.harness.steps import Steps
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, require
+from labtools.grading.harness.waits import wait, wait_for
 from labtools.grading.sandbox.plain import Sandbox, copy_work
 
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
@@ -110,7 +110,7 @@ class Scene(contextlib.ExitStack):
         self.is_in_doubt = False  # The check has seen so little that a pass is worth another try.
         self.exceptions_are_final = False  # as the lab says
         # A table calls this before the programs of a failed row go on; see runner/leads.py.
-        self._goes_on_after: Callable[[Failed], None] = lambda failure: None
+        self._on_row_failure: Callable[[Failed], None] = lambda failure: None
         self.trace = Trace()
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._report_fault)
@@ -434,7 +434,7 @@ class Scene(contextlib.ExitStack):
         """Return the given timeout, or with --attach a week, so that a debugger can stop."""
         return 7 * 24 * 3600 if self.is_attached else seconds
 
-    def _waits_on(self) -> bool:
+    def _keeps_waiting(self) -> bool:
         """Tell whether a `wait` continues after its timeout, as it may with --attach."""
         return False
 

@@ -7,8 +7,8 @@ import struct
 import sys
 
 from labtools.grading.common.trace import GRADER, show_bytes
-from labtools.grading.harness.patience import failure, wait
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
+from labtools.grading.harness.waits import failure, wait
 
 
 class TcpPeer:

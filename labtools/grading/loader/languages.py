@@ -7,7 +7,7 @@ __all__ = ["C_FAMILY", "OPEN_GAP", "head", "is_compiled", "is_text", "is_untouch
 
 C_FAMILY = ".c", ".cc", ".cpp", ".cxx", ".h", ".hpp"
 _GAP_MESSAGE = (
-    '"NotImplementedError: milestone {}'  # as Python does, so that results.GAP finds each
+    '"NotImplementedError: milestone {}'  # as Python does, so that failures.GAP finds each
 )
 OPEN_GAP = {  # the statement that stands for a gap in a starter, by a file's ending
     ".py": 'raise NotImplementedError("milestone {}")',

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from textwrap import indent
 
 from labtools.catalog import label
-from labtools.grading.common.failures import Failure, Kind, apart, gaps_due, in_short
+from labtools.grading.common.failures import Failure, Kind, gaps_due, split_off_output, summary_of
 from labtools.grading.common.jobs import WALK
 from labtools.grading.common.results import (
     BUSY,
@@ -135,13 +135,13 @@ def seen(result: Result) -> str:
 
 def seen_apart(result: Result) -> tuple[str, str]:
     """Return what was seen in the check's own words, and the output of programs that follows."""
-    return apart(seen(result))
+    return split_off_output(seen(result))
 
 
 def cause(text: str) -> str:
     """Return one line on what was seen in a failure of which there is only the text."""
     _, _, what_was_seen = text.rpartition("\nSeen: ")
-    account = in_short(what_was_seen, Failure())
+    account = summary_of(what_was_seen, Failure())
     return shorten(" ".join(account.split()), _WIDTH)
 
 
@@ -217,7 +217,7 @@ def told(result: Result) -> str:
     """Return what was seen, in a few lines."""
     failure = result.failure
     own, output = seen_apart(result)
-    lines = in_short(seen(result), failure).split("\n")[:_LINES]
+    lines = summary_of(seen(result), failure).split("\n")[:_LINES]
     text = "\n".join(line if len(line) < _WIDTH else f"{line[:_WIDTH]}..." for line in lines)
     if failure.error and failure.stacks:  # The stack trace ends with the exception.
         return text if own else "an exception"

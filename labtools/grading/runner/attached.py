@@ -18,10 +18,10 @@ import psutil
 
 from labtools.grading.common.jobs import Job, Outcome
 from labtools.grading.harness import ports
-from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import ANSWER_TIME, Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import Spoiled, Unobservable, require
+from labtools.grading.harness.waits import wait
 from labtools.grading.runner import judge
 from labtools.grading.sandbox.plain import Sandbox, family, kill_all
 
@@ -144,7 +144,7 @@ class _Scene(Scene):
             while os.read(0, 1024):  # A thread that waits in sys.stdin would break Python's exit.
                 self._pressed_enter = self._has_asked
 
-    def _waits_on(self) -> bool:
+    def _keeps_waiting(self) -> bool:
         """Tell whether to keep waiting after a timeout.
 
         The student decides, since a server that hangs looks like one at a breakpoint.

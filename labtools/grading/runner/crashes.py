@@ -3,8 +3,8 @@
 from labtools.grading.common.failures import GAP, Kind
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.common.results import UNOBSERVED
-from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
+from labtools.grading.harness.waits import wait
 from labtools.grading.runner.building import NOT_RUNNABLE
 
 __all__ = ["explain"]

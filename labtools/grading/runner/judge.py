@@ -182,7 +182,7 @@ def _add_circumstances(outcome: Outcome, scene: Scene, job: Job, delays: Delays)
     """Add to a failure what may have caused it: load, exceptions, open gaps, ports or protoc."""
     pids = [program.pid for program in scene.programs if program.running]
     is_late = delays.matter(pids)
-    outcome.starved = delays.starve(pids)
+    outcome.starved = delays.may_explain_a_timeout(pids)
     has_raised = any(program.has_own_error for program in scene.programs)
     outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
     outcome.delayed &= is_late and not has_raised

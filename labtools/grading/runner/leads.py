@@ -4,7 +4,7 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from labtools.grading.common.failures import Failure, Kind, apart
+from labtools.grading.common.failures import Failure, Kind, split_off_output
 from labtools.grading.common.jobs import GATE, Job, Outcome, outline
 from labtools.grading.harness.scenarios import steps_of
 from labtools.grading.harness.scene import Scene
@@ -62,7 +62,7 @@ class Leads:
             file = scene.enter_context(python.add_probe("tracer", scene.sandbox.environment))
             rpcs = {method.name for method in scene.services.methods}
             self._log = LineLog(file, sources, rpcs)
-        scene._goes_on_after = self._go_on_after
+        scene._on_row_failure = self._go_on_after
 
     def add(self) -> None:
         """Give the outcomes their leads. That comes last, so it cannot change a verdict."""
@@ -123,7 +123,7 @@ class Leads:
         steps, spans = steps_of(self._scene, failure)
         step = step_at(crash.time, spans)
         # If the check has its own words for what it has seen, the mark stays at their step.
-        own_words, _output = apart(failure.seen)
+        own_words, _output = split_off_output(failure.seen)
         if not own_words:
             found.wrong_step = step
         marked = failure._labtools_notes.wrong_step or found.wrong_step or len(steps)

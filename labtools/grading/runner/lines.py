@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from labtools.grading.common.failures import Excerpt, apart
+from labtools.grading.common.failures import Excerpt, split_off_output
 from labtools.grading.harness.calls import Call
 from labtools.grading.harness.scenarios import steps_of
 from labtools.grading.harness.scene import Scene
@@ -281,7 +281,7 @@ def _of_messages(failure: Failed, span: Span, scene: Scene, log: LineLog) -> lis
     events = (event for record in failure.evidence for event in record.events)
     ended = max((scene.trace._begun + event.time for event in events), default=span.ended)
     roles = {program.lane: program.role for program in scene.programs if not program.stopped}
-    _own_words, output = apart(failure.seen)
+    _own_words, output = split_off_output(failure.seen)
     starts = list[Row]()
     for lane in roles or list(log.lanes):
         latest = before(log.lanes[lane], ended)

@@ -19,10 +19,10 @@ import psutil
 
 from labtools.grading.common.failures import Excerpt
 from labtools.grading.harness.calls import Call
-from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.tracebacks import OF_LOAD, Traceback
+from labtools.grading.harness.waits import wait
 from labtools.grading.runner.source import Sources, Statement
 from labtools.grading.sandbox import python
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from labtools.author import Failed, Scene, Span, Unsafe, failure, require, setting_up
-from labtools.grading.checks.habits import unless_dead
+from labtools.grading.checks.habits import unless_failed_before
 from labtools.grading.checks.lab05 import model, wording
 from labtools.grading.checks.lab05.cluster import M
 from labtools.grading.checks.lab05.driver import Driver
@@ -35,7 +35,7 @@ class Ring:
         span = None
         if not drivers or not drivers[-1].fits(m, nodes):
             scene.stop_programs()
-            with scene.steps.unlisted() as span, unless_dead(scene, m, nodes):
+            with scene.steps.unlisted() as span, unless_failed_before(scene, m, nodes):
                 drivers.append(Driver(scene, m, nodes))
         self._scene = scene
         self._driver = drivers[-1]

@@ -89,8 +89,8 @@ class Server:
             yield "it repeats its vote", True, self
             yield "it has voted already", False, self
         else:
-            whom = "itself" if self.voted_for == ME else f"server {self.voted_for}"
-            yield f"it has voted for {whom} in this term", False, self
+            candidate = "itself" if self.voted_for == ME else f"server {self.voted_for}"
+            yield f"it has voted for {candidate} in this term", False, self
 
     def append_entries(self, request: AppendEntries) -> Iterator[tuple[str, bool, Self]]:
         """Answer the leader of the server's term (R5)."""

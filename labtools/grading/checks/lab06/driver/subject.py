@@ -290,9 +290,9 @@ class Subject:
         answer = self.ask(GET_LEADER)
         if answer.error or answer.leader != known:
             self.check_timer(answer._replace(term=None), is_wrong=True)
-            whom = "no server" if known is None else f"the id and the address of server {known}"
+            leader = "no server" if known is None else f"the id and the address of server {known}"
             named = "no server" if answer.leader is None else f"server {answer.leader}"
-            expected = f"GetLeader returns {whom}: {why}"
+            expected = f"GetLeader returns {leader}: {why}"
             seen = answer.error or f"it names {named}"
             is_certain = not (answer.leader == ME or self.peers.has_stalled)
             raise self.wrong(expected, seen, certain=is_certain)

@@ -22,7 +22,7 @@ from labtools.author import (
     setting_up,
     wait,
 )
-from labtools.grading.checks.habits import unless_dead
+from labtools.grading.checks.habits import unless_failed_before
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.driver.store import pair
@@ -138,7 +138,7 @@ class Store(Servers):
         """Return the cluster of the check before in this batch, unless that has failed."""
         stores = scene.known(list[Store])
         if not stores or not stores[-1].cluster.alive:
-            with unless_dead(scene):
+            with unless_failed_before(scene):
                 stores.append(Store(scene))
         return stores[-1]
 

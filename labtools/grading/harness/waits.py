@@ -79,7 +79,7 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
     while not (value := fact()):
         now = time.monotonic()
         is_late = now > begun + busy or idle <= 0
-        if now > deadline or (is_late and not (attached_scene and attached_scene._waits_on())):
+        if now > deadline or (is_late and not (attached_scene and attached_scene._keeps_waiting())):
             if expected:
                 raise failure(expected, "", *programs)
             return None
