@@ -1,6 +1,7 @@
 """From the tries of a test to its points, and the order in which tests get their turn."""
 
 import contextlib
+import importlib
 import threading
 
 import pytest
@@ -10,7 +11,7 @@ from labtools.common.waiting import wait_until
 from labtools.grading import submissions
 from labtools.grading.common import results, trace
 from labtools.grading.common.jobs import Findings, Outcome
-from labtools.grading.engine import grade
+from labtools.grading.engine import grade, tries
 from labtools.grading.reports.words import first_step
 from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
@@ -72,7 +73,8 @@ def test_a_failure_that_may_come_from_load_is_judged_again_alone(outcomes, statu
 
 
 def test_a_program_of_1_2_0_can_still_set_the_number_of_tries(monkeypatch):
-    monkeypatch.setattr("labtools.grading.grade.TRIES", 1)
+    monkeypatch.setattr(tries, "TRIES", tries.TRIES)  # so that the value is restored afterwards
+    importlib.import_module("labtools.grading.grade").TRIES = 1
     [result] = graded(ScriptedMachine(a=[UNDELAYED]), row("a")).results
     assert (result.status, result.tries) == ("failed", 1)
 

@@ -17,7 +17,7 @@ V1_5 = "8452a99"
 # It prints the format's number, and then all that the record and results.json store.
 STORED = """
 import dataclasses, typing
-from labtools.grading.engine.options import Options
+from labtools.grading.engine.grade import Options
 from labtools.grading.term import basis, record
 
 def shape(kind):
