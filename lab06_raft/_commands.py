@@ -95,6 +95,11 @@ def version_of(entry: AnyEntry) -> int:
     return VERSIONS[type(entry)]
 
 
+def has_result(entry: AnyEntry) -> bool:
+    """Tell whether the client is told what `apply` has returned for an entry."""
+    return VERSIONS[type(entry)] > 0
+
+
 def sizes_of(entry: AnyEntry) -> list[int]:
     """Return the bytes in each text of an entry: its key, its value, and any others."""
     sizes = [len(entry.key.encode()), len(entry.value.encode())]

@@ -7,6 +7,8 @@ which says that server 2 has version 3. There are two kinds of list:
     list        a bare id means       example       read as
     upgraded    at least version 1    "0 2 2:3"     {0: 1, 2: 3}
     older       version 0             "0 2:1"       {0: 0, 2: 1}
+
+An AppendEntries has both lists. A reply has the first, with its sender, in `others_upgraded`.
 """
 
 import re
@@ -22,7 +24,7 @@ def upgraded_words(versions: Mapping[int, int]) -> frozenset[Word]:
     words: list[Word] = []
     for server, version in versions.items():
         if version >= 1:
-            words.append(server)  # also beside the next word, which some releases skip
+            words.append(server)  # also for a later version, since 1.5.0 and 1.6.0 read only this
         if version >= 2:
             words.append(f"{server}:{version}")
     return frozenset(words)

@@ -7,13 +7,15 @@ A command is refused until every server is known to have the version that it nee
 keeps the versions of its peers, in `replica.peer_versions`, and saves them: as the next leader it
 must know them also for a server that is down by then. It learns them by three rules:
 
-  1. With every AppendEntries and every reply, a server sends all versions that it knows.
-  2. A server may be downgraded, so a version may fall. But it falls only on a first-hand report:
-     from that server itself, or from a leader that it is answering now.
-  3. Any other report is second-hand and may be out of date. It can only raise a version.
+  1. A server sends all versions that it knows: as the leader with each AppendEntries, and as a
+     follower with each reply to the leader.
+  2. A server may be downgraded, so a version may fall. But it falls only on a first-hand report.
+     That comes from the server itself, or from the leader while that server answers its calls.
+  3. Any other report is second-hand and may be out of date, so it can only raise a version. The
+     leader ignores it altogether for a server that has answered in this term.
 
-A follower that is downgraded after a command was accepted gets a snapshot in place of the entries
-that it cannot apply, see `Replica.applicable_at`.
+A follower may be downgraded after a command was accepted. `Replica.applicable_at` then holds back
+the entries that it cannot apply, and once they are committed the leader sends it a snapshot.
 
 Here versions are a mapping from a server's id to a number. _version_words.py converts it to the
 form that messages and the disk have.
@@ -45,7 +47,9 @@ class Versions:
         """Return why the cluster cannot take these commands; "" if it can, or has no leader."""
         needed = max(version_of(entry) for entry in entries)
         lacking = [peer for peer in self._raft.peers if self._version_of(peer) < needed]
-        if not lacking or self._raft.leader_id is None:
+        if not lacking:
+            return ""
+        if self._raft.leader_id is None:  # Nothing can be appended now; a later leader checks.
             return ""
         # A server that is down may have been upgraded, so only a running one is surely too old.
         running = self._answering_followers() if self._raft.leadership else self._reported_by_leader
@@ -63,7 +67,7 @@ class Versions:
     def older_followers(self) -> dict[int, int]:
         """Return what a leader reports first-hand: its answering followers that are older (rule 2).
 
-        The others have at least the leader's version, so there is nothing to lower for them.
+        The others can apply every command that this leader knows.
         """
         answering = self._answering_followers()
         return {peer: version for peer, version in answering.items() if version < OWN_VERSION}
@@ -87,14 +91,11 @@ class Versions:
         self._learn(first_hand, second_hand=known)
 
     def learn_from_follower(self, follower: int, version: int, known: Mapping[int, int]) -> None:
-        """Take what a reply has brought: the follower's own version, and its `known`.
-
-        About a server that has answered it in this term, the leader knows better than the follower.
-        """
+        """Take what a reply has brought: the follower's own version, and its `known`."""
         second_hand = {}
         if self._raft.leadership:
             for peer, state in self._raft.leadership.followers.items():
-                if not state.answered_round:
+                if not state.answered_round:  # rule 3: it has not answered in this term
                     second_hand[peer] = known.get(peer, 0)
         self._learn({follower: version}, second_hand)
 
@@ -105,7 +106,7 @@ class Versions:
                 version = first_hand[peer]  # rule 2
             else:
                 version = max(self._version_of(peer), second_hand.get(peer, 0))  # rule 3
-            if version > 0:  # The disk has no form for 0, which is the same as unknown.
+            if version > 0:  # 0 is the same as unknown, so that learning it needs no save.
                 versions[peer] = version
         self._replica.peer_versions = versions
 

@@ -55,7 +55,7 @@ class Peer:
         large = grpc.aio.insecure_channel(rpc.target(address), options=LARGE_OPTIONS)
         self.is_muted = False  # while this server is suspended, no further part goes out
         self.slowdown = 1.0  # of this server: it stretches the calls' timeouts, see node.py
-        # node.py sets the first two, which go with each AppendEntries, and reads the next two.
+        # Versions: node.py sets all_* for each AppendEntries, and reads is_upgraded, its_upgraded.
         self.all_upgraded = self.all_older = frozenset()
         self.is_upgraded, self.its_upgraded, self.its_directories = False, "", ""  # as it replies
         self._pace = Pace()

@@ -126,9 +126,9 @@ class Replica:
         """Return the entries, which begin at the index `first`, as far as a peer can apply them."""
         version = self.peer_versions.get(peer, 0)
         if first == 1:
-            # An older server may have replaced the peer since its last reply. From 1.7.0 on, it
-            # refuses a command that it does not know. An earlier one would apply it wrongly, but it
-            # starts with an empty log, and so accepts only entries that begin at index 1.
+            # The peer may have been downgraded since its last reply. Release 1.7.0 and later refuse
+            # a command that they do not know, but releases before it would apply one wrongly. Those
+            # cannot open today's files, so they start empty, and take only entries from index 1 on.
             version = 0
         if version >= OWN_VERSION:
             return entries

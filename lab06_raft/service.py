@@ -6,7 +6,7 @@ import secrets
 from collections.abc import AsyncIterator, Iterator, Sequence
 
 import protocol
-from _commands import AnyEntry, Entry, SwapEntry, UnknownCommand, name_of, sizes_of, version_of
+from _commands import AnyEntry, Entry, SwapEntry, UnknownCommand, has_result, name_of, sizes_of
 from _contract import MAX_COMMAND, MAX_RESULTS, NEEDS_LATER, PAGE_SIZE, THIS_ONE
 from _encoding import decode
 from lines import Printer
@@ -97,7 +97,7 @@ class RaftServicer(PeerServicer):
 
     async def _write_one(self, request: Message, entry: AnyEntry, context: Context) -> Message:
         """Answer a request with one command, which a follower passes on to the leader."""
-        if version_of(entry) and not request.client_id:  # Only a session keeps a result.
+        if has_result(entry) and not request.client_id:  # Only a session keeps a result.
             request.client_id = secrets.randbits(62) + 1
             request.sequence = 1
         entry = entry._replace(client_id=request.client_id, sequence=request.sequence)
@@ -105,7 +105,7 @@ class RaftServicer(PeerServicer):
         if entry.client_id and entry.sequence < 1:
             reason = "the commands of a session are numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        if not version_of(entry) or self._result(entry) is None:
+        if not has_result(entry) or self._result(entry) is None:
             refusal = self.node.versions.refusal
             await self.node.waiting.until(lambda: not refusal([entry]), _UPGRADE_TIMEOUT)
             if reason := refusal([entry]):
@@ -130,7 +130,7 @@ class RaftServicer(PeerServicer):
         if not self.raft.leadership:
             self._log(entries, False, context)
             return messages.SetValsReply()
-        with_result = [entry for entry in entries if version_of(entry)]
+        with_result = [entry for entry in entries if has_result(entry)]
         is_new = any(self._result(entry) is None for entry in with_result)
         reason = self.node.versions.refusal(with_result) if is_new else ""
         if reason:
@@ -177,7 +177,7 @@ class RaftServicer(PeerServicer):
     def _reply(self, entry: AnyEntry, place: protocol.Place | None) -> Message:
         """Return the reply to a single command, which is done if it has a place."""
         fields = place._asdict() if place else {}
-        if not version_of(entry):
+        if not has_result(entry):
             return messages.SetValReply(success=bool(place), **fields)
         result = self._result(entry) if place else None
         return messages.CompareAndSetReply(success=result is not None, swapped=result, **fields)
