@@ -77,7 +77,7 @@ class Outcome:
     trace: list[Event] = field(default_factory=list)
     seconds: float = 0.0
     certain: bool = False  # another try would end the same way
-    delayed: bool = False  # the programs had to wait for a processor
+    delayed: bool = False  # timing may have caused this result; see engine/tries.py
     starved: bool = field(default=False, kw_only=True)  # so long that an answer could time out
     under_load: bool = field(default=False, kw_only=True)  # of processes outside the grader
     error: str = ""  # the traceback of a fault of the grader

@@ -267,8 +267,8 @@ class Grader:
         check = known.get(test.lab).checks.get(test.test)
         scenarios = Scenarios(check, job.milestone)
 
-        def is_retry_pointless(failure: Outcome) -> bool:
-            return scenarios.has_failed or self._is_retry_pointless(tally, test, failure)
+        def is_retry_pointless(outcome: Outcome) -> bool:
+            return scenarios.has_failed or self._is_retry_pointless(tally, test, outcome)
 
         def run(number: int) -> None:
             add = functools.partial(scenarios.add, number)
@@ -278,12 +278,12 @@ class Grader:
         self._each(run, scenarios.numbers)
         conclude(test, replace(job, scenario=scenarios.deciding()), scenarios.joined())
 
-    def _is_retry_pointless(self, tally: Tally, test: Test, failure: Outcome) -> bool:
+    def _is_retry_pointless(self, tally: Tally, test: Test, outcome: Outcome) -> bool:
         """Tell whether another try would tell nothing new, or change no mark."""
         has_failed_last_time = test.test in self.options.first
-        if has_failed_last_time and failure.status == "failed" and not failure.delayed:
+        if has_failed_last_time and outcome.status == "failed" and not outcome.delayed:
             return True
-        return tally.is_excused(test, failure)
+        return tally.is_excused(test, outcome)
 
     def attempt(
         self,

@@ -102,7 +102,7 @@ class Retries:
         )
 
     def _conclude_persistent_failures(self, job: Job, pending: Pending) -> None:
-        """Spare the retry of each check that has just failed as another one has in all tries."""
+        """Skip the retry of a check whose last failure another check has had in every try."""
         for name, tries in list(pending.items()):
             if tries.earlier and self._persistent_failures.has(job, tries.earlier[-1]):
                 *earlier, last = tries.earlier
@@ -112,13 +112,17 @@ class Retries:
         job.batch[:] = [name for name in job.batch if name in pending]
 
     def _take_early_report(self, job: Job, pending: Pending, number: int, report: Outcome) -> None:
-        """Take a running job's report that checks of its batch have ended, or a row has failed."""
+        """Take the report of a job that still runs.
+
+        It has either the outcomes of checks of the batch, or no batch. Then it is one failed test
+        case of a check that goes on with its other test cases.
+        """
         running = _still_in_try(pending, number)
         for name, outcome in report.batch.items():
             if name in running:
                 self._take_outcome(job, pending, name, outcome)
         if running and not report.batch:
-            # The checks of a batch run in order. This one has further rows, so no outcome yet.
+            # The checks of a batch run in order, so the failure is that of the first one left.
             self._announce(job, running[0], report)
 
     def _take_outcome(self, job: Job, pending: Pending, name: str, outcome: Outcome) -> None:

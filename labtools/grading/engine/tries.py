@@ -1,17 +1,20 @@
 """When a test case is tried again, and what its tries add up to.
 
-These are the rules of "A failed test case is run again" in docs/grading.md:
+These rules are behind "A failed test case is run again" and "A safety violation caps the mark" in
+docs/grading.md. They apply to each scenario of a check, or to the check if it has no others.
 
   1. A failure is retried, up to TRIES tries in all, unless another try would tell nothing new.
-  2. Normally one pass is enough.
+  2. One pass is enough, unless the last try ends in a failure that is certain.
   3. A pass after a failure that no delay explains is flaky, and is listed for the teacher.
-  4. A pass that a busy machine may have caused is repeated, and two failures overrule it.
-  5. Where a busy machine may have decided the earlier tries, the last one runs alone.
+  4. A pass that a busy machine may have caused is repeated. Two failures overrule it, unless a busy
+     machine may have caused all the failures too.
+  5. If a busy machine may have decided the first two tries, any further try runs alone.
   6. The report says so if a busy machine can have caused a failure.
   7. A safety violation counts, even if the test case passes later.
 
-`Outcome.delayed` says that the programs had to wait for a processor in a try, and so that a busy
-machine may have caused its result. retries.py runs the tries.
+`Outcome.delayed` says that timing may have caused the result of a try: it is a failure that a
+measured delay can explain, or a pass that the check itself doubts. `Outcome.under_load` says only
+that processes outside the grader were busy meanwhile. retries.py runs the tries.
 """
 
 import sys
@@ -44,7 +47,7 @@ class Tries:
         if outcome.status == "passed" and not outcome.delayed:
             return False  # rule 2; a delayed pass is repeated by rule 4
         if name in outcome.violations:
-            return False  # rule 7
+            return False  # Its own invariant is broken, and by rule 7 no pass would undo that.
         if not self._has_tries_left(outcome):
             return False  # rule 1
         return not (is_final(outcome, self.milestone) or self.is_retry_pointless(outcome))
@@ -52,7 +55,7 @@ class Tries:
     def _has_tries_left(self, outcome: Outcome) -> bool:
         count = len(self.earlier) + 1
         if count == TRIES and outcome.status == "failed":
-            # Rule 4: after passes alone, one more try must tell whether there is a second failure.
+            # Rule 4: if all earlier tries have passed, one more may bring the second failure.
             return {earlier.status for earlier in self.earlier} == {"passed"}
         return count < TRIES
 
@@ -68,16 +71,17 @@ class Tries:
 def is_final(outcome: Outcome, milestone: int) -> bool:
     """Tell whether another try of a check of this milestone would end the same way (rule 1)."""
     if outcome.status == "failed" and outcome.failure.kind == Kind.GAP:
-        # Chance can lead into the gap of a later milestone, as when Raft elects a new leader.
+        # A gap is a TODO of the starter, which fails each time that it is reached.
+        # But chance can lead into the gap of a later milestone, as when Raft elects a new leader.
         is_later_gap = 0 < milestone < outcome.failure.gap
         return not is_later_gap
     return outcome.certain
 
 
 class PersistentFailures:
-    """The ways in which a check has failed all its tries.
+    """The failures that some check has had in all its tries, in the last one without a delay.
 
-    Another check that fails in such a way is not retried (rule 1).
+    Another check that fails in the same way is not retried (rule 1).
     """
 
     def __init__(self) -> None:
@@ -131,7 +135,7 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
 def _deciding_try(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the try whose result counts."""
     if last.status in LOST and last.certain:
-        return last  # Neither chance nor a delay explains it, so no pass outweighs it.
+        return last  # rule 2: neither chance nor a delay explains it
     passes = [last] if last.status == "passed" else _with_status("passed", earlier)
     if not passes:
         return last
@@ -164,10 +168,11 @@ def _mark_if_flaky(passed: Outcome, earlier_failures: list[Outcome]) -> None:
 
 def _mark_if_machine_was_busy(failed: Outcome, failures: list[Outcome]) -> None:
     """Rule 6. It changes no points."""
-    # The grader's own checks delay each other too, and that is no busy machine. So either other
-    # processes were measured, or the failures include the last try, which then ran alone (rule 5).
-    was_busy = failed.under_load or len(failures) == TRIES
-    if was_busy and a_delay_explains(failures):
+    if not a_delay_explains(failures):
+        return
+    # So each failure was delayed. But the grader's own checks delay each other too, and that is no
+    # busy machine. It takes outside load, or a delay even in the third try, which then ran alone.
+    if failed.under_load or len(failures) == TRIES:
         failed.failure.was_busy = True
         for other in failed.others:
             other.failure.was_busy = other.failure.kind == Kind.TIMEOUT

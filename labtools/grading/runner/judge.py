@@ -357,7 +357,7 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
         [without_folders(scene, step) for step in tried],
         trace=trace,
         certain=is_unsafe or failure.certain,
-        delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
+        delayed=failure.may_be_late,  # `_add_circumstances` then asks if the machine was busy
         excusable=failure.excusable,
         picture=pictures.as_json(failure.picture),
         failure=data.with_gaps(failure.seen),
