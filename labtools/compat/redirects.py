@@ -161,7 +161,8 @@ _MOVED = {
     "grading.submissions": "read_overrides=compat.single_names:read_overrides",
     "grading.submissions.commands": "grading.harness.commands",
     "grading.submissions.files": "grading.files",
-    "grading.submissions.finding": "Lab=grading.harness.lab:Signs compat.single_names",
+    "grading.submissions.finding": "Lab=grading.harness.lab:Signs grading.submissions.folders"
+    " compat.single_names",
     "grading.submissions.overrides": "read_overrides=compat.single_names:read_overrides",
     "grading.submissions.rubrics": "has_test=compat.single_names:has_test",
     "grading.term.older": "grading.term.migration",

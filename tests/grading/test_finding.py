@@ -10,7 +10,7 @@ from labtools.course import gaps
 from labtools.grading.common.files import work_files
 from labtools.grading.loader import known
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
-from labtools.grading.submissions.finding import lab_in_name
+from labtools.grading.submissions.folders import lab_in_name
 from tests.grading.samples import lab_files, put
 
 LAYOUTS = {

@@ -7,7 +7,8 @@ from labtools.grading.common.files import Unusable, digest
 from labtools.grading.harness import commands
 from labtools.grading.submissions.archives import Unpacked, pack, unpack
 from labtools.grading.submissions.exports import Student
-from labtools.grading.submissions.finding import LABS, Found, describe, find, find_lab
+from labtools.grading.submissions.finding import describe, find, find_lab
+from labtools.grading.submissions.folders import LABS, Found
 from labtools.grading.submissions.overrides import Overrides, read_map
 from labtools.grading.submissions.roster import Roster, Submission, collect
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric

@@ -8,7 +8,7 @@ from labtools.grading.common.results import Test
 from labtools.grading.harness import commands
 from labtools.grading.loader import known
 from labtools.grading.submissions import tables
-from labtools.grading.submissions.finding import LABS
+from labtools.grading.submissions.folders import LABS
 from labtools.grading.submissions.roster import Roster
 from labtools.grading.submissions.titles import checks_called
 

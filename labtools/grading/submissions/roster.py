@@ -22,7 +22,7 @@ from labtools.grading.common.files import (
 from labtools.grading.loader import known
 from labtools.grading.submissions import archives, exports
 from labtools.grading.submissions.exports import Receipt, Student, Upload
-from labtools.grading.submissions.finding import lab_in_name
+from labtools.grading.submissions.folders import lab_in_name
 
 MAX_EXPORT = 20 << 30  # bytes in the archive of a whole class
 MAX_EXPORT_FILES = 1_000_000

@@ -3,7 +3,7 @@
 from labtools.catalog import LabId
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
-from labtools.grading.submissions.finding import LABS
+from labtools.grading.submissions.folders import LABS
 
 # The titles of earlier releases, each with the function of its check.
 _FORMER = {

@@ -16,7 +16,7 @@ from labtools.grading.loader import known, languages
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
-from labtools.grading.submissions.finding import MAX_SOURCE
+from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.grading.term import basis, starters, upgrades
 from labtools.grading.term.comparable import source_files
 from labtools.grading.term.decisions import absent
