@@ -6,6 +6,7 @@ from dataclasses import replace
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.common.results import LOST
 from labtools.grading.engine.scoring import excuses
+from labtools.grading.engine.tries import all_violations
 from labtools.grading.harness.lab import Check
 
 _SEVERITY = "passed", "unsteady", "unjudged", "excusable", "failed", "unsafe"
@@ -61,9 +62,6 @@ class Scenarios:
             remarks += outcome.remarks
             notes += outcome.notes
             decided += outcome.decided
-        violations: dict[str, Outcome] = {}
-        for outcome in reversed(outcomes):  # Of each invariant, the first violation stays.
-            violations.update(outcome.violations)
         deciding = self._outcomes[self.deciding()]
         return replace(
             deciding,
@@ -71,7 +69,7 @@ class Scenarios:
             remarks=list(dict.fromkeys(remarks)),
             notes=list(dict.fromkeys(notes)),
             decided=decided,
-            violations=violations,
+            violations=all_violations(outcomes),
             counts={owner: dict(tried) for owner, tried in counts.items()},
             scenarios=dict(scenarios),
             left_out_for=[] if scenarios else deciding.left_out_for,

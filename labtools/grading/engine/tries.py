@@ -118,7 +118,7 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the outcome of a check from that of each try."""
     tries = [*earlier, last]
     deciding = _deciding_try(last, earlier)
-    outcome = replace(deciding, tries=len(tries), violations=_all_violations(tries))
+    outcome = replace(deciding, tries=len(tries), violations=all_violations(tries))
     earlier_failures = _with_status("failed", earlier)
     if outcome.status == "passed":
         _mark_if_flaky(outcome, earlier_failures)
@@ -151,10 +151,10 @@ def _overrule_a_pass(failures: list[Outcome]) -> bool:
     return len(failures) >= 2 and not may_all_be_load
 
 
-def _all_violations(tries: list[Outcome]) -> dict[str, Outcome]:
-    """Return the violations of all tries (rule 7); of each invariant, the first one."""
+def all_violations(outcomes: list[Outcome]) -> dict[str, Outcome]:
+    """Return the violations of all tries or scenarios (rule 7); of each invariant, the first."""
     violations: dict[str, Outcome] = {}
-    for outcome in reversed(tries):
+    for outcome in reversed(outcomes):
         violations.update(outcome.violations)
     return violations
 
