@@ -14,7 +14,7 @@ import math
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
 
-from _commands import Entry, version_of
+from _commands import Entry, has_result
 from _contract import MAX_RESULTS
 from ordered import Ordered
 
@@ -65,8 +65,10 @@ class StateMachine:
             kind = type(value).__name__
             raise TypeError(f"the new value from `apply` must be str or None, not {kind}")
         if client_id:
-            if (has_result := version_of(entry)) or client_id in self.results:
-                self._keep_result(entry, bool(result) if has_result else None)
+            if has_result(entry):
+                self._keep_result(entry, bool(result))
+            elif client_id in self.results:
+                self._keep_result(entry, None)
             self._use_session(index, entry)
         session = client_id, sequence, self.results.get(client_id, b"")
         changed = self._set(key, old, value) if result and key else ("", None)
