@@ -178,10 +178,11 @@ define mypy
 $(if $(1),$(RUN) -m mypy $(sort $(1)))
 
 endef
-## Check the code with ruff and mypy
+## Check the code with ruff, import-linter and mypy
 lint: $(VENV)/ready
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
+	$(VENV)/bin/lint-imports --no-cache --no-logo
 	@$(call mypy,$(filter-out lab0% labtools/course/examples/%,$(TYPED)))
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))

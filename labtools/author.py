@@ -9,8 +9,7 @@ from labtools.common.waiting import pass_time
 from labtools.compat.walks.models import Case, Rule, Wording, Wrong
 from labtools.compat.walks.walk import Walk
 from labtools.grading.common.files import sources
-from labtools.grading.common.trace import GRADER, show_bytes
-from labtools.grading.harness.calls import Call, Caller
+from labtools.grading.harness.calls import Caller
 from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.cluster_client import ClusterClient
 from labtools.grading.harness.grpc_peer import GrpcPeer
@@ -18,14 +17,12 @@ from labtools.grading.harness.grpc_relay import Relay as GrpcRelay
 from labtools.grading.harness.grpc_relay import await_server
 from labtools.grading.harness.grpc_relay import serve as serve_rpcs
 from labtools.grading.harness.grpc_server import GrpcServer
-from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import Lab, Signs, Variation, check, scenario_of
-from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
 from labtools.grading.harness.ports import listening_ports
 from labtools.grading.harness.program import HOST, Program
-from labtools.grading.harness.protos import fill, flat, show, status_of, unfold
+from labtools.grading.harness.protos import status_of
 from labtools.grading.harness.scenarios import each_row, relying_on, setting_up
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
@@ -44,6 +41,11 @@ from labtools.grading.harness.waits import failure, wait, wait_for
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
+from labtools.records.calls import Call
+from labtools.records.history import History, Record
+from labtools.records.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
+from labtools.records.messages import fill, flat, show, unfold
+from labtools.records.trace import GRADER, show_bytes
 
 __all__ = [
     # Declaring

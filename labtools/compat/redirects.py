@@ -22,7 +22,7 @@ _MOVED = {
     "grading.check": "grading.commands.check_lab",
     "grading.checks": "compat.single_names",
     "grading.checks.grpc_relay": "grading.harness.grpc_relay",
-    "grading.checks.habits": "TCP_LISTEN=grading.harness.ports:TCP_LISTEN"
+    "grading.checks.habits": "grading.checks.signs TCP_LISTEN=grading.harness.ports:TCP_LISTEN"
     " UDP_BOUND=grading.harness.ports:UDP_BOUND counts=grading.harness.ports:counts",
     "grading.checks.lab01": "grading.checks.lab01.server grading.checks.lab01.sessions"
     " grading.checks.lab01.client grading.checks.lab01.habits grading.checks.lab01.protocol",
@@ -82,12 +82,12 @@ _MOVED = {
     "grading.checks.lab06.cluster": "grading.checks.lab06.programs.cluster",
     "grading.checks.lab06.gate": "grading.checks.lab06.driver.gate",
     "grading.checks.lab06.habits": "grading.checks.lab06.programs.habits",
-    "grading.checks.lab06.messages": "grading.checks.lab06.programs.messages",
+    "grading.checks.lab06.messages": "rules.messages",
     "grading.checks.lab06.settings": "grading.checks.lab06.programs.settings",
     "grading.checks.lab06.invariants": "grading.checks.lab06.programs.invariants"
     " compat.raft.elections",
     "grading.checks.lab06.peers": "compat.raft.peers",
-    "grading.checks.lab06.runs": "grading.checks.lab06.programs.runs"
+    "grading.checks.lab06.runs": "grading.checks.lab06.programs.runs rules.requests"
     " invariant=compat.raft.elections:invariant",
     "grading.checks.lab06.server": "grading.checks.lab06.programs.server"
     " grading.checks.lab06.settings",
@@ -120,7 +120,7 @@ _MOVED = {
     "grading.checks.layouts": "grading.harness.protos serve=grading.harness.grpc_relay:serve",
     "grading.checks.patience": "grading.harness.patience expect=grading.harness.patience:wait_for",
     "grading.checks.protos": "grading.harness.protos grading.harness.calls",
-    "grading.checks.wire": "grading.harness.wire show=grading.common.trace:show_bytes",
+    "grading.checks.wire": "grading.harness.wire show=records.trace:show_bytes",
     "grading.command": "grading.commands.cli",
     "grading.common.results": "GAP=grading.common.failures:GAP"
     " gaps_due=grading.common.failures:gaps_due",
@@ -131,10 +131,13 @@ _MOVED = {
     "grading.grade": "grading.engine.grade grading.engine.scoring grading.engine.tries",
     "grading.gradescope": "grading.commands.gradescope",
     "grading.harness.grpc_relay": "LONGEST_CALL=compat.single_names:LONGEST_CALL",
+    "grading.harness.history": "records.history",
+    "grading.harness.linearizability": "records.linearizability",
     "grading.harness.models": "compat.walks.models",
     "grading.harness.patience": "grading.harness.waits",
+    "grading.harness.protos": "records.messages records.methods",
     "grading.harness.shrinking": "compat.walks.shrinking",
-    "grading.harness.trace": "grading.common.trace",
+    "grading.harness.trace": "records.trace",
     "grading.harness.walks": "compat.walks.walk",
     "grading.jobs": "grading.common.jobs",
     "grading.judge": "grading.runner.judge compat.single_names",
@@ -151,6 +154,7 @@ _MOVED = {
     " with_gaps=compat.gradebook:with_gaps moodle_date=grading.term.gradebook:_moodle_date",
     "grading.reports.packages": "grading.submissions.own_modules",
     "grading.reports.review": "grading.reports.packages",
+    "grading.reports.words": "UNPRINTABLE=common.words:UNPRINTABLE",
     "grading.results": "grading.common.results GATE=grading.common.jobs:GATE",
     "grading.retired": "compat.single_names",
     "grading.scene": "grading.harness.scene grading.harness.verdicts"
@@ -166,7 +170,7 @@ _MOVED = {
     "grading.submissions.overrides": "read_overrides=compat.single_names:read_overrides",
     "grading.submissions.rubrics": "has_test=compat.single_names:has_test",
     "grading.term.older": "grading.term.migration",
-    "grading.trace": "grading.common.trace",
+    "grading.trace": "records.trace",
     "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
     "grading.warden": "grading.runner.supervisor",
     "lab_folder": "launcher.lab_folder script=compat.single_names:script",

@@ -12,8 +12,8 @@ from typing import TypeVar
 
 from labtools.catalog import REPLICATION, LabId, label, parse_lab
 from labtools.compat.raft.store import NoSuccessor
-from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
+from labtools.grading.checks.signs import CLIENT_NAMES, SERVER_NAMES
 from labtools.grading.common.files import IGNORED, digest
 from labtools.grading.common.jobs import Job
 from labtools.grading.common.results import VERSION, LabResult, Test

@@ -38,7 +38,8 @@ GRADER = (
     "grading/reports/templates/[a-z]*",
     "launcher/**/*.py",
     "launcher/live/page/[a-z]*",
-    "rules/*.py",
+    "records/*.py",
+    "rules/**/*.py",
     "simulation/**/*.py",
 )
 NEED_THE_LABS = {"launcher/one_script.py"}

@@ -16,7 +16,7 @@ from labtools.grading.common.files import Unusable, encoding_of, work_files
 from labtools.grading.common.jobs import Findings, Job
 from labtools.grading.harness.scene import Scene
 from labtools.grading.loader import known
-from labtools.grading.runner import judge
+from labtools.grading.runner import stubs
 from labtools.grading.sandbox.plain import Sandbox
 from labtools.grading.submissions import Found, find_lab
 
@@ -78,7 +78,7 @@ def compile_protos(folder: Path, scripts: dict[str, str] | None = None) -> list[
     written = set()
     with tempfile.TemporaryDirectory() as spare:
         scene = scene_of(folder, scripts or {}, Path(spare))
-        judge.compile_protos(scene, findings)
+        stubs.compile_protos(scene, findings)
         for stub, stem in _imported_stubs(scene.folder).items():
             target = folder / stub.relative_to(scene.folder)
             # The full solutions add a last line to their stubs.

@@ -1,6 +1,14 @@
-"""The rules that judge the calls of a running cluster, for the live page and for the simulation.
+"""Raft as labs 6 to 6c demand it. The checks, the live page and the simulation all use this.
 
-raft.py hands each call to the rules of its lab. The numbers are the requirements of the tasks.
+task.py        the RPCs, and which of the three labs a program does
+startup.py     a server's arguments, and its config.conf
+messages.py    reads and writes the messages, however a .proto lays them out
+requests.py    the calls between servers, by sender, receiver and term
+specs/         what each task allows
+violations.py  a broken requirement, with its server and its call
+
+The other files judge the calls of a running cluster: raft.py hands each call to the rules of its
+lab. The numbers are the requirements of the tasks.
 
 Lab 6 and later (elections.py)
     Judged: stale terms (R3), votes (R4), majorities (R8), and one leader in a term (R10).

@@ -2,10 +2,11 @@
 
 from collections.abc import Iterator
 
-from labtools.author import Unsafe
-from labtools.grading.checks.lab06.programs.messages import stated_term
-from labtools.grading.checks.lab06.programs.runs import Elections, Sent, is_student
+from labtools.rules.messages import stated_term
+from labtools.rules.requests import Elections, Sent, is_student
+from labtools.rules.violations import Requirement, Violation, Violations
 
+ONE_LEADER_EXPECTED = "one leader in a term at the most"
 _SELF_CALL = 0.1  # s; some candidates ask themselves by a call, which another can overtake
 
 
@@ -45,7 +46,7 @@ def _own_vote(run: Elections, given: Sent) -> list[Sent]:
     return [candidacy, refusals[0]] if refusals else []
 
 
-def second_votes(run: Elections) -> Iterator[Unsafe]:
+def second_votes(run: Elections) -> Violations:
     """A server votes for one candidate in a term, which may be itself."""
     firsts: dict[tuple[int, int], Sent] = {}
     for given in run.votes:
@@ -54,30 +55,38 @@ def second_votes(run: Elections) -> Iterator[Unsafe]:
         first = firsts.setdefault((given.receiver, given.term), given)
         other = f"server {first.sender}"
         proof = [first]
+        # The request that has begun later may have been answered first.
+        second = max(given, first, key=lambda vote: vote.call.answered)
         if first.sender == given.sender:
             other = "itself"
             proof = _own_vote(run, given)
+            second = given
         if proof and given.sender != given.receiver:
-            yield Unsafe(
-                "a server votes once in a term",
-                f"in term {given.term}, server {given.receiver} has voted for {other}"
+            yield Violation(
+                Requirement.ONE_VOTE,
+                server=given.call.receiver,
+                call=second.call,
+                expected="a server votes once in a term",
+                seen=f"in term {given.term}, server {given.receiver} has voted for {other}"
                 f" and for server {given.sender}",
-                given.call.receiver,
                 evidence=[request.call for request in (*proof, given)],
             )
 
 
-def votes_of_candidates(run: Elections) -> Iterator[Unsafe]:
+def votes_of_candidates(run: Elections) -> Violations:
     """A candidate has voted for itself, so it has no vote left in that term."""
     granted = (vote for vote in run.votes if vote.result)
     for given in granted:
         for candidacy in run.asked(given.receiver):
             is_earlier = candidacy.call.began + _SELF_CALL < given.call.delivered
             if candidacy.term == given.term and is_earlier:
-                yield Unsafe(
-                    "a server votes once in a term, and a candidate for itself",
-                    f"in term {given.term}, server {given.receiver} has asked for votes, and then"
-                    f" has voted for server {given.sender}",
+                yield Violation(
+                    Requirement.ONE_VOTE,
+                    server=given.call.receiver,
+                    call=given.call,
+                    expected="a server votes once in a term, and a candidate for itself",
+                    seen=f"in term {given.term}, server {given.receiver} has asked for votes, and"
+                    f" then has voted for server {given.sender}",
                     evidence=[candidacy.call, given.call],
                 )
 
@@ -108,33 +117,37 @@ def _without_majority(run: Elections, beat: Sent, timely: list[Sent]) -> str:
     return f"server {beat.sender} leads term {beat.term} with {count} of {run.size} votes"
 
 
-def leaders_without_majority(run: Elections) -> Iterator[Unsafe]:
+def leaders_without_majority(run: Elections) -> Violations:
     """A leader has got the votes of more than half of the servers in its term."""
     for beat, timely, late in _minority_leaders(run):
         if not late:
             asked = [request for request in run.asked(beat.sender) if request.term == beat.term]
-            yield Unsafe(
-                f"a leader has {run.majority} of {run.size} votes of its term",
-                f"{_without_majority(run, beat, timely)}, its own included",
-                beat.call.sender,
+            yield Violation(
+                Requirement.MAJORITY,
+                server=beat.call.sender,
+                call=beat.call,
+                expected=f"a leader has {run.majority} of {run.size} votes of its term",
+                seen=f"{_without_majority(run, beat, timely)}, its own included",
                 evidence=[request.call for request in (*asked, beat)],
             )
 
 
-def late_votes(run: Elections) -> Iterator[Unsafe]:
+def late_votes(run: Elections) -> Violations:
     """No leader owes its majority to a vote that it has asked for in an earlier term."""
     for beat, timely, late in _minority_leaders(run):
         if late:
-            yield Unsafe(
-                "a vote counts only in the term for which it was given",
-                f"{_without_majority(run, beat, timely)}, after a late vote of server"
+            yield Violation(
+                Requirement.MAJORITY,
+                server=beat.call.sender,
+                call=beat.call,
+                expected="a vote counts only in the term for which it was given",
+                seen=f"{_without_majority(run, beat, timely)}, after a late vote of server"
                 f" {late[0].receiver} for term {late[0].term}",
-                beat.call.sender,
                 evidence=[late[0].call, beat.call],
             )
 
 
-def stale_grants(run: Elections) -> Iterator[Unsafe]:
+def stale_grants(run: Elections) -> Violations:
     """A server that has replied with a term grants no later request of a lower one."""
     answered = [request for request in run.votes + run.beats if request.call.answered]
     steps = [(request.call.delivered, False, request) for request in answered]
@@ -148,10 +161,42 @@ def stale_grants(run: Elections) -> Iterator[Unsafe]:
             if replied_term > term:
                 highest[lane] = replied_term, request
         elif request.term < term and request.result and is_student(lane):
-            yield Unsafe(
-                "a request with a lower term gets False",
-                f"{lane} was in term {term}, and then returned True to"
+            yield Violation(
+                Requirement.STALE_TERM,
+                server=lane,
+                call=request.call,
+                expected="a request with a lower term gets False",
+                seen=f"{lane} was in term {term}, and then returned True to"
                 f" {run.names[request.call.method]} of term {request.term}",
-                lane,
                 evidence=[shown.call, request.call],
             )
+
+
+def second_leaders(run: Elections) -> Violations:
+    """No two servers lead in one term."""
+    first_beats: dict[int, Sent] = {}  # by term
+    for (term, leader), beat in run.reigns.items():
+        first = first_beats.setdefault(term, beat)
+        if first is beat:
+            continue
+        seen = f"two leaders in term {term}: the servers {first.sender} and {leader}"
+        evidence = [first, beat]
+        for heartbeat in (first, beat):
+            votes = _votes_before(run, heartbeat)
+            voters = sorted({vote.receiver for vote in votes}) or "none"
+            seen += f"\npeers that voted for server {heartbeat.sender}: {voters}"
+            evidence += votes
+        yield Violation(
+            Requirement.ONE_LEADER,
+            server=beat.call.sender,
+            call=beat.call,
+            expected=ONE_LEADER_EXPECTED,
+            seen=seen,
+            evidence=[request.call for request in evidence],
+        )
+
+
+def _votes_before(run: Elections, beat: Sent) -> list[Sent]:
+    """Return the votes of its term that a leader had received when it sent a heartbeat."""
+    asked = [request for request in run.asked(beat.sender) if request.term == beat.term]
+    return [vote for vote in asked if vote.result and vote.call.returned < beat.call.began]

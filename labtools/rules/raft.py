@@ -3,56 +3,29 @@
 import functools
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
 
-from google.protobuf.descriptor import MethodDescriptor
-
-from labtools.author import Call, Scene, Unsafe, sources
-from labtools.grading.checks.lab06.programs.invariants import second_leaders
-from labtools.grading.checks.lab06.programs.messages import stated_term
-from labtools.grading.checks.lab06.programs.runs import (
-    STRAY,
-    Elections,
-    Sent,
-    number_of,
-    read_sent,
-    sent,
-)
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, offered
-from labtools.grading.checks.lab06c.driver.gate import lack_of_proto
+from labtools.records.batch import CLIENT, Batch
+from labtools.records.calls import Call
 from labtools.rules import elections
-from labtools.rules.batch import CLIENT, Batch
+from labtools.rules.messages import stated_term
 from labtools.rules.raft_entries import Append, Entries
-from labtools.rules.raft_logs import Findings, Logs
+from labtools.rules.raft_logs import Logs
 from labtools.rules.raft_order import Order
 from labtools.rules.raft_sessions import Sessions
 from labtools.rules.raft_store import Store
+from labtools.rules.requests import STRAY, Elections, Sent, number_of, read_sent, sent
+from labtools.rules.task import APPEND, VOTE, Task
+from labtools.rules.violations import Violation, Violations
 
-_ELECTION_RULES = {
-    elections.second_votes: "R4",
-    elections.votes_of_candidates: "R4",
-    elections.late_votes: "R8",
-    elections.leaders_without_majority: "R8",
-    elections.stale_grants: "R3",
-    second_leaders: "R10",
-}
+_ELECTION_RULES = (
+    elections.second_votes,
+    elections.votes_of_candidates,
+    elections.late_votes,
+    elections.leaders_without_majority,
+    elections.stale_grants,
+    elections.second_leaders,
+)
 _TERMS = 10  # the latest, whose calls are kept for those rules
-
-
-class Task(NamedTuple):
-    """Which of the three labs a program does."""
-
-    lab: str  # "6", "6b" or "6c"
-    names: dict[MethodDescriptor, str]  # the task's name for each RPC that lab 6b has too
-
-
-def task_of(scene: Scene) -> Task:
-    """Tell the lab from the .proto and the code of a scene whose stubs are compiled."""
-    names = offered(scene)
-    takes_a_folder = any(b"--data-dir" in path.read_bytes() for path in sources(scene.folder))
-    if takes_a_folder and not lack_of_proto(scene):
-        return Task("6c", names)
-    return Task("6b" if "SetVal" in names.values() else "6", names)
 
 
 class Judge:
@@ -80,7 +53,7 @@ class Judge:
         self._is_exact = is_exact
         self._stray = 0 if is_exact else STRAY
         self._on_claim = on_claim
-        self._rules = dict(_ELECTION_RULES)
+        self._rules = list(_ELECTION_RULES)
         self._broken: dict[object, int] = {}  # by rule: the last term that has violated it
         self._kept: dict[int, dict[object, list[Sent]]] = {}  # by term: groups of alike calls
         self._replied: dict[str, int] = defaultdict(int)  # by server: the term of its last reply
@@ -110,7 +83,7 @@ class Judge:
 
     def allow_self_calls(self) -> None:
         """Note that candidates ask themselves by a call, which any delay can let another pass."""
-        del self._rules[elections.votes_of_candidates]
+        self._rules.remove(elections.votes_of_candidates)
 
     def notes(self, now: float) -> Iterator[str]:
         """Yield what is not judged now, and what looks wrong but is not proven to be."""
@@ -122,8 +95,8 @@ class Judge:
                 f" cover. So only the elections after term {self.floor} are judged."
             )
 
-    def read(self, batch: Batch) -> Findings:
-        """Take the calls that have begun or ended; yield each violation with its requirement."""
+    def read(self, batch: Batch) -> Violations:
+        """Take the calls that have begun or ended, and yield the violations that they show."""
         begun = list(self.between_servers(batch.begun))
         for _, request in begun:
             self._in_flight[request.call] = request
@@ -140,8 +113,7 @@ class Judge:
         if new_terms:
             yield from self._judge_elections(min(new_terms))
         if self._task.lab != "6":
-            for requirement, failure in self._judge_replication(batch, begun, ended):
-                yield f"{requirement} of lab 6b", failure
+            yield from self._judge_replication(batch, begun, ended)
         if self._task.lab == "6c":
             yield from self._order.read(batch)
 
@@ -175,7 +147,7 @@ class Judge:
             self.is_readable &= read_sent(call) is not None
         return is_new and (name == APPEND or result is not False)
 
-    def _judge_elections(self, lowest_new_term: int) -> Findings:
+    def _judge_elections(self, lowest_new_term: int) -> Violations:
         older_terms = sorted(self._kept)[:-_TERMS]
         self.floor = max([self.floor, *older_terms])
         unjudged_terms = [term for term in self._kept if term <= self.floor]
@@ -188,12 +160,12 @@ class Judge:
             if not any(next(rule(latest), None) for rule in self._rules):
                 return
         elections_after = functools.cache(self._elections_after)  # Most rules get the same terms.
-        for rule, requirement in self._rules.items():
+        for rule in self._rules:
             # A rule tells of its first violation, so it gets the terms after the last one.
             seen = elections_after(self._broken.get(rule, self.floor))
-            if failure := next(rule(seen), None):
-                self._broken[rule] = _last_term(failure, seen.votes + seen.beats)
-                yield f"{requirement} of lab 6", failure
+            if violation := next(rule(seen), None):
+                self._broken[rule] = _last_term(violation, seen.votes + seen.beats)
+                yield violation
 
     def _elections_after(self, last_term: int) -> Elections:
         requests: list[Sent] = []
@@ -208,7 +180,7 @@ class Judge:
 
     def _judge_replication(
         self, batch: Batch, begun: list[tuple[str, Sent]], ended: list[tuple[str, Sent]]
-    ) -> Findings:
+    ) -> Violations:
         for call in batch.begun:
             self._note_call(call)
         for name, request in begun:
@@ -228,7 +200,7 @@ class Judge:
         elif call.sender != CLIENT and not name and call.method.name != "CompareAndSet":
             self.logs.snapshot_receivers.add(call.receiver)
 
-    def _read_request(self, name: str, request: Sent) -> Findings:
+    def _read_request(self, name: str, request: Sent) -> Violations:
         if name == VOTE:
             yield from self.logs.asked(request)
         elif append := self._entries.read(request, self.logs.empty_log_index):
@@ -238,7 +210,7 @@ class Judge:
             yield from self.logs.sent(append)
             self._claim(request.call.sender, append)
 
-    def _read_reply(self, name: str, request: Sent) -> Findings:
+    def _read_reply(self, name: str, request: Sent) -> Violations:
         if name == VOTE and request.result:
             yield from self.logs.granted(request)
             return
@@ -248,7 +220,7 @@ class Judge:
             if request.result:
                 self._claim(request.call.receiver, append)
 
-    def _read_answer_to_client(self, call: Call) -> Findings:
+    def _read_answer_to_client(self, call: Call) -> Violations:
         name = self._task.names.get(call.method)
         if name == "SetVal":
             self._store.written(call)
@@ -269,6 +241,6 @@ class Judge:
         return call.began > self._started[lane]
 
 
-def _last_term(failure: Unsafe, requests: list[Sent]) -> int:
+def _last_term(violation: Violation, requests: list[Sent]) -> int:
     """Return the highest term among the calls that show a violation."""
-    return max(request.term for request in requests if request.call in failure.evidence)
+    return max(request.term for request in requests if request.call in violation.evidence)

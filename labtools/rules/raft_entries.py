@@ -16,10 +16,9 @@ from typing import NamedTuple
 from google.protobuf import message_factory
 from google.protobuf.descriptor import Descriptor
 
-from labtools.author import Call
-from labtools.grading.checks.lab06.programs.messages import numbers
-from labtools.grading.checks.lab06.programs.runs import Sent
-from labtools.grading.checks.lab06b.driver.wire import items
+from labtools.records.calls import Call
+from labtools.rules.messages import items, numbers
+from labtools.rules.requests import Sent
 
 Write = tuple[str, str]  # a key and a value
 _TERM = re.compile(r'(?i)\b\w*term\w*(?:\\")?: (?:\\?")?(\d+)')

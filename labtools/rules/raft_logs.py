@@ -5,16 +5,15 @@ entry and all before it, and only a later leader can take them away.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator
 
-from labtools.author import Call, Unsafe
-from labtools.grading.checks.lab06.programs.messages import numbers, stated_result, stated_term
-from labtools.grading.checks.lab06.programs.runs import Sent
-from labtools.grading.checks.lab06b import spec
+from labtools.records.calls import Call
+from labtools.rules.messages import numbers, stated_result, stated_term
 from labtools.rules.raft_copies import Copies
 from labtools.rules.raft_entries import Append, Entry
+from labtools.rules.requests import Sent
+from labtools.rules.specs import lab6b as spec
+from labtools.rules.violations import Requirement, Violation, Violations
 
-Findings = Iterator[tuple[str, Unsafe]]
 _TERMS = 10  # the latest, of which a server's claims are kept
 
 
@@ -62,7 +61,7 @@ class Logs:
 
     # AppendEntries
 
-    def sent(self, append: Append) -> Findings:
+    def sent(self, append: Append) -> Violations:
         """Take a request that has begun."""
         call = append.call
         self._highest_term = max(self._highest_term, append.term)
@@ -89,7 +88,7 @@ class Logs:
             for index in newly_committed:
                 self._promised.pop(index, None)
 
-    def _judge_conflict(self, conflicting: Entry, append: Append) -> Findings:
+    def _judge_conflict(self, conflicting: Entry, append: Append) -> Violations:
         """Judge a request that has another entry at the index of a committed one."""
         assert self._commit
         is_old_leader = append.term < self._commit.term and append.commit < conflicting.index
@@ -100,14 +99,20 @@ class Logs:
             lost = self.committed[conflicting.index]
             commit = self._commit.call
             if copied := self._copies.too_late(lost):
-                yield "R4", _figure_8(lost, copied, commit, conflicting, append)
+                yield _figure_8(lost, copied, commit, conflicting, append)
                 return
             seen = f"{_named(lost)} is committed, but {append.call.sender} leads with"
             seen += f" {_named(conflicting)}"
-            expected = "every later leader has each committed entry (see also R4 and R9)"
-            yield "R10", Unsafe(expected, seen, evidence=[_arrival_of(lost), commit, append.call])
+            yield Violation(
+                Requirement.KEEP_COMMITTED,
+                server=append.call.sender,
+                call=append.call,
+                expected="every later leader has each committed entry (see also R4 and R9)",
+                seen=seen,
+                evidence=[_arrival_of(lost), commit, append.call],
+            )
 
-    def _judge_promises(self, path: list[Entry], append: Append) -> Findings:
+    def _judge_promises(self, path: list[Entry], append: Append) -> Violations:
         """A leader may tell only its client of a commit, and lose its place before a heartbeat."""
         for conflicting in path:
             if conflicting.index not in self._promised:
@@ -118,10 +123,10 @@ class Logs:
                 continue
             if copied := self._copies.too_late(lost):
                 self.has_lost = True
-                yield "R4", _figure_8(lost, copied, write, conflicting, append)
+                yield _figure_8(lost, copied, write, conflicting, append)
                 return
 
-    def answered(self, append: Append) -> Findings:
+    def answered(self, append: Append) -> Violations:
         """Take a request that has got its reply."""
         call = append.call
         lane = call.receiver
@@ -132,8 +137,14 @@ class Logs:
             return
         if result and lane not in self.holders(append.previous, call.answered):
             seen = f"{lane} has returned True, though it never got {_named(append.previous)}"
-            expected = "False from a follower without the previous entry"
-            yield "R7", Unsafe(expected, seen, evidence=[call])
+            yield Violation(
+                Requirement.PREVIOUS_ENTRY,
+                server=lane,
+                call=call,
+                expected="False from a follower without the previous entry",
+                seen=seen,
+                evidence=[call],
+            )
         is_mismatch = result is False and stated_term(call.reply) == append.term
         if is_mismatch and append.term in self._claims[lane]:
             entry, claim = self._claims[lane][append.term]
@@ -141,8 +152,14 @@ class Logs:
             if is_earlier and append.previous.index <= entry.index:
                 seen = f"{lane} has returned True for its log up to {_named(entry)}, and then"
                 seen += f" False to a request that follows entry {append.previous.index}"
-                expected = "a follower replaces entries that conflict, and keeps all others"
-                yield "R9", Unsafe(expected, seen, evidence=[claim.call, call])
+                yield Violation(
+                    Requirement.KEEP_CONFIRMED,
+                    server=lane,
+                    call=call,
+                    expected="a follower replaces entries that conflict, and keeps all others",
+                    seen=seen,
+                    evidence=[claim.call, call],
+                )
 
     def claim(self, lane: str, append: Append) -> None:
         """Note that a server has sent or accepted a request."""
@@ -156,7 +173,7 @@ class Logs:
 
     # RequestVote
 
-    def asked(self, vote: Sent) -> Findings:
+    def asked(self, vote: Sent) -> Violations:
         """Take a request that has begun: it tells where the candidate's log ends."""
         call = vote.call
         end = self._end_in(vote)
@@ -170,10 +187,16 @@ class Logs:
         if last_index < entry.index or last_term < entry.term:
             seen = f"{call.sender} has had {_named(entry)}, but asks for votes with a log that"
             seen += f" ends at index {last_index}, term {last_term}"
-            expected = "a log loses only conflicting entries (R9), and RequestVote names its end"
-            yield "R10", Unsafe(expected, seen, evidence=[claim.call, call])
+            yield Violation(
+                Requirement.KEEP_COMMITTED,
+                server=call.sender,
+                call=call,
+                expected="a log loses only conflicting entries (R9), and RequestVote names its end",
+                seen=seen,
+                evidence=[claim.call, call],
+            )
 
-    def granted(self, vote: Sent) -> Findings:
+    def granted(self, vote: Sent) -> Violations:
         """Take a request that has got True."""
         call = vote.call
         end = self._end_in(vote)
@@ -195,7 +218,14 @@ class Logs:
         else:
             seen = f"{call.receiver} has {_named(entry)}, but has voted for {call.sender}, whose"
             seen += f" log ends at index {last_index}, term {last_term}"
-            yield "R10", Unsafe("no vote for an older log", seen, evidence=[claim.call, call])
+            yield Violation(
+                Requirement.KEEP_COMMITTED,
+                server=call.receiver,
+                call=call,
+                expected="no vote for an older log",
+                seen=seen,
+                evidence=[claim.call, call],
+            )
 
     def _may_grant(self, last: Entry, vote: Sent, end: tuple[int, int], index_first: bool) -> bool:
         log = (spec.Entry(last.term),) * last.index  # Only its end matters for a vote.
@@ -225,14 +255,17 @@ class Logs:
 
 def _figure_8(
     lost: Entry, copied: Append, commit: Call, conflicting: Entry, append: Append
-) -> Unsafe:
+) -> Violation:
     """Explain the loss of an entry that was committed by counting its copies in a later term."""
     write = f" ({'='.join(lost.write)[:40]})" if lost.write else ""
-    return Unsafe(
-        "a leader counts copies only for an entry of its own term, since a later leader can still"
-        " replace an older one (Figure 8 of the paper)",
-        f"{copied.call.sender} has committed {_named(lost)}{write}, which reached a majority only"
-        f" in term {copied.term}; now {append.call.sender} leads with {_named(conflicting)}"
+    return Violation(
+        Requirement.COMMIT_IN_OWN_TERM,
+        server=copied.call.sender,
+        call=commit,
+        expected="a leader counts copies only for an entry of its own term, since a later leader"
+        " can still replace an older one (Figure 8 of the paper)",
+        seen=f"{copied.call.sender} has committed {_named(lost)}{write}, which reached a majority"
+        f" only in term {copied.term}; now {append.call.sender} leads with {_named(conflicting)}"
         " instead",
         evidence=[copied.call, commit, append.call],
     )

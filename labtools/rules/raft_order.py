@@ -4,13 +4,14 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
-from labtools.author import Call, Unsafe, show
-from labtools.grading.checks.lab06c import spec
-from labtools.grading.harness.cluster_client import Operation
-from labtools.grading.harness.linearizability import conflicting
-from labtools.rules.batch import CLIENT, Batch
-from labtools.rules.raft_logs import Findings
+from labtools.records.batch import CLIENT, Batch
+from labtools.records.calls import Call
+from labtools.records.linearizability import conflicting
+from labtools.records.messages import show
+from labtools.records.operations import Operation
 from labtools.rules.raft_sessions import Sessions, lacks_sequence
+from labtools.rules.specs import lab6c as spec
+from labtools.rules.violations import Requirement, Violation, Violations
 
 _WRITES = ("SetVal", "CompareAndSet")
 _READ = "GetVal"
@@ -37,7 +38,7 @@ class Order:
             key, why = list(self._dropped.items())[-1]
             yield f"The order of the operations on {key[:20]} is no longer judged: {why}."
 
-    def read(self, batch: Batch) -> Findings:
+    def read(self, batch: Batch) -> Violations:
         for call in batch.begun:
             if call.sender != CLIENT:
                 continue
@@ -89,7 +90,7 @@ class Order:
         operation.last_try = call
         return str(call.request.key)
 
-    def _judge(self, key: str) -> Findings:
+    def _judge(self, key: str) -> Violations:
         operations = self._operations[key]
         if len(operations) > _MAX_OPERATIONS:
             self._drop(key, f"there are more than {_MAX_OPERATIONS}")
@@ -97,11 +98,15 @@ class Order:
             self._drop(key, "too many have no result")
         elif conflict := conflicting(operations, spec.apply):
             self._drop(key, "it is broken")
-            expected = "writes and confirmed reads answer as one dictionary would"
             wrong, right = spec.first_wrong(operations) or (conflict[-1], "another")
-            seen = f"{wrong}, but must be {right}"
-            evidence = [operation.last_try for operation in conflict]
-            yield "One of R6 to R12 of lab 6c", Unsafe(expected, seen, evidence=evidence)
+            yield Violation(
+                Requirement.LINEARIZABLE,
+                server=wrong.receiver,
+                call=wrong.last_try,
+                expected="writes and confirmed reads answer as one dictionary would",
+                seen=f"{wrong}, but must be {right}",
+                evidence=[operation.last_try for operation in conflict],
+            )
 
     def _drop(self, key: str, why: str) -> None:
         self._dropped[key] = why

@@ -8,7 +8,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labtools.author import Call
+from labtools.records.calls import Call
 
 
 class Sessions:

@@ -8,12 +8,14 @@ import itertools
 from collections import defaultdict, deque
 from collections.abc import Iterator
 
-from labtools.author import Call, Unsafe, flat, unfold
-from labtools.grading.checks.lab06.programs.messages import stated_result
-from labtools.grading.checks.lab06b import spec
+from labtools.records.calls import Call
+from labtools.records.messages import flat, unfold
+from labtools.rules.messages import stated_result
 from labtools.rules.raft_entries import Append, Entries, Entry, Write
-from labtools.rules.raft_logs import Findings, Logs
+from labtools.rules.raft_logs import Logs
 from labtools.rules.raft_sessions import Sessions
+from labtools.rules.specs import lab6b as spec
+from labtools.rules.violations import Requirement, Violation, Violations
 
 # The 3 s of R5 are counted in requests, so that a pause or a busy machine does not use them up.
 _STEP = 0.25  # s between two requests that count
@@ -102,7 +104,7 @@ class Store:
     def _entries_of(self, write: Call) -> list[Entry]:
         return self._writes.get(_write_of(write), [])
 
-    def judge_writes(self) -> Findings:
+    def judge_writes(self) -> Violations:
         """Judge each True of SetVal, from when its entry is seen until that index is committed."""
         logs = self._logs
         for call in list(self._pending):
@@ -126,8 +128,14 @@ class Store:
                 continue
             seen = f"{call.receiver} has returned True for {'='.join(_write_of(call))[:40]}, which "
             seen += f"at most {copies} of {logs.size} servers had" if kept else "was replaced"
-            expected = "SetVal returns True only when its entry is committed"
-            yield "R2", Unsafe(expected, seen, evidence=[call, entries[-1].first])
+            yield Violation(
+                Requirement.COMMIT_BEFORE_TRUE,
+                server=call.receiver,
+                call=call,
+                expected="SetVal returns True only when its entry is committed",
+                seen=seen,
+                evidence=[call, entries[-1].first],
+            )
 
     def _note_promise(self, entry: Entry, write: Call) -> None:
         """Note that a SetVal has returned True for this entry."""
@@ -137,7 +145,7 @@ class Store:
 
     # Reads
 
-    def judge_read(self, call: Call) -> Findings:
+    def judge_read(self, call: Call) -> Violations:
         key = _write_of(call)[0]
         lane = call.receiver
         reply = flat(unfold(call.reply))
@@ -161,18 +169,22 @@ class Store:
             return
         seen = f"{lane} has answered {'no value' if value is None else value[:40]} for {key[:40]}"
         if value is not None and not entries:
+            requirement = Requirement.READ_WRITTEN
             expected = "GetVal returns the value of a write"
-            yield "R6", Unsafe(expected, f"{seen}, which no client has written", evidence=[call])
+            seen += ", which no client has written"
+            evidence = [call]
         elif entries and not set(entries) & set(log):
+            requirement = Requirement.APPLY_COMMITTED
             expected = "a server applies only committed entries, and deletes replaced ones (R9)"
             seen += ", whose entry is not committed"
-            yield "R5", Unsafe(expected, seen, evidence=[entries[-1].first, call])
+            evidence = [entries[-1].first, call]
         else:
             due = log[applied - 1]
+            requirement = Requirement.APPLY_COMMITTED
             expected = "a server applies committed entries in their order, within 3 s"
             seen += f", though it must have applied entry {due.index}: {due.text[:40]}"
-            write = self._acknowledged.get(due, due.first)
-            yield "R5", Unsafe(expected, seen, evidence=[write, call])
+            evidence = [self._acknowledged.get(due, due.first), call]
+        yield Violation(requirement, lane, call, expected, seen, evidence)
 
     def _log_of(self, key: str, when: float) -> list[Entry]:
         """Return the entries of a key that may have been committed at a time."""

@@ -24,7 +24,7 @@ OF_A_SCENE = (
     "labtools.author:Scene",
     "labtools.grading.harness.network:Network",
     "labtools.grading.harness.protos:Services",
-    "labtools.grading.common.trace:Trace",
+    "labtools.grading.harness.scene:Trace",
 )
 SPECIAL = "__enter__", "__exit__", "__aenter__", "__aexit__", "__getitem__"
 

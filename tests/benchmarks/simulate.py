@@ -17,7 +17,7 @@ from labtools.catalog import plain_folder
 from labtools.common.ports import free_port
 from labtools.common.processes import running, spawning
 from labtools.simulation.chance import Seed
-from labtools.simulation.raft.lab import prepare
+from labtools.simulation.raft.preparing import prepare
 from labtools.simulation.raft.runner import Runner
 from labtools.simulation.raft.search import Search
 from labtools.simulation.workers import Workers

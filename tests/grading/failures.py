@@ -3,8 +3,8 @@
 from dataclasses import replace
 from itertools import pairwise
 
-from labtools.grading.common.trace import Event
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture, as_json
+from labtools.records.trace import Event
 from tests.grading.samples import result
 
 

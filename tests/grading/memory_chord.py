@@ -10,8 +10,8 @@ from unittest import mock
 from labtools.author import Failed
 from labtools.grading.checks.lab05 import steps, subject
 from labtools.grading.checks.lab05.topology import Topology
-from labtools.grading.common.trace import Trace
 from labtools.grading.harness.verdicts import LeftOut
+from labtools.records.trace import Trace
 
 
 def between(k, a, b):

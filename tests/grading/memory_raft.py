@@ -14,15 +14,15 @@ from unittest import mock
 
 from labtools.author import Failed, Spoiled
 from labtools.catalog import ROOT
-from labtools.grading.checks.lab06 import spec
 from labtools.grading.checks.lab06.driver import subject
 from labtools.grading.checks.lab06.driver.link import Answer, PeerCall
 from labtools.grading.checks.lab06.driver.wire import Dialect
 from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06.spec import ME, Entry
 from labtools.grading.checks.lab06b.driver.wire import LogWire
-from labtools.grading.common.trace import Trace
 from labtools.grading.harness.steps import Steps
+from labtools.records.trace import Trace
+from labtools.rules.specs import lab6 as spec
+from labtools.rules.specs.lab6 import ME, Entry
 from tests.lab06.core import protocol
 from tests.support.harness import load
 

@@ -14,10 +14,10 @@ from labtools.author import HOST
 from labtools.catalog import plain_folder
 from labtools.grading.checks.lab01 import disk, fake_client, fake_server, peers, server
 from labtools.grading.checks.lab01.protocol import OWN_NAME, Habits
-from labtools.grading.common.trace import Trace
 from labtools.grading.harness.scenarios import RowCount
 from labtools.grading.harness.steps import Steps
 from labtools.grading.harness.verdicts import LeftOut
+from labtools.records.trace import Trace
 
 
 class Program:

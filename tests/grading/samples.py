@@ -9,8 +9,8 @@ from labtools.catalog import plain_folder
 from labtools.grading import reports, submissions
 from labtools.grading.common import results
 from labtools.grading.common.results import PASSED, LabResult, Result
-from labtools.grading.common.trace import Event
 from labtools.grading.submissions import Roster, Submission
+from labtools.records.trace import Event
 
 
 def lab_files(lab, prefix=""):

@@ -9,7 +9,7 @@ import pytest
 from labtools.grading.commands import check_lab
 from labtools.grading.commands import grade_class as grading
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.trace import Event
+from labtools.records.trace import Event
 from tests.grading.scripted import lab1, python, write_rubric
 from tests.grading.zoo.specimens import plant
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.author import FOREVER, IMPOSSIBLE, ClusterClient, Failed, GrpcPeer, Unsafe, fill
-from labtools.grading.harness.linearizability import conflicting
+from labtools.records.linearizability import conflicting
 
 PROTO = """
 syntax = "proto3";

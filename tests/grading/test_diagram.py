@@ -1,7 +1,7 @@
 """Which events of a run a sequence diagram shows, and which it folds."""
 
-from labtools.grading.common.trace import Event
 from labtools.grading.reports.diagram import Diagram
+from labtools.records.trace import Event
 from tests.grading.samples import lost_ack
 
 

@@ -11,9 +11,10 @@ from google.protobuf.message_factory import GetMessageClass
 from labtools.author import Caller
 from labtools.common.ports import free_port
 from labtools.grading.checks.lab05.answers import Result, ids_in, peers_in, replied, verdict
-from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers
 from labtools.grading.harness.grpc_relay import Call, Relay, serve
-from labtools.grading.harness.protos import Services, fill, show, unfold
+from labtools.grading.harness.protos import Services
+from labtools.records.messages import fill, show, unfold
+from labtools.rules.messages import agrees, build, numbers
 
 PROTO = """syntax = "proto3";
 message Ballot { int32 id = 1; int32 term = 2; }

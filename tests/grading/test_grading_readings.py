@@ -12,8 +12,9 @@ from labtools.grading.checks.habits import FIXED_PORT
 from labtools.grading.checks.lab01.protocol import DATA, START
 from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import Dialect, results
-from labtools.grading.harness.protos import Services, fill, unfold
+from labtools.grading.harness.protos import Services
 from labtools.grading.runner.judge import without_folders
+from labtools.records.messages import fill, unfold
 
 
 @pytest.mark.parametrize("message", [b"d | 1 |  x", b"d|1| x"])

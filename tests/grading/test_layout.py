@@ -1,6 +1,7 @@
-"""The grader's layers: imports go down only, and our labs use what a teacher's lab uses."""
+"""What .importlinter cannot state about the modules of labtools, and what authors are offered."""
 
 import ast
+import configparser
 import functools
 import graphlib
 import importlib
@@ -10,13 +11,10 @@ import re
 import pytest
 
 from labtools import author
-from labtools.catalog import LABS, PACKAGE
+from labtools.catalog import LABS, PACKAGE, ROOT
 from labtools.grading.harness.network import Network
 
 pytestmark = pytest.mark.in_a_row
-
-CHECKS = "labtools.grading.checks"
-COMPAT = "labtools.compat"
 
 
 def statements(node):
@@ -58,51 +56,17 @@ def imports():
     return found
 
 
-def below(package):
-    """Return the modules that those of a package import."""
-    found = set()
-    for module, names in imports().items():
-        if module.startswith(package):
-            found |= names
-    return found
-
-
-def users_of(package):
-    """Return the modules that import something of a package."""
-    users = set()
-    for module, names in imports().items():
-        if any(package in name for name in names):
-            users.add(module)
-    return users
-
-
-@functools.cache
-def layers():
-    """Return the folders in the map of docs/grading.md, from the top layer down."""
-    page = (PACKAGE.parent / "docs/grading.md").read_text("utf-8")
-    return re.findall(r"(?m)^\| `(\w+)/` \|", page)
-
-
-def test_the_map_names_every_folder_and_no_module_lies_between_them():
-    folders = {path.parent.name for path in PACKAGE.glob("grading/*/__init__.py")}
-    assert sorted(layers()) == sorted(folders)
-    assert [path.name for path in PACKAGE.glob("grading/*.py")] == ["__init__.py"]
-
-
-def test_a_layer_imports_only_those_below_it_in_the_map():
-    def depth(module):
-        path = module.replace("labtools.author", "labtools.grading.harness").split(".")
-        if len(path) > 2 and path[1] == "grading":
-            return layers().index(path[2])
-        return None
-
-    def goes_up(importer, imported):
-        start = depth(importer)
-        end = depth(imported)
-        return start is not None and end is not None and start > end
-
-    pairs = [(module, name) for module, names in imports().items() for name in names]
-    assert not [pair for pair in pairs if goes_up(*pair)]
+@pytest.mark.parametrize(
+    "contract, page", [("tools", "docs/architecture.md"), ("grader", "docs/grading.md")]
+)
+def test_the_docs_show_the_layers_of_a_contract_in_their_order(contract, page):
+    contracts = configparser.ConfigParser()
+    contracts.read(ROOT / ".importlinter")
+    layers = contracts[f"importlinter:contract:{contract}"]["layers"].strip().splitlines()
+    text = (ROOT / page).read_text("utf-8")
+    rows = re.search(r"(?s)\| layer \|.*?\n(?:\n|$)", text)[0].strip().splitlines()[2:]
+    shown = [re.findall(r"`(\w+)", row.split("|")[1]) for row in rows]
+    assert shown == [re.findall(r"\w+", layer) for layer in layers]
 
 
 def test_no_modules_import_each_other():
@@ -112,24 +76,8 @@ def test_no_modules_import_each_other():
 
 def test_our_code_uses_no_module_by_an_earlier_name():
     in_a_wheel = {f"labtools.labs.{lab}" for lab in LABS}
-    assert below("labtools") - in_a_wheel <= imports().keys()
-
-
-def test_only_the_list_of_known_labs_and_the_tools_for_one_lab_import_a_lab():
-    outside = {module for module in users_of(CHECKS) if not module.startswith((CHECKS, COMPAT))}
-    # These are about labs 5 and 6, and follow their gates' command lines and read their messages.
-    about_a_lab = "labtools.launcher.", "labtools.rules.", "labtools.simulation.raft."
-    assert all(user.startswith(("labtools.grading.loader.known", *about_a_lab)) for user in outside)
-
-
-def test_no_live_code_needs_what_is_kept_for_earlier_releases():
-    outside = {module for module in users_of(COMPAT) if not module.startswith(COMPAT)}
-    assert outside == {"labtools", "labtools.author"}
-
-
-def test_our_labs_import_only_the_module_for_authors():
-    used = below(CHECKS)
-    assert {name for name in used if not name.startswith(CHECKS)} == {"labtools.author"}
+    imported = set().union(*imports().values())
+    assert imported - in_a_wheel <= imports().keys()
 
 
 def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():

@@ -1,8 +1,8 @@
 """What the network's faults do to a message, and what a failure's trace keeps."""
 
 from labtools.author import Record
-from labtools.grading.common import trace
 from labtools.grading.harness.network import Network
+from labtools.records import trace
 
 THERE = Record(sender="a", receiver="b")
 BACK = Record(sender="b", receiver="a")

@@ -5,10 +5,10 @@ from google.protobuf import descriptor_pb2, descriptor_pool
 
 from labtools.author import Unobservable
 from labtools.grading.checks.lab06.driver.extras import Extras, Sample
-from labtools.grading.checks.lab06.programs.messages import build
-from labtools.grading.checks.lab06.spec import AppendEntries
 from labtools.grading.checks.lab06b.driver.wire import Template
-from labtools.grading.checks.lab06b.spec import Entry
+from labtools.rules.messages import build
+from labtools.rules.specs.lab6 import AppendEntries
+from labtools.rules.specs.lab6b import Entry
 
 
 def learned(form, terms=(732, 732, 734)):

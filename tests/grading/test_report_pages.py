@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading.common.trace import Event
+from labtools.records.trace import Event
 from tests.grading.failures import logs, routing_loop
 from tests.grading.samples import a_class, lab, result, write_reports
 from tests.support.chromium import look, needs_browser, texts

@@ -8,8 +8,8 @@ import pytest
 
 from labtools.grading import reports
 from labtools.grading.common.results import BUSY, as_json, from_json
-from labtools.grading.common.trace import Event
 from labtools.grading.submissions import Student, Submission
+from labtools.records.trace import Event
 from tests.grading.samples import a_class, lab, result, write_reports
 
 BUSY_OF_OLDER_RELEASES = "The machine was busy during each try: repeat this check on a calm one."

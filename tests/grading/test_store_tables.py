@@ -7,9 +7,9 @@ from types import SimpleNamespace as Fake
 import pytest
 
 from labtools.author import FOREVER, Spoiled, Unsafe
-from labtools.grading.checks.lab06c import spec
 from labtools.grading.checks.lab06c.driver.store import Store
-from labtools.grading.harness.cluster_client import Operation
+from labtools.records.operations import Operation
+from labtools.rules.specs import lab6c as spec
 
 
 class Message(Fake):

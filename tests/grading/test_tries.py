@@ -9,12 +9,13 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.common.waiting import wait_until
 from labtools.grading import submissions
-from labtools.grading.common import results, trace
+from labtools.grading.common import results
 from labtools.grading.common.jobs import Findings, Outcome
 from labtools.grading.engine import grade, tries
 from labtools.grading.reports.words import first_step
 from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
+from labtools.records import trace
 from tests.grading.scripted import ScriptedMachine, lab1
 
 UNDELAYED = Outcome("failed", "an ack", "none")

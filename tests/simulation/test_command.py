@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from labtools.catalog import full_folder
+from labtools.catalog import full_folder, plain_folder
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.common.files import digest
@@ -20,11 +20,19 @@ from tests.simulation.planted import (
     story,
 )
 from tests.support.edits import change
+from tests.tools.commands import python
 
 VOTE = "            if result:\n                self.vote_for(request.candidate_id)\n"
 TWO_LOCKS = "server.py", VOTE, f"        with self.lock:\n{VOTE}"
 OBSERVE = "        if term > self.current_term:\n"
 START = "    server.start()\n"
+# The loader imports the checks by their names, which the contracts of `make lint` cannot see.
+PREPARE = """
+import pathlib, sys
+from labtools.simulation.raft import cli
+cli.prepare(*map(pathlib.Path, sys.argv[1:]))
+print(*sys.modules)
+"""
 
 
 def without_lines(rows):
@@ -50,6 +58,12 @@ def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_
     assert (product, second_time) == ("111", first_time)
     request = r"asks (server \d): RequestVote\(term=1\)\n(?s:.*?)\1 \| in RequestVote\n"
     assert re.search(request, again.stdout)
+
+
+def test_finding_and_compiling_a_lab_imports_no_check(tmp_path):
+    done = python("-c", PREPARE, plain_folder("6c"), tmp_path)
+    of_checks = [module for module in done.stdout.split() if ".checks." in module]
+    assert of_checks == ["labtools.grading.checks.signs"], done.stderr
 
 
 @pytest.mark.slow

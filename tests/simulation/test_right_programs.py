@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import OPTIONAL, label, plain_folder
 from labtools.simulation.chance import Seed
-from labtools.simulation.raft.lab import prepare
+from labtools.simulation.raft.preparing import prepare
 from labtools.simulation.raft.runner import Runner
 from labtools.simulation.raft.search import Search
 from labtools.simulation.workers import Workers

@@ -13,7 +13,7 @@ from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
-from labtools.grading.harness.linearizability import can_be_ordered
+from labtools.records.linearizability import can_be_ordered
 from tests.lab05.ring import Ring, Rpc, assert_all_found, save_some
 from tests.lab05.sim import messages
 from tests.lab05.sim.oracle import WRITES, Operation

@@ -6,7 +6,7 @@ Keys are independent of each other, so each is searched by itself (Herlihy and W
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
+from labtools.records.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
 
 
 class Operation(NamedTuple):

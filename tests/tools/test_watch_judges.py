@@ -9,16 +9,18 @@ from google.protobuf import message_factory
 from labtools.author import Call
 from labtools.catalog import plain_folder
 from labtools.grading.checks.lab05.steps import Ask, Key
-from labtools.grading.checks.lab06.programs.runs import sent
 from labtools.grading.harness.protos import Services
 from labtools.launcher.live.ballots import Ballots
 from labtools.launcher.live.chord_keys import Keys
-from labtools.rules.batch import Batch
+from labtools.records.batch import Batch
 from labtools.rules.raft_entries import Entries, _term_in
 from labtools.rules.raft_logs import Logs
 from labtools.rules.raft_order import Order
 from labtools.rules.raft_sessions import Sessions
 from labtools.rules.raft_store import Store
+from labtools.rules.requests import sent
+
+pytestmark = pytest.mark.in_a_row
 
 
 @pytest.fixture(scope="module")
@@ -46,8 +48,8 @@ def call(tmp_path_factory):
     return call
 
 
-def told(findings):
-    return [f"{requirement}: {failure.seen}" for requirement, failure in findings]
+def told(violations):
+    return [f"{violation.requirement.number}: {violation.seen}" for violation in violations]
 
 
 class Cluster:

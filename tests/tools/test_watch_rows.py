@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.author import Call
-from labtools.grading.common.trace import Event
 from labtools.launcher.live.timeline import MAX_ROWS, PAGE_ROWS, Timeline
+from labtools.records.trace import Event
 from tests.tools.watched import plain
 
 LANES = ["client", "server 0", "server 1"]

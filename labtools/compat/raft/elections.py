@@ -4,9 +4,10 @@ import functools
 from collections.abc import Callable, Iterator
 
 from labtools.author import History, Unsafe
-from labtools.grading.checks.lab06.programs.invariants import one_leader
+from labtools.grading.checks.lab06.programs.invariants import as_unsafe, one_leader
 from labtools.grading.checks.lab06.programs.runs import Run, runs
 from labtools.rules import elections
+from labtools.rules.violations import Violations
 
 
 def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:
@@ -19,11 +20,14 @@ def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Un
     return first_violation
 
 
-def _named(
-    name: str, rule: Callable[[Run], Iterator[Unsafe]]
-) -> Callable[[History], Unsafe | None]:
+def _named(name: str, rule: Callable[[Run], Violations]) -> Callable[[History], Unsafe | None]:
     """A lab's rubric knows an invariant by the name of its function."""
-    function = invariant(rule)
+
+    @functools.wraps(rule)
+    def verdicts(run: Run) -> Iterator[Unsafe]:
+        return map(as_unsafe, rule(run))
+
+    function = invariant(verdicts)
     function.__name__ = function.__qualname__ = name
     return function
 

@@ -14,8 +14,8 @@ from labtools.author import Call, History, Unsafe
 from labtools.compat.raft.elections import invariant
 from labtools.compat.raft.logs import Append, Entry, Logs, Read, Write
 from labtools.compat.raft.pictures import picture
-from labtools.grading.checks.lab06.programs.messages import stated_term
 from labtools.grading.checks.lab06.programs.runs import Run
+from labtools.rules.messages import stated_term
 
 
 def _of_logs(rule: Callable[[Logs], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:

@@ -15,9 +15,10 @@ from typing import Any, NamedTuple
 from google.protobuf.message import Message
 
 from labtools.author import Call
-from labtools.grading.checks.lab06.programs.messages import numbers, stated_result
-from labtools.grading.checks.lab06.programs.runs import Run, Sent, is_student
-from labtools.grading.harness.protos import flat, unfold
+from labtools.grading.checks.lab06.programs.runs import Run
+from labtools.records.messages import flat, unfold
+from labtools.rules.messages import numbers, stated_result
+from labtools.rules.requests import Sent, is_student
 
 _PAIR = re.compile(r"([a-z]{7}) (\d{7})\b")  # as store.pair makes them
 

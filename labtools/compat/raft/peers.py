@@ -13,18 +13,18 @@ from google.protobuf.message import Message
 
 from labtools.author import Call, Failed, GrpcPeer, Scene, pass_time, require, wait
 from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers
-from labtools.grading.checks.lab06.programs.runs import STRAY, Formed, Sent, number_of, sent
+from labtools.grading.checks.lab06.programs.runs import Formed
 from labtools.grading.checks.lab06.programs.server import (
-    APPEND,
     CALL_TIME,
-    VOTE,
     Server,
     choose_ports,
     described,
     offered,
     patience,
 )
+from labtools.rules.messages import agrees, build, numbers
+from labtools.rules.requests import STRAY, Sent, number_of, sent
+from labtools.rules.task import APPEND, VOTE
 
 ME = 1  # not 0, which a field also has when it was never set
 # The (index, term) of the last log entry, for submissions whose messages have it: that of an empty

@@ -2,7 +2,7 @@
 
 from labtools.author import Box, RowsPicture
 from labtools.compat.raft.logs import Entry, Logs, Write
-from labtools.grading.checks.lab06.programs.runs import number_of
+from labtools.rules.requests import number_of
 
 _CAPTION = (
     "The logs at that moment, as the calls show them. A box has an entry's term and its value;"

@@ -6,9 +6,10 @@ from google.protobuf.message import Message
 
 from labtools.author import Scene, require
 from labtools.compat.raft.store import Store
-from labtools.grading.checks.lab06.programs.messages import agrees, numbers, renumber
-from labtools.grading.checks.lab06.programs.server import APPEND, described
-from labtools.grading.harness.protos import show
+from labtools.grading.checks.lab06.programs.server import described
+from labtools.records.messages import show
+from labtools.rules.messages import agrees, numbers, renumber
+from labtools.rules.task import APPEND
 
 TERM, PREVIOUS_TERM, COMMIT = 0, 3, 4  # places among the numbers of an AppendEntries
 

@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from labtools.author import Failed, Scene, wait
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described
+from labtools.grading.checks.lab06.programs.server import described
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX, Pair, StoreCluster, carries, pair
+from labtools.rules.messages import agrees
+from labtools.rules.task import APPEND, VOTE
 
 CHANGE_OF_LEADER = "leader_is_elected_and_replaced", "majority_is_enough", "lagging_log_is_repaired"
 

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from labtools.author import pass_time
 from labtools.compat.raft.peers import Lone
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
+from labtools.rules.task import APPEND, VOTE
 
 TICK = time.get_clock_info("monotonic").resolution  # of the server's clock: 16 ms on Windows
 JITTER = 0.015 + TICK  # s by which two measurements of one timeout may differ

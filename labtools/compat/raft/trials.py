@@ -5,10 +5,11 @@ import time
 from labtools.author import Scene, pass_time, require, wait
 from labtools.compat.raft.peers import Lone, no
 from labtools.grading.checks.lab06.programs.cluster import Cluster
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.programs.runs import Sent
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, times_of
+from labtools.grading.checks.lab06.programs.server import times_of
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT, LONGEST
+from labtools.rules.messages import agrees
+from labtools.rules.requests import Sent
+from labtools.rules.task import APPEND, VOTE
 
 _BRIEFLY = 0.1  # s for a call to a candidate, which may hold its lock until it has a reply
 

@@ -15,11 +15,11 @@ from typing import Any, NamedTuple
 from labtools.compat.walks.models import Case, Driver, Model, Rule, Wording, World, Wrong
 from labtools.compat.walks.shrinking import shrink
 from labtools.grading.common.failures import GAP
-from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
+from labtools.records.trace import GRADER
 
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
 _MOST_RESTARTS = 80

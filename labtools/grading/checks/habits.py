@@ -25,12 +25,11 @@ from labtools.author import (
     sources,
     wait,
 )
+from labtools.common.named_options import named_form, options_in
 
 # A client that ignores its host argument does not reach this address. Only Linux always has it.
 OTHER_HOST = "127.0.0.2" if sys.platform == "linux" else HOST
 SEARCH_TIME = 30.0  # s for the forms of one program, so that the gate has time for the others
-SERVER_NAMES = "server", "srv", "main_server"  # of files
-CLIENT_NAMES = "client", "cli", "main_client", "cl"
 SERVER_FORMS = "{0}", "{host}:{0}", "{host} {0}", ""
 CLIENT_FORMS = "{host}:{0}", "{host} {0}", "{0}", "{0} {host}", ""
 # PORT = 5555, (HOST, 5555), "localhost:5555"
@@ -171,19 +170,7 @@ class Role:
 def declared_options(scene: Scene, role: str) -> list[str]:
     """Return the long options that a program's script declares for argparse."""
     script = scene.folder / scene.scripts.get(role, "")
-    code = script.read_text("latin-1") if script in sources(scene.folder) else ""
-    return re.findall(r"""add_argument\([^)]*?["'](--[\w-]+)""", code)
-
-
-def named_form(options: list[str], values: dict[str, list[str]]) -> str:
-    """Return a command line: each option takes the next value whose pattern is in its name."""
-    unused = {pattern: list(left) for pattern, left in values.items()}
-    words = []
-    for option in options:
-        fitting = [left for pattern, left in unused.items() if left and re.search(pattern, option)]
-        if fitting:
-            words += [option, fitting[0].pop(0)]
-    return " ".join(words)
+    return options_in(script) if script in sources(scene.folder) else []
 
 
 def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:

@@ -4,10 +4,10 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
+from labtools.common.words import plain
 from labtools.grading.commands import last_failures
 from labtools.grading.common.results import LOST, Test
 from labtools.grading.engine.grade import Grader
-from labtools.grading.reports.words import plain
 from labtools.grading.runner import attached
 from labtools.grading.submissions import Found, Unusable
 

@@ -13,6 +13,7 @@ from textwrap import indent
 
 from labtools.catalog import HAS_SOLUTIONS, OPTIONAL, label
 from labtools.common.arguments import Parser
+from labtools.common.words import typed
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, lab_folders, last_failures
 from labtools.grading.commands.attach import attach
@@ -135,7 +136,7 @@ def check(args: argparse.Namespace) -> int:
     _say(f"\n{report}" if are_listed else report)
     is_whole = len(result.results) == len(options.tests(args.lab))
     if is_whole and result.score == result.most and args.lab in _RAFT:
-        _say(f"To search for bugs of timing: {cli.typed(['simulate', args.path])}")
+        _say(f"To search for bugs of timing: {typed(['simulate', args.path])}")
     _write_reports(args, top.name, result)
     return _status(result, args)
 

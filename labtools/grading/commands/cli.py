@@ -5,7 +5,6 @@ import contextlib
 import importlib.util
 import io
 import os
-import shlex
 import shutil
 import signal
 import subprocess
@@ -16,8 +15,9 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from labtools.catalog import HAS_SOLUTIONS, PACKAGE, LabId, label
+from labtools.catalog import PACKAGE, LabId, label
 from labtools.common import system
+from labtools.common.words import typed
 from labtools.grading.commands import lab_folders
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.engine.options import Options
@@ -141,13 +141,6 @@ def command(args: argparse.Namespace, words: Iterable[object]) -> str:
     if packages:
         parts += ["--with", *packages]
     return typed(parts)
-
-
-def typed(words: Iterable[object]) -> str:
-    """Return a line to paste: `labs` with these words."""
-    parts = ["labs"] if HAS_SOLUTIONS else ["python", "-m", "labtools"]  # A kit has no `labs`.
-    parts += map(str, words)
-    return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)
 
 
 @contextlib.contextmanager

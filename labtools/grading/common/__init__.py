@@ -4,6 +4,5 @@ jobs       a try, and its outcome
 results    the rows of a rubric, and their results
 failures   a failure as plain data
 editions   the editions of our tasks, and the rules that older ones lack
-trace      the events that a diagram shows
 files      which files are a student's own
 """

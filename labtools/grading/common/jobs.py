@@ -9,7 +9,7 @@ from labtools.catalog import LabId
 from labtools.grading.common.editions import Task
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.results import LOST
-from labtools.grading.common.trace import Event
+from labtools.records.trace import Event
 
 GATE = "gate"
 BUILD = "the build"  # in place of a check, before the gate; no function can have this name

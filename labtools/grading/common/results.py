@@ -6,7 +6,7 @@ from typing import Any
 from labtools import __version__
 from labtools.catalog import LabId
 from labtools.grading.common.failures import Excerpt, Failure
-from labtools.grading.common.trace import Event
+from labtools.records.trace import Event
 
 VERSION = 7  # the format of OUT; the results of version 1 name none
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version

@@ -18,7 +18,6 @@ from labtools.grading.harness import commands
 from labtools.grading.harness.addresses import with_ports
 from labtools.grading.harness.grpc_relay import Relay, await_server
 from labtools.grading.harness.grpc_server import GrpcServer
-from labtools.grading.harness.history import Record
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.scene import Scene
@@ -26,6 +25,7 @@ from labtools.grading.harness.subclasses import replaceable
 from labtools.grading.harness.udp import UdpLink
 from labtools.grading.harness.verdicts import require
 from labtools.grading.harness.wire import Recorder
+from labtools.records.history import Record
 
 _PROTOCOLS = {"grpc": socket.SOCK_STREAM, "tcp": socket.SOCK_STREAM, "udp": socket.SOCK_DGRAM}
 

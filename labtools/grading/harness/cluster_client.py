@@ -3,49 +3,25 @@
 import itertools
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
 from typing import Any
 
 import grpc
 
-from labtools.grading.harness.calls import Call, Caller
+from labtools.grading.harness.calls import Caller
 from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.grpc_server import method_named, request_of
-from labtools.grading.harness.linearizability import (
-    FOREVER,
-    IMPOSSIBLE,
-    can_be_ordered,
-    conflicting,
-)
 from labtools.grading.harness.program import HOST
-from labtools.grading.harness.protos import show, status_of
+from labtools.grading.harness.protos import status_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import Failed, Unsafe
 from labtools.grading.harness.waits import failure
+from labtools.records.calls import Call
+from labtools.records.linearizability import IMPOSSIBLE, can_be_ordered, conflicting
+from labtools.records.messages import show
+from labtools.records.operations import Operation
 
 _TRY_TIME = 3.0  # s for one reply
 _PAUSE = 0.05  # s before a retry
-
-
-@dataclass(eq=False)
-class Operation:
-    """A request with all its tries. It has a reply only if the client has accepted one."""
-
-    name: str
-    request: Any
-    reply: Any = None
-    called: float = field(default_factory=time.perf_counter)
-    returned: float = FOREVER
-    sender: str = ""
-    receiver: str = ""  # of the last try
-    tries: int = 0
-    answer: str = ""  # to the last try, in words
-    last_try: Call | None = None  # the call that has got the accepted reply
-
-    def __str__(self) -> str:
-        retries = f" (try {self.tries})" if self.tries > 1 else ""
-        call = f"{self.sender} calls {self.name}({show(self.request)})"
-        return f"{call} at {self.receiver}{retries} -> {self.answer}".removesuffix(" -> ")
 
 
 def unexplained(operations: list[Operation]) -> str:

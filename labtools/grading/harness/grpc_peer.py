@@ -8,9 +8,9 @@ import grpc
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.grading.harness.calls import Call
 from labtools.grading.harness.grpc_relay import decode, serve
 from labtools.grading.harness.scene import Scene
+from labtools.records.calls import Call
 
 
 class GrpcPeer:

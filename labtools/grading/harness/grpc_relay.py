@@ -15,13 +15,14 @@ from google.protobuf.descriptor import Descriptor, MethodDescriptor
 from google.protobuf.message import DecodeError, Message
 
 from labtools.common.ports import listens
-from labtools.grading.common.trace import GRADER
-from labtools.grading.harness.calls import Call
 from labtools.grading.harness.program import Program
-from labtools.grading.harness.protos import CHANNEL_OPTIONS, NO_SIZE_LIMITS, SILENCE, path_of
+from labtools.grading.harness.protos import CHANNEL_OPTIONS, NO_SIZE_LIMITS, SILENCE
 from labtools.grading.harness.scene import START_TIME, Scene
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.harness.waits import wait
+from labtools.records.calls import Call
+from labtools.records.methods import path_of
+from labtools.records.trace import GRADER
 
 WORKERS = 1000  # calls in flight; a sleeping server holds many. Threads start only when needed.
 _NO_DEADLINE = 1e9  # s; gRPC reports more than this for a call that has none

@@ -8,12 +8,13 @@ from google.protobuf import json_format
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.calls import Caller
 from labtools.grading.harness.program import ANSWER_TIME, GRACE_TIME, HOST, Program, Stage
-from labtools.grading.harness.protos import Services, fill, show, status_of
+from labtools.grading.harness.protos import Services, status_of
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.harness.waits import failure
+from labtools.records.messages import fill, show
+from labtools.records.trace import GRADER
 
 
 class GrpcServer:

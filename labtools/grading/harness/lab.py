@@ -8,9 +8,9 @@ from typing import Any, NamedTuple, TypeVar
 
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.harness import commands
-from labtools.grading.harness.history import History
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import NothingToJudge, Unsafe
+from labtools.records.history import History
 
 CAP = 70  # % of a lab's points that it keeps at most, once it has shown a harmful outcome
 Invariant = Callable[[History], Unsafe | NothingToJudge | None]

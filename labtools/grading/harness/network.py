@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from labtools.grading.harness.history import Record
+from labtools.records.history import Record
 
 _Match = Callable[[Any], object]  # of a Call or a Datagram
 _REQUESTS = (False,)

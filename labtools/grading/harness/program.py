@@ -16,15 +16,15 @@ from typing import Any, Protocol, TypeVar
 
 import psutil
 
-from labtools.grading.common.trace import Trace
 from labtools.grading.harness import ports, tested
-from labtools.grading.harness.history import History
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.output import Output
 from labtools.grading.harness.steps import Steps
 from labtools.grading.harness.tracebacks import OF_LOAD
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.sandbox.plain import Sandbox, family
+from labtools.records.history import History
+from labtools.records.trace import Trace
 
 HOST = "127.0.0.1"
 ANSWER_TIME = 5.0  # s for an answer where the assignment names no time

@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import TypeVar
 
 from labtools.grading.common.results import LOST
-from labtools.grading.common.trace import GRADER, Event
 from labtools.grading.harness import tested
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, LeftOut, Spoiled, Unobservable, Unsafe
+from labtools.records.trace import GRADER, Event
 
 _Row = TypeVar("_Row")
 

@@ -18,10 +18,8 @@ from typing import Any, TypeVar
 from labtools.common.ports import free_port
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import GATE, Job
-from labtools.grading.common.trace import GRADER, Trace
 from labtools.grading.harness import commands, ports, tested
 from labtools.grading.harness.grpc_server import GrpcServer
-from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
 from labtools.grading.harness.protos import Services
@@ -29,6 +27,8 @@ from labtools.grading.harness.steps import Steps
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, require
 from labtools.grading.harness.waits import wait, wait_for
 from labtools.grading.sandbox.plain import Sandbox, copy_work
+from labtools.records.history import History, Record
+from labtools.records.trace import GRADER, Trace
 
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from difflib import SequenceMatcher
 
-from labtools.grading.common.trace import MAX_TEXT
 from labtools.grading.harness import tested
+from labtools.records.trace import MAX_TEXT
 
 _KEPT = 20  # printed lines of a step: the last ones
 

@@ -6,9 +6,9 @@ import socket
 import struct
 import sys
 
-from labtools.grading.common.trace import GRADER, show_bytes
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 from labtools.grading.harness.waits import failure, wait
+from labtools.records.trace import GRADER, show_bytes
 
 
 class TcpPeer:

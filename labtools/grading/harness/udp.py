@@ -11,11 +11,11 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from labtools.grading.common.trace import GRADER, show_bytes
-from labtools.grading.harness.history import Record
 from labtools.grading.harness.network import Fate
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 from labtools.grading.harness.waits import failure, wait
+from labtools.records.history import Record
+from labtools.records.trace import GRADER, show_bytes
 
 _LONGEST = 65535  # bytes in a datagram
 _POLL_TIME = 0.02  # s for one poll of a socket

@@ -5,11 +5,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from labtools.grading.common.failures import Failure
-from labtools.grading.common.trace import Event
 from labtools.grading.harness import tested
-from labtools.grading.harness.history import Record
 from labtools.grading.harness.pictures import Picture
 from labtools.grading.harness.steps import Span
+from labtools.records.history import Record
+from labtools.records.trace import Event
 
 
 @dataclass

@@ -6,10 +6,10 @@ import threading
 import time
 from dataclasses import dataclass
 
-from labtools.grading.common.trace import show_bytes
-from labtools.grading.harness.history import Record
 from labtools.grading.harness.program import HOST
 from labtools.grading.harness.scene import Scene
+from labtools.records.history import Record
+from labtools.records.trace import show_bytes
 
 UP, DOWN = "up", "down"
 

@@ -15,10 +15,10 @@ from dataclasses import dataclass
 import zmq
 
 from labtools.common.waiting import pass_time
-from labtools.grading.common.trace import GRADER, show_bytes
-from labtools.grading.harness.history import Record
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 from labtools.grading.harness.waits import failure, wait
+from labtools.records.history import Record
+from labtools.records.trace import GRADER, show_bytes
 
 # A ROUTER socket stands in for REP, because it can leave a request unanswered and take the next.
 _TYPES = {"REQ": zmq.REQ, "REP": zmq.ROUTER, "PUB": zmq.XPUB, "SUB": zmq.SUB}

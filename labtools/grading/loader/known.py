@@ -24,6 +24,7 @@ from types import ModuleType
 from labtools import catalog
 from labtools.catalog import LabId
 from labtools.grading import checks
+from labtools.grading.checks import signs
 from labtools.grading.common.files import Unusable, is_library, verbatim, work_files
 from labtools.grading.common.results import Test
 from labtools.grading.harness import commands
@@ -150,10 +151,25 @@ def get(lab: LabId) -> KnownLab:
         return _loaded[lab]
 
 
+def ids() -> list[LabId]:
+    """Return the ids of our labs, and then those of the teacher's."""
+    return sorted({*_ours(), *_bundled(), *_loaded}, key=catalog.order)
+
+
 def every() -> list[KnownLab]:
     """Return our labs, and then the teacher's."""
-    labs = {*_ours(), *_bundled(), *_loaded}
-    return [get(lab) for lab in sorted(labs, key=catalog.order)]
+    return [get(lab) for lab in ids()]
+
+
+def of_teacher(lab: LabId) -> KnownLab | None:
+    """Return a teacher's lab, as `get` does. For one of ours, import nothing and return None."""
+    return None if lab in _ours() else get(lab)
+
+
+def signs_of(lab: LabId) -> Signs:
+    """Return how to recognise a lab in a submission; raise Unusable if there is no such lab."""
+    teachers_lab = of_teacher(lab)
+    return teachers_lab.signs if teachers_lab else signs.BY_LAB[lab]
 
 
 def about(lab: LabId) -> str:

@@ -7,13 +7,14 @@ from pathlib import Path
 from typing import Any
 
 from labtools.catalog import LabId
+from labtools.common.words import plain
 from labtools.grading.common.results import LabResult
 from labtools.grading.reports import formats, review
 from labtools.grading.reports.console import line, terminal
 from labtools.grading.reports.marks import Sheet, labs_of, most_by_lab
 from labtools.grading.reports.pages import render
 from labtools.grading.reports.review import missing_packages, needs_review
-from labtools.grading.reports.words import explain, number, plain, submissions
+from labtools.grading.reports.words import explain, number, submissions
 from labtools.grading.submissions import Overrides, Roster, Submission
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED
 

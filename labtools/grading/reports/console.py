@@ -8,11 +8,12 @@ from collections import Counter
 from dataclasses import replace
 from textwrap import indent
 
+from labtools.common.words import counted, plain
 from labtools.grading.common.failures import Kind
 from labtools.grading.common.jobs import GATE, WALK
 from labtools.grading.common.results import BUSY, LOST, LabResult, Result
 from labtools.grading.reports import words
-from labtools.grading.reports.words import counted, number, plain
+from labtools.grading.reports.words import number
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
 _USUAL_SCREEN = 100, 40  # columns and rows, for output that is piped

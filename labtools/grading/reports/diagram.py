@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from itertools import groupby
 from operator import itemgetter
 
-from labtools.grading.common.trace import Event
+from labtools.records.trace import Event
 
 LANDMARKS = "start", "typed", "fault", "exit", "failure", "gap"
 CONTEXT = 2  # events that are shown before and after a landmark

@@ -8,11 +8,12 @@ from typing import Any
 from xml.etree import ElementTree as xml
 
 from labtools.catalog import label, slug
+from labtools.common.words import plain
 from labtools.grading.common.results import PASSED, LabResult, Result, as_json
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
 from labtools.grading.reports.packages import missing_files
-from labtools.grading.reports.words import number, plain
+from labtools.grading.reports.words import number
 
 Table = Iterator[list[str]]
 FORMULA = re.compile(r"\s*[-+=@]")  # a cell that a spreadsheet would compute

@@ -6,6 +6,7 @@ import time
 from typing import TYPE_CHECKING
 
 from labtools.catalog import label
+from labtools.common.words import plain
 from labtools.grading.common.results import BUSY, LOST
 from labtools.grading.reports import own_lines, words
 from labtools.grading.reports.diagram import Diagram
@@ -16,12 +17,12 @@ if TYPE_CHECKING:
 
 
 def render(template: str, **values: object) -> str:
-    return words.plain(environment().get_template(template).render(values))
+    return plain(environment().get_template(template).render(values))
 
 
 def markdown_text(text: str) -> str:
     """Return one line that Markdown shows as it is: no tag, link, emphasis or table cell."""
-    line = words.plain(text).replace("\n", " ")
+    line = plain(text).replace("\n", " ")
     escaped = re.sub(r"[\\`*\[\]|~$#]|\b_|_\b", r"\\\g<0>", line)
     return escaped.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
@@ -43,7 +44,7 @@ def environment() -> "jinja2.Environment":
         keep_trailing_newline=True,
     )
     jinja.filters.update(
-        number=words.number, label=label, plain=words.plain, text=markdown_text, date=_date
+        number=words.number, label=label, plain=plain, text=markdown_text, date=_date
     )
     jinja.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout)
     jinja.globals.update(LOST=LOST, BUSY=BUSY)

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from textwrap import indent
 
 from labtools.catalog import label
+from labtools.common.words import counted, plain
 from labtools.grading.common.failures import Failure, Kind, gaps_due, split_off_output, summary_of
 from labtools.grading.common.jobs import WALK
 from labtools.grading.common.results import (
@@ -16,11 +17,11 @@ from labtools.grading.common.results import (
     LabResult,
     Result,
 )
-from labtools.grading.common.trace import Event
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import own_lines
 from labtools.grading.reports.packages import missing_files
 from labtools.grading.reports.pictures import layout
+from labtools.records.trace import Event
 
 STATUS = {
     "passed": "passed",
@@ -39,10 +40,6 @@ _EVENTS = 12  # in a full text: the last ones of the evidence
 _FEW = 3  # steps
 _LINES = 5  # of what was seen
 _WIDTH = 240  # characters
-# Control characters but tab and newline, marks that reorder text, and what XML forbids.
-UNPRINTABLE = re.compile(
-    r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
-)
 
 
 def status(result: Result) -> str:
@@ -93,29 +90,9 @@ def number(value: float) -> str:
     return f"{value:g}"
 
 
-def counted(count: float, noun: str) -> str:
-    return f"{count:g} {noun}" if count == 1 else f"{count:g} {noun}s"
-
-
-def listed(parts: list[str]) -> str:
-    """Return "a", "a and b" or "a, b and c"."""
-    *others, last = parts
-    return f"{', '.join(others)} and {last}" if others else last
-
-
 def submissions(count: int) -> str:
     """Return a number of submissions in words."""
     return counted(count, "submission")
-
-
-def plain(text: str) -> str:
-    """Return text of an untrusted program with its control characters escaped."""
-
-    def escape(match: re.Match[str]) -> str:
-        code = ord(match[0])
-        return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
-
-    return UNPRINTABLE.sub(escape, text)
 
 
 def shorten(text: str, width: int = 160) -> str:

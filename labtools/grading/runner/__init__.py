@@ -2,7 +2,7 @@
 
 machine     takes jobs from the engine; budget and fixed_ports decide when each starts
 supervisor  a process that forks a judge for each job, and kills the processes that are left
-judge       runs the check in a sandbox; stray_imports and building prepare its copy
+judge       runs the check in a sandbox; stray_imports, stubs and building prepare its copy
 leads       finds the student's code behind a failure, by stacks or lines; source parses it
 stacks      gets the stack traces of a crash or a timeout
 lines       chooses the lines of a traced run; line_log reads them

@@ -18,6 +18,8 @@ from pathlib import Path
 
 import psutil
 
+from labtools.common.processors import cores
+
 # Checks at a time. On Windows, starting a process and looking at ports cost far more.
 LEAST_PER_CORE = 1 if sys.platform == "win32" else 2
 MOST_PER_CORE = 1 if sys.platform == "win32" else 8
@@ -31,15 +33,6 @@ INTERVAL = 0.1  # s between two polls for idle processors
 _SAMPLE_INTERVAL = 1.0  # s between two samples of the load of other processes
 _SAMPLES_KEPT = 600
 _BUSY_SHARE = 0.15  # of all processors; beside the checks, spinning processes may get only 0.25
-
-
-def cores() -> float:
-    """Return the processors that this process may use; a container may have part of one."""
-    count = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
-    with contextlib.suppress(OSError, ValueError):
-        quota, period = map(int, Path("/sys/fs/cgroup/cpu.max").read_text().split())
-        return min(count or 1, quota / period)
-    return count or 1
 
 
 def default_jobs() -> int:

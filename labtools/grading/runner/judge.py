@@ -1,6 +1,5 @@
 """The judge: runs one try of one check in a sandbox."""
 
-import itertools
 import os
 import re
 import shutil
@@ -15,11 +14,10 @@ from typing import TypeVar
 from labtools.grading import sandbox
 from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
-from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Findings, Job, Outcome
+from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Job, Outcome
 from labtools.grading.common.results import LOST, UNOBSERVED
-from labtools.grading.harness import pictures, protos, tested
+from labtools.grading.harness import pictures, tested
 from labtools.grading.harness.delays import Delays
-from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scenarios import RowCount, steps_of, trace_of
@@ -37,7 +35,9 @@ from labtools.grading.loader import known
 from labtools.grading.runner import building, crashes, stacks, stray_imports
 from labtools.grading.runner.leads import Found, Leads, with_leads
 from labtools.grading.runner.source import breakpoints
+from labtools.grading.runner.stubs import compile_protos
 from labtools.grading.sandbox.plain import Sandbox
+from labtools.records.history import History, Record
 
 _Kind = TypeVar("_Kind", bound=Record)
 _Tell = Callable[[Outcome], object]
@@ -383,20 +383,3 @@ def without_folders(scene: Scene, text: str) -> str:
     homes = re.escape(str(scene.sandbox.home.parent))
     sep = re.escape(os.sep)
     return re.sub(rf"{homes}{sep}\w+{sep}\w+{sep}", "", text)
-
-
-def compile_protos(scene: Scene, findings: Findings) -> None:
-    """Give the copy fresh stubs, and the scene its services. Only the gate runs the compiler."""
-    if not findings.protos:
-        findings.protos = protos.compile_all(scene.folder)
-        for path in filter(os.path.isfile, scene.folder.rglob("*_pb2*.py")):
-            name = str(path.relative_to(scene.folder))
-            findings.stubs[name] = path.read_bytes().decode("latin-1")
-    for name, source in findings.stubs.items():
-        (scene.folder / name).write_bytes(source.encode("latin-1"))
-    # An IDE finds the stubs in any folder of the project; Python does beside the script.
-    for name, script in itertools.product(findings.stubs, scene.scripts.values()):
-        beside = (scene.folder / script).with_name(Path(name).name)
-        if not beside.exists():
-            shutil.copyfile(scene.folder / name, beside)
-    scene.services = protos.Services(findings.protos)

@@ -18,13 +18,13 @@ from pathlib import Path
 import psutil
 
 from labtools.grading.common.failures import Excerpt
-from labtools.grading.harness.calls import Call
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.tracebacks import OF_LOAD, Traceback
 from labtools.grading.harness.waits import wait
 from labtools.grading.runner.source import Sources, Statement
 from labtools.grading.sandbox import python
+from labtools.records.calls import Call
 
 _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Python, sends none
 _HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many checks give up at 3

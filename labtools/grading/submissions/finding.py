@@ -122,7 +122,7 @@ def _choose(number: LabId, folders: dict[Path, Folder]) -> Found | None:
         best.notes.append(f"The folder {taken.name} was graded; {ALSO_FIT} {others}")
     signs = LABS[number]
     text = taken.text(best.scripts)
-    if known.get(number).folder and signs.extends and not has_sign(signs.telling, text):
+    if known.of_teacher(number) and signs.extends and not has_sign(signs.telling, text):
         # A correct solution may lack the teacher's one pattern, so the lab is not called absent.
         best.notes.append(f"The folder {taken.name} may have only lab {signs.extends}")
     if may_guess:

@@ -26,15 +26,15 @@ class _Signs(Mapping[LabId, Signs]):
 
     def __getitem__(self, lab: LabId) -> Signs:
         try:
-            return known.get(lab).signs
+            return known.signs_of(lab)
         except Unusable:
             raise KeyError(lab) from None
 
     def __iter__(self) -> Iterator[LabId]:
-        return (lab.id for lab in known.every())
+        return iter(known.ids())
 
     def __len__(self) -> int:
-        return len(known.every())
+        return len(known.ids())
 
 
 LABS = _Signs()
@@ -88,10 +88,18 @@ def lab_in_name(name: str) -> LabId | None:
 
 def exact_names(lab: LabId) -> dict[str, str]:
     """Return by role the sources that a lab's commands need; nothing for one of Python scripts."""
-    known_lab = known.get(lab)
-    if not known_lab.recipe:
+    known_lab = known.of_teacher(lab)
+    if not known_lab or not known_lab.recipe:
         return {}
     return {role: name for role, name in known_lab.scripts.items() if name not in known_lab.given}
+
+
+def _given_sources(lab: LabId) -> list[str]:
+    """Return the sources that a teacher gives to the students."""
+    known_lab = known.of_teacher(lab)
+    if not known_lab:
+        return []
+    return [name for name in known_lab.given if name.endswith((*known_lab.suffixes, ".proto"))]
 
 
 def read_folders(top: Path) -> dict[Path, "Folder"]:
@@ -341,8 +349,7 @@ class Folder:
             by_task = self.task == number and self.number != number
             yield 3, "TASK.md" if by_task else "the number in the folder's name"
         # Without signs in the source, the folder's name and the given files tell more.
-        known_lab = known.get(number)
-        given = [name for name in known_lab.given if name.endswith((*known_lab.suffixes, ".proto"))]
+        given = _given_sources(number)
         if given and all(map(self.has, given)):
             yield 3, "the files that were given"
         if re.search(lab.topic, self.name.lower()):

@@ -25,7 +25,7 @@ SCORING = "scoring"  # a further key, for the part of the rubric that is not wor
 @functools.cache
 def edition() -> str:
     """Return the release with a hash of its checks, which a course may have edited."""
-    folders = (PACKAGE / "grading" / name for name in ("checks", "harness"))
+    folders = (PACKAGE / name for name in ("grading/checks", "grading/harness", "records", "rules"))
     sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
     text = "".join(path.read_text(encoding="utf-8") for path in sources)
     return f"{__version__}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from labtools.catalog import LabId, label
+from labtools.common.words import counted
 from labtools.grading.common.editions import LATER_RULES
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
@@ -80,5 +81,5 @@ def _different_checks(lab: LabId, works: _Works) -> Iterator[str]:
 def _kept(lab: LabId, works: _Works) -> Iterator[str]:
     count = sum(KEPT in work.basis for work in works.values())
     if count:
-        marks = words.counted(count, "mark")
+        marks = counted(count, "mark")
         yield f"Kept {marks} of lab {label(lab)} that the new grader would change"

@@ -8,10 +8,10 @@ from pathlib import Path
 from urllib.parse import quote
 
 from labtools.catalog import LabId, label, slug
+from labtools.common.words import counted
 from labtools.grading import reports
 from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, remaining_cap, some
-from labtools.grading.reports.words import counted
 from labtools.grading.submissions import Overrides
 from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.term import columns, decisions, gradebook, similarity, students

@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from labtools.author import Call
-from labtools.grading.checks.lab06.programs.runs import Sent
+from labtools.rules.requests import Sent
 
 _TERMS = 10  # the latest, that are kept
 

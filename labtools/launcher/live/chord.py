@@ -14,7 +14,7 @@ from labtools.launcher.live.chord_state import Ring
 from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.rehearsal import Trial
-from labtools.rules.batch import Batch
+from labtools.records.batch import Batch
 
 _REQUESTS = "^save", "^find", "^get$", "^remove", "^get.*finger", "chord_?info"
 

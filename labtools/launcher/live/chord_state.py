@@ -15,9 +15,9 @@ from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.traffic import route_of
-from labtools.grading.harness.protos import plain_name
 from labtools.launcher.live.chord_keys import Keys
-from labtools.rules.batch import CLIENT, Batch
+from labtools.records.batch import CLIENT, Batch
+from labtools.records.methods import plain_name
 
 _Findings = Iterator[tuple[str, Unsafe]]
 _SLOWEST_POLL = 12.0  # s after which a ring is steady anyway; some nodes poll every 10 s

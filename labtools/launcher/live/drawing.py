@@ -11,8 +11,9 @@ from typing import Any
 import jinja2
 
 from labtools.author import HOST
+from labtools.common.words import plain
 from labtools.grading.harness.pictures import as_json
-from labtools.grading.reports import pages, words
+from labtools.grading.reports import pages
 from labtools.launcher.live import web_server
 
 PARTS = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
@@ -47,12 +48,12 @@ class Page:
         return macros[name](self, *arguments)
 
     def parts(self, names: Iterable[str]) -> dict[str, str]:
-        return {name: words.plain(self.part(name)) for name in names}
+        return {name: plain(self.part(name)) for name in names}
 
     def html(self, is_live: bool, **values: object) -> str:
         """Return the page that follows the run, or else a file with the run so far."""
         template = _templates().get_template("live.html")
-        return words.plain(template.render(values, run=self, is_live=is_live, now=time.time()))
+        return plain(template.render(values, run=self, is_live=is_live, now=time.time()))
 
 
 @contextlib.contextmanager

@@ -5,7 +5,7 @@ from typing import NamedTuple
 from labtools.author import GRADER, Call, Fault, Scene
 from labtools.grading.harness.network import Network
 from labtools.launcher.live.programs import Programs
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
 
 _LONGEST_DELAY = 10_000  # ms
 

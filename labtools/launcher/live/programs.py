@@ -16,7 +16,7 @@ from google.protobuf.message import Message
 from labtools.author import Call, Cluster, GrpcRelay, Program, Scene
 from labtools.grading.harness.addresses import text_with_ports, with_ports
 from labtools.grading.runner.judge import without_folders
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
 
 _OUTPUT = 50_000  # bytes a second that are taken from a program
 _ROUNDS = 10  # of a request that goes round in circles; each holds a thread in every relay

@@ -6,18 +6,18 @@ from pathlib import Path
 
 from google.protobuf.descriptor import MethodDescriptor
 
-from labtools.author import Cluster, Program
+from labtools.author import Cluster, Program, Unsafe, sources
 from labtools.grading.checks.lab06.programs.habits import SERVER
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, configure
-from labtools.grading.harness.protos import Services
+from labtools.grading.checks.lab06.programs.invariants import as_unsafe
+from labtools.grading.checks.lab06.programs.server import configure
 from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.raft_state import Servers
 from labtools.launcher.live.views import LogsView, ServerView
 from labtools.launcher.rehearsal import Trial
-from labtools.rules.batch import Batch
-from labtools.rules.raft import Judge, Task, task_of
-from labtools.rules.raft_logs import Findings
+from labtools.records.batch import Batch
+from labtools.rules.raft import Judge
+from labtools.rules.task import APPEND, VOTE, Task, task_of
 
 _SHOWN = 6  # the last entries of a log
 _LAST_CALLS = 0.2  # s after a restart in which a relay may still record calls of the old process
@@ -36,12 +36,13 @@ def judged_in(lab: str) -> list[str]:
     return judged
 
 
-def requests_of(task: Task, services: Services) -> list[MethodDescriptor]:
+def requests_of(task: Task, methods: list[MethodDescriptor]) -> list[MethodDescriptor]:
     """Return the RPCs that a client calls, those of the store first."""
     requests = [rpc for rpc, name in task.names.items() if name not in (VOTE, APPEND)]
     requests.sort(key=lambda rpc: not task.names[rpc].endswith("Val"))
     if task.lab == "6c":
-        requests.insert(2, services.find("compare", "the RPC CompareAndSet"))
+        swap = next(method for method in methods if method.name == "CompareAndSet")
+        requests.insert(2, swap)
     return requests
 
 
@@ -52,7 +53,7 @@ class Raft:
 
     def __init__(self, trial: Trial) -> None:
         ports = list(trial.ports.values())
-        task = task_of(trial.scene)
+        task = task_of(trial.scene.services.methods, sources(trial.scene.folder))
         self._scene = trial.scene
         self._size = len(ports)
         self._folders: dict[int, Path] = {}
@@ -61,7 +62,7 @@ class Raft:
         self._edits = Edits(trial.found.folder)
         self.has_log = task.lab != "6"
         self.judged = judged_in(task.lab) if self._is_relayed else []
-        self.requests = requests_of(task, trial.scene.services)
+        self.requests = requests_of(task, trial.scene.services.methods)
         self.state = Servers(len(ports), time.perf_counter)
         self._judge = Judge(task, len(ports), on_claim=self.state.claim)
         self.programs = Programs(
@@ -108,9 +109,10 @@ class Raft:
     def press(self, button: str, lane: str) -> None:
         """A cluster has no buttons of its own."""
 
-    def read(self, batch: Batch, has_faults: bool) -> Findings:
+    def read(self, batch: Batch, has_faults: bool) -> Iterator[tuple[str, Unsafe]]:
         if not self._is_relayed:
             return
         for name, request in self._judge.between_servers(batch.begun + batch.ended):
             self.state.read(name, request)
-        yield from self._judge.read(batch)
+        for violation in self._judge.read(batch):
+            yield violation.requirement.as_broken, as_unsafe(violation)

@@ -4,8 +4,8 @@ from collections import deque
 from typing import TypeVar
 
 from labtools.author import Call, History, Record, Scene
-from labtools.grading.common.trace import Event, Trace
-from labtools.rules.batch import Batch
+from labtools.records.batch import Batch
+from labtools.records.trace import Event, Trace
 
 _STREAMED = 200  # the last messages of a stream, which are kept
 _T = TypeVar("_T")

@@ -21,10 +21,10 @@ from google.protobuf.descriptor import MethodDescriptor
 from labtools.author import Unsafe
 from labtools.catalog import HAS_SOLUTIONS, full_folder, plain_folder
 from labtools.common import system
+from labtools.common.words import plain
 from labtools.grading.common.jobs import Findings
 from labtools.grading.harness.protos import Services
-from labtools.grading.reports import words
-from labtools.grading.runner.judge import compile_protos
+from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher.children import show
 from labtools.launcher.live import web_server
 from labtools.launcher.live.drawing import PARTS, Page, served
@@ -33,9 +33,9 @@ from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.recording import Recording
 from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.timeline import Timeline
-from labtools.launcher.live.views import ProgramView, Violation
+from labtools.launcher.live.views import ProgramView, ViolationView
 from labtools.launcher.rehearsal import Trial
-from labtools.rules.batch import Batch
+from labtools.records.batch import Batch
 
 _INTERVAL = 0.125  # s between two readings of the run
 _SWITCH_INTERVAL = 0.001  # s that a relay waits at most while the page is drawn; Python's is 0.005
@@ -72,7 +72,7 @@ class _Session(Page):
         self.faults = Faults(trial.scene, self.programs)
         self.form = RequestForm(self.subject.requests)
         self.timeline = Timeline(self.programs.lanes, self.programs.public, _task_rpcs(trial))
-        self.findings: dict[str, Violation] = {}  # the first violation of each requirement
+        self.findings: dict[str, ViolationView] = {}  # the first violation of each requirement
         self.error = ""  # the exception that has ended the judging
         self._renewed = 0.0
 
@@ -94,7 +94,7 @@ class _Session(Page):
     def _report(self, requirement: str, failure: Unsafe) -> None:
         if requirement not in self.findings:
             rows = self.timeline.mark(failure, f"{failure.expected} ({requirement})")
-            self.findings[requirement] = Violation.of(requirement, failure, rows)
+            self.findings[requirement] = ViolationView.of(requirement, failure, rows)
         self.findings[requirement] = self.findings[requirement].again(failure.seen)
 
     @contextlib.contextmanager
@@ -155,7 +155,7 @@ class _Session(Page):
             oldest = self.timeline.first_on_page
             first, rows = self.timeline.since(version, oldest)
             view["first"] = first
-            view["rows"] = words.plain(self.part("rows", rows))
+            view["rows"] = plain(self.part("rows", rows))
             view["version"] = self.timeline.version
             view["dropped"] = oldest
         return view

@@ -17,10 +17,10 @@ from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message_factory import GetMessageClass
 
 from labtools.author import Call, Failed, show, unfold
-from labtools.grading.common.trace import Event
 from labtools.grading.harness.output import TRACEBACK
 from labtools.grading.reports.diagram import Row, Tally, shape_of
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
+from labtools.records.trace import Event
 
 MAX_ROWS = 5000  # that are kept, with those in folds
 PAGE_ROWS = 1000  # of those, that the page holds; each costs a browser tens of kB

@@ -65,7 +65,7 @@ def entry_box(term: int, text: str, is_committed: bool) -> Box:
 
 
 @dataclass(frozen=True)
-class Violation:
+class ViolationView:
     """The first time that a rule is broken."""
 
     title: str
@@ -77,11 +77,11 @@ class Violation:
     later: tuple[str, ...] = ()  # what was seen in other violations of that rule
 
     @classmethod
-    def of(cls, requirement: str, failure: Unsafe, rows: list[Row]) -> "Violation":
+    def of(cls, requirement: str, failure: Unsafe, rows: list[Row]) -> "ViolationView":
         title = f"{requirement} is broken"
         return cls(title, failure.expected, failure.seen, rows, as_json(failure.picture))
 
-    def again(self, seen: str) -> "Violation":
+    def again(self, seen: str) -> "ViolationView":
         """Return it with a further violation of its rule."""
         if seen in (self.seen, *self.later) or len(self.later) == _MAX_LATER:
             return self

@@ -1,6 +1,7 @@
 """`labs simulate`: search a student's Raft cluster for bugs of timing.
 
-lab.py       the student's folder, made ready to run
+lab.py       what a run needs to know of the student's lab
+preparing.py finds, copies and compiles that lab
 mix.py       which faults a seed has, and how many
 cluster.py   the servers of a run: their starts and crashes
 calls.py     hands their calls to labtools.rules

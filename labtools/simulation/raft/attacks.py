@@ -9,9 +9,9 @@ from collections import Counter
 from dataclasses import dataclass
 from functools import partial
 
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.programs.server import VOTE
+from labtools.rules.messages import agrees
 from labtools.rules.raft_entries import Append
+from labtools.rules.task import VOTE
 from labtools.simulation.chance import Fault, Faults, Seed
 from labtools.simulation.program import Program
 from labtools.simulation.raft.calls import Call

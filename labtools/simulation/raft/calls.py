@@ -9,13 +9,13 @@ from google.protobuf.descriptor import Descriptor, MethodDescriptor
 from google.protobuf.message import DecodeError, Message
 from grpc import StatusCode
 
-from labtools import author
-from labtools.author import Unsafe
-from labtools.grading.checks.lab06.programs.messages import numbers
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
-from labtools.grading.harness.protos import path_of
-from labtools.rules.batch import CLIENT, Batch
-from labtools.rules.raft import Judge, Task
+from labtools.records import calls as records
+from labtools.records.batch import CLIENT, Batch
+from labtools.records.methods import path_of
+from labtools.rules.messages import numbers
+from labtools.rules.raft import Judge
+from labtools.rules.task import APPEND, VOTE, Task
+from labtools.rules.violations import Violation
 from labtools.simulation.network import Outcome, Packet, Rpc
 from labtools.simulation.world import World
 
@@ -23,7 +23,7 @@ _LISTED = 4  # entries that are shown of a request
 
 
 @dataclass(eq=False)
-class Call(author.Call):
+class Call(records.Call):
     name: str = ""  # of its RPC in the task
     term: int = 0  # of a RequestVote or an AppendEntries
 
@@ -58,18 +58,14 @@ def methods_of(descriptors: Iterable[MethodDescriptor], task: Task) -> dict[str,
 
 
 class Calls:
-    """`of` has the record of each call that goes to a server and is in the .proto.
-
-    Args:
-        on_violation: gets the requirement that is broken, and how.
-    """
+    """`of` has the record of each call that goes to a server and is in the .proto."""
 
     def __init__(
         self,
         world: World,
         methods: dict[str, Method],
         judge: Judge,
-        on_violation: Callable[[str, Unsafe], None],
+        on_violation: Callable[[Violation], None],
     ) -> None:
         self.of: dict[Rpc, Call] = {}
         self._world = world
@@ -133,8 +129,8 @@ class Calls:
         self._read(Batch([], [], [call]))
 
     def _read(self, batch: Batch) -> None:
-        for requirement, failure in self._judge.read(batch):
-            self._on_violation(requirement, failure)
+        for violation in self._judge.read(batch):
+            self._on_violation(violation)
 
 
 def _parsed(kind: type[Message], data: bytes) -> Message | None:

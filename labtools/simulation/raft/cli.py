@@ -20,20 +20,18 @@ from tqdm import tqdm
 from labtools.catalog import HAS_SOLUTIONS, plain_folder
 from labtools.common import system
 from labtools.common.arguments import Parser
-from labtools.grading.commands.cli import typed
-from labtools.grading.reports.words import counted, plain
-from labtools.grading.runner.budget import cores
+from labtools.common.processors import cores
+from labtools.common.words import counted, plain, typed
 from labtools.launcher.cli import PAGES
 from labtools.launcher.lab_folder import NotRunnable
 from labtools.simulation.chance import NAME_LENGTH, Seed
 from labtools.simulation.debugger import QUIT
-from labtools.simulation.raft.lab import Lab, prepare
+from labtools.simulation.raft.lab import Lab
+from labtools.simulation.raft.preparing import prepare
 from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.raft.screen import WIDTH
 from labtools.simulation.raft.search import CannotSimulate, Search, Tally
-from labtools.simulation.raft.stepping.history import History
-from labtools.simulation.raft.stepping.stepper import Stepper
 from labtools.simulation.workers import JobFailed, WorkerEnded, Workers
 
 _NO_FAULTS = "none"
@@ -150,7 +148,9 @@ def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Plan:
 
 
 def _watch(workers: Workers, lab: Lab, args: argparse.Namespace, spare: Path) -> int:
-    from labtools.simulation.raft.stepping import session  # here, since a search needs no page
+    # These are imported here, since a search needs no page.
+    from labtools.simulation.raft.stepping import session
+    from labtools.simulation.raft.stepping.history import History
 
     search = Search(workers, lab.name)
     if args.seed is None:
@@ -218,13 +218,20 @@ def _command_for(plan: Plan, args: argparse.Namespace) -> str:
     return _command(args, *options)
 
 
+def _worker_class(args: argparse.Namespace) -> type[Runner]:
+    if not args.watch:
+        return Runner
+    from labtools.simulation.raft.stepping.stepper import Stepper  # See `_watch`.
+
+    return Stepper
+
+
 def _simulate(args: argparse.Namespace, spare: Path) -> int:
     lab = prepare(args.folder or plain_folder(6), spare)
     if args.folder and lab.home != args.folder.resolve():
         print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
     count = max(1, round(cores())) if args.seed is None and not args.watch else 1
-    worker_class = Stepper if args.watch else Runner
-    with Workers(count, spare, partial(worker_class, lab)) as workers:
+    with Workers(count, spare, partial(_worker_class(args), lab)) as workers:
         try:
             if args.watch:
                 return _watch(workers, lab, args, spare)

@@ -9,9 +9,9 @@ from typing import Any
 from google.protobuf.message import Message
 from grpc import StatusCode
 
-from labtools.author import fill
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
+from labtools.records.messages import fill
+from labtools.rules.messages import agrees
 from labtools.simulation.chance import Fault
 from labtools.simulation.network import Rpc
 from labtools.simulation.raft.calls import Method, brief

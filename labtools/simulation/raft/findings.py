@@ -4,30 +4,18 @@ import io
 import os
 import re
 from dataclasses import dataclass, field
+from typing import cast
 
 import grpc
 
-from labtools.author import Unsafe
-from labtools.grading.reports.words import counted
+from labtools.common.words import counted
+from labtools.rules.violations import Requirement, Violation
 from labtools.simulation.modules.overlays import is_missing
 from labtools.simulation.program import Place, Program
 from labtools.simulation.races import title_of
 from labtools.simulation.raft.calls import Call
 from labtools.simulation.scheduler import Task
 
-_TITLES = {
-    "R3 of lab 6": "A stale term changes nothing",
-    "R4 of lab 6": "A server votes once in a term",
-    "R8 of lab 6": "Only a majority of its own term makes a leader",
-    "R10 of lab 6": "A term has one leader",
-    "R2 of lab 6b": "A write that has returned True is committed",
-    "R4 of lab 6b": "A leader counts copies only in its own term",
-    "R5 of lab 6b": "Servers apply the committed entries",
-    "R6 of lab 6b": "Reads return what was written",
-    "R7 of lab 6b": "A follower checks the previous entry",
-    "R9 of lab 6b": "A follower keeps the entries that it has confirmed",
-    "R10 of lab 6b": "No committed entry is lost",
-}
 _CALL_FAILURES = grpc.RpcError, grpc.FutureTimeoutError, grpc.FutureCancelledError
 _GIVING_UP = "TimeoutError", "CancelledError"  # by name, since several modules have their own
 _FRAMES = 4  # the innermost ones of a stack trace
@@ -42,19 +30,25 @@ class Finding:
     event: str = ""  # what happened at that moment, unless it is the last of the calls
     details: list[str] = field(default_factory=list)
     lane: str = ""  # of the server that has gone wrong, if that is known
+    lab: str = ""  # of a violation: the lab whose task has the broken requirement
     time: float = 0.0
     is_standstill: bool = False
 
 
-def of_violation(requirement: str, failure: Unsafe) -> Finding:
-    title = _TITLES.get(requirement, "The store is linearizable")
-    calls = [record for record in failure.evidence if isinstance(record, Call)]
-    rule = f"{title} ({requirement.removeprefix('One of ')})"
-    if requirement == "R2 of lab 6b":  # The wrong answer counts, and not a request after it.
-        calls = [call for call in calls if call.began < calls[0].answered]
-    named = re.search(r"server \d+", failure.seen)  # The rules name the one at fault first.
-    lane = failure.lane or (named[0] if named else "")
-    return Finding(rule, failure.expected, failure.seen, calls, lane=lane)
+def of_violation(violation: Violation) -> Finding:
+    requirement = violation.requirement
+    calls = cast(list[Call], violation.evidence)  # The rules have got only our records.
+    if requirement is Requirement.COMMIT_BEFORE_TRUE:
+        # The wrong answer counts, and not a request after it.
+        calls = [call for call in calls if call.began < violation.call.answered]
+    return Finding(
+        rule=f"{requirement.title} ({requirement.citation})",
+        expected=violation.expected,
+        seen=violation.seen,
+        calls=calls,
+        lane=violation.server,
+        lab=violation.lab,
+    )
 
 
 def is_harmless(task: Task, error: BaseException, is_fatal: bool, program: Program) -> bool:

@@ -3,8 +3,8 @@
 from collections import Counter
 from collections.abc import Iterable
 
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
-from labtools.grading.reports.words import counted
+from labtools.common.words import counted
+from labtools.rules.task import APPEND, VOTE
 from labtools.simulation import deadlocks
 from labtools.simulation.program import Place, Program
 from labtools.simulation.races import title_of

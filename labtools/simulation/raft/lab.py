@@ -1,19 +1,14 @@
-"""A student's lab, made ready to be simulated. Their own folder is only read."""
+"""What a run needs to know of a student's lab. See preparing.py."""
 
 import os
 import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.author import sources
-from labtools.grading.checks.lab06.programs.habits import SERVER
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, configure
-from labtools.grading.common.jobs import Findings
-from labtools.grading.harness.protos import Services
-from labtools.grading.runner import stray_imports
-from labtools.grading.runner.judge import compile_protos
-from labtools.launcher import lab_folder
-from labtools.rules.raft import Task, task_of
+from google.protobuf.descriptor import MethodDescriptor
+
+from labtools.records.methods import load_methods
+from labtools.rules.task import Task
 from labtools.simulation.workers import HANG
 
 SIZES = 3, 5
@@ -28,12 +23,17 @@ class Lab:
     home: Path  # the student's folder
     script: str
     copies: dict[int, Path]  # by the size of the cluster, with its config.conf and the stubs
-    protos: dict  # for `Services`
+    protos: list[str]  # the compiled .proto files, for `load_methods`
     rpcs: dict[str, str]  # the task's name for each RPC, by its full name
     forms: list[str]  # the arguments that the server may take, the task's first
 
-    def task(self, services: Services) -> Task:
-        named = [method for method in services.methods if method.full_name in self.rpcs]
+    @property
+    def methods(self) -> list[MethodDescriptor]:
+        return load_methods(self.protos)
+
+    @property
+    def task(self) -> Task:
+        named = [method for method in self.methods if method.full_name in self.rpcs]
         return Task(self.name, {method: self.rpcs[method.full_name] for method in named})
 
     def why_ended(self, stack: str) -> str:
@@ -56,31 +56,3 @@ class Habits:
     form: str
     sizes: tuple[int, ...] = SIZES[:1]  # Addresses that are built in are those of three servers.
     asks_itself: bool = False  # A candidate gets its own vote by a call.
-
-
-def prepare(folder: Path, spare: Path) -> Lab:
-    """Copy a lab below `spare`; raise NotRunnable if it has no Raft server."""
-    found = lab_folder.find(folder, 6, "server")
-    scene = lab_folder.scene_of(found.folder, found.scripts, spare)
-    stray_imports.remove(sources(scene.folder))
-    compiled = Findings()
-    compile_protos(scene, compiled)
-    task = task_of(scene)
-    lacking = [rpc for rpc in (VOTE, APPEND) if rpc not in task.names.values()]
-    if lacking:
-        said = scene.services.complaint.replace(str(scene.folder), str(found.folder)).strip()
-        if said:
-            raise lab_folder.NotRunnable(f"protoc cannot compile the .proto file:\n{said}")
-        raise lab_folder.NotRunnable(f"{folder} has no .proto file with the RPC {lacking[0]}")
-    copies = {size: scene.copy_folder() for size in SIZES}
-    for size, copy in copies.items():
-        configure(scene, copy, range(FIRST_PORT, FIRST_PORT + size))
-    return Lab(
-        name=task.lab,
-        home=found.folder.resolve(),
-        script=Path(found.scripts["server"]).as_posix(),
-        copies=copies,
-        protos=compiled.protos,
-        rpcs={method.full_name: name for method, name in task.names.items()},
-        forms=[SERVER.forms[0], *SERVER.named_options(scene), *SERVER.forms[1:]],
-    )

@@ -4,8 +4,8 @@ import zlib
 from dataclasses import dataclass, field
 from functools import partial
 
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
+from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.chance import Fault, Faults
 from labtools.simulation.network import Packet
 from labtools.simulation.raft.calls import Call, display_name

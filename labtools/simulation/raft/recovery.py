@@ -3,8 +3,8 @@
 import math
 from collections import defaultdict
 
-from labtools.grading.checks.lab06.programs.messages import agrees, stated_term
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
+from labtools.rules.messages import agrees, stated_term
+from labtools.rules.task import APPEND, VOTE
 from labtools.simulation import deadlocks
 from labtools.simulation.program import Place
 from labtools.simulation.raft import hangs

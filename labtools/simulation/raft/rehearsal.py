@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from labtools.grading.checks.lab06.programs.server import VOTE
+from labtools.rules.task import VOTE
 from labtools.simulation.process import Process
 from labtools.simulation.program import Place
 from labtools.simulation.raft import findings

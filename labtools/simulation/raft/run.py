@@ -4,10 +4,11 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.author import Unsafe
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
-from labtools.rules import raft as rules
+from labtools.rules import task as lab_task
+from labtools.rules.raft import Judge
 from labtools.rules.raft_entries import Append
+from labtools.rules.task import APPEND, VOTE
+from labtools.rules.violations import Violation
 from labtools.simulation.chance import Faults, Seed
 from labtools.simulation.network import Network, Packet, Router
 from labtools.simulation.pauses import Pauses
@@ -50,7 +51,7 @@ class Run(Observer, Router):
         self,
         program: Program,
         folder: Path,
-        task: rules.Task,
+        task: lab_task.Task,
         methods: dict[str, Method],
         plan: Plan,
     ) -> None:
@@ -60,7 +61,7 @@ class Run(Observer, Router):
         self.scheduler = self.world.scheduler
         self.faults = Faults(plan.seed, self.scheduler, plan.allowed)
         self.pauses = Pauses(program, self.faults, plan.mix.pausing)
-        self.judge = rules.Judge(task, plan.mix.size, is_exact=True, on_claim=self._see_claim)
+        self.judge = Judge(task, plan.mix.size, is_exact=True, on_claim=self._see_claim)
         if plan.habits.asks_itself:
             self.judge.allow_self_calls()
         self.calls = Calls(self.world, methods, self.judge, self._violate)
@@ -165,8 +166,8 @@ class Run(Observer, Router):
             self.finding = finding
         self.scheduler.stop()
 
-    def _violate(self, requirement: str, failure: Unsafe) -> None:
-        self._find(findings.of_violation(requirement, failure))
+    def _violate(self, violation: Violation) -> None:
+        self._find(findings.of_violation(violation))
 
     def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
         if task.process.is_dead:

@@ -9,7 +9,6 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.grading.harness.protos import Services
 from labtools.simulation import debugger
 from labtools.simulation.chance import Seed
 from labtools.simulation.disk import Descriptors
@@ -44,15 +43,14 @@ class Result:
 class Runner:
     def __init__(self, lab: Lab, folder: Path, watchdog: Watchdog) -> None:
         copy = lab.copies[SIZES[0]]
-        services = Services(lab.protos)
         self._lab = lab
         self._folder = folder.resolve()
         self._watchdog = watchdog
         self._descriptors = Descriptors()  # of the last run
         self._changed: set[Path] = set()  # copies that a run has written into
         self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
-        self._task = lab.task(services)
-        self._methods = methods_of(services.methods, self._task)
+        self._task = lab.task
+        self._methods = methods_of(lab.methods, self._task)
 
     def rehearse(self) -> Habits | str:
         """Return the program's habits, or why it cannot be simulated."""

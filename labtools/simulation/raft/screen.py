@@ -5,9 +5,9 @@ import textwrap
 from collections import Counter
 from typing import NamedTuple
 
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.reports.words import counted, listed, plain
-from labtools.rules.batch import CLIENT
+from labtools.common.words import counted, listed, plain
+from labtools.records.batch import CLIENT
+from labtools.rules.messages import agrees
 from labtools.simulation import races
 from labtools.simulation.pauses import PAUSE
 from labtools.simulation.raft.calls import reply_in_words, request_in_words
@@ -161,7 +161,7 @@ def _needs(run: TracedRun, finding: Finding) -> str:
     if not parts:
         return f"{servers} happens without any fault."
     needs = f"{servers} takes {listed(parts)}."
-    if counts[CRASH] and "lab 6c" not in finding.rule:
+    if counts[CRASH] and finding.lab != "6c":
         needs += " What a server has sent must outlast a crash (R2 to R5 of lab 6c)."
     return needs
 

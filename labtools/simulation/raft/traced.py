@@ -4,7 +4,7 @@ import contextlib
 import sys
 from typing import Any
 
-from labtools.grading.reports.words import plain
+from labtools.common.words import plain
 from labtools.simulation.network import Network, Packet
 from labtools.simulation.process import Process
 from labtools.simulation.races import Step

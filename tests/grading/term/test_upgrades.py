@@ -174,3 +174,15 @@ def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
     said = teacher.grade(*same, "--new-marks")
     new = scores(teacher.out)["ann_1"]
     assert f"ann_1: Lab 1: changed from 100 to {new:g} (grader)" in said and teacher.graded == 1
+
+
+@pytest.mark.parametrize(
+    "name", ["grading/checks/lab06/leader.py", "rules/specs/lab6.py", "records/linearizability.py"]
+)
+def test_an_edit_of_what_the_checks_judge_by_makes_another_grader(name, tmp_path, monkeypatch):
+    monkeypatch.setattr(basis, "PACKAGE", tmp_path)
+    uncached_edition = basis.edition.__wrapped__
+    put(tmp_path, {name: "LIMIT = 1"})
+    before = uncached_edition()
+    put(tmp_path, {name: "LIMIT = 2"})
+    assert uncached_edition() != before

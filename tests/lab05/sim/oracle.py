@@ -2,7 +2,7 @@
 
 import math
 
-from labtools.grading.harness.linearizability import IMPOSSIBLE
+from labtools.records.linearizability import IMPOSSIBLE
 from tests.lab05.sim import messages
 
 WRITES = (messages.Kind.SAVE, messages.Kind.REMOVE)

@@ -3,7 +3,7 @@
 import itertools
 import math
 
-from labtools.grading.harness.linearizability import can_be_ordered
+from labtools.records.linearizability import can_be_ordered
 from tests.lab05.sim import chord, member, membership, messages, store
 from tests.lab05.sim.oracle import WRITES, Operation
 from tests.lab05.sim.processes import Process, start

@@ -1,7 +1,7 @@
 """Lab 1, reliable file transfer over UDP."""
 
-from labtools.author import Lab, Signs
-from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
+from labtools.author import Lab
+from labtools.grading.checks import signs
 from labtools.grading.checks.lab01.habits import gate
 
 lab = Lab(
@@ -9,9 +9,5 @@ lab = Lab(
     programs={"server": "server.py PORT", "client": "client.py HOST:PORT FILE NAME"},
     gate=gate,
     exceptions_are_final=True,
-    signs=Signs(
-        {"server": SERVER_NAMES, "client": CLIENT_NAMES},
-        r"udp|reliable|file.?transfer|datagram",
-        (r"SOCK_DGRAM", r"\|"),
-    ),
+    signs=signs.LAB_1,
 )

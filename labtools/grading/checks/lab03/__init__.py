@@ -1,7 +1,7 @@
 """Lab 3, a ZeroMQ pipeline."""
 
-from labtools.author import Lab, Signs
-from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
+from labtools.author import Lab
+from labtools.grading.checks import signs
 from labtools.grading.checks.lab03.habits import gate
 
 lab = Lab(
@@ -14,14 +14,5 @@ lab = Lab(
     },
     gate=gate,
     exceptions_are_final=True,
-    signs=Signs(
-        {
-            "server": SERVER_NAMES,
-            "prime": ("prime", "primer", "isprime", "is_prime", "primes", "worker_prime"),
-            "gcd": ("gcd", "gcder", "worker_gcd", "gcd_worker"),
-            "client": CLIENT_NAMES,
-        },
-        r"zmq|zeromq|zero_mq|0mq",
-        (r"\bzmq\b", r"\bgcd\b"),
-    ),
+    signs=signs.LAB_3,
 )

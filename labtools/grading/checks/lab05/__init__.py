@@ -1,7 +1,7 @@
 """Lab 5, a simplified Chord."""
 
-from labtools.author import Lab, Signs
-from labtools.grading.checks.habits import CLIENT_NAMES
+from labtools.author import Lab
+from labtools.grading.checks import signs
 from labtools.grading.checks.lab05.habits import gate
 
 lab = Lab(
@@ -13,14 +13,5 @@ lab = Lab(
     },
     gate=gate,
     exceptions_are_final=True,
-    signs=Signs(
-        {
-            "registry": ("registry", "register", "reg"),
-            "node": ("node", "chord_node"),
-            "client": CLIENT_NAMES,
-        },
-        r"chord|dht",
-        (r"grpc|chord", r"finger|successor"),
-        needed=("registry", "node"),
-    ),
+    signs=signs.LAB_5,
 )

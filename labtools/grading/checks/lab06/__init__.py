@@ -1,12 +1,12 @@
 """Lab 6, Raft's leader election.
 
 The checks are in follower, candidate, leader, elections, asking and commands, in the task's order.
-spec.py says what is allowed, and driver/subject.py has the steps that their scenarios take.
-roles.py has the rows that are taken in each role.
+labtools/rules/specs/lab6.py says what is allowed, and driver/subject.py has the steps that their
+scenarios take. roles.py has the rows that are taken in each role.
 """
 
-from labtools.author import Lab, Signs
-from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
+from labtools.author import Lab
+from labtools.grading.checks import signs
 from labtools.grading.checks.lab06.driver.gate import gate
 from labtools.grading.checks.lab06.programs.settings import Settings
 from labtools.grading.checks.lab06.walk import walk_elections
@@ -18,9 +18,5 @@ lab = Lab(
     walk=walk_elections,
     exceptions_are_final=True,
     settings=Settings(),
-    signs=Signs(
-        {"server": SERVER_NAMES, "client": CLIENT_NAMES},
-        r"raft|election",
-        (r"request_?vote", r"append_?entries|heartbeat"),
-    ),
+    signs=signs.LAB_6,
 )

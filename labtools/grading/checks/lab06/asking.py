@@ -21,7 +21,7 @@ from labtools.grading.checks.lab06.driver.subject import (
     Subject,
 )
 from labtools.grading.checks.lab06.driver.wire import Command, Step
-from labtools.grading.checks.lab06.spec import ME, AppendEntries, RequestVote
+from labtools.rules.specs.lab6 import ME, AppendEntries, RequestVote
 
 _WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
 _MOST_STARTS = 3  # of a server that is to get a request before its timer runs out

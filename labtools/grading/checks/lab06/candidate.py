@@ -8,7 +8,7 @@ from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.driver.subject import LEADS, Subject, servers
 from labtools.grading.checks.lab06.driver.timing import in_ms
-from labtools.grading.checks.lab06.spec import ME, RequestVote
+from labtools.rules.specs.lab6 import ME, RequestVote
 
 _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only every 16 ms
 _DRAWS = 9  # a right server draws as many that are not different in 1 run of 15,000

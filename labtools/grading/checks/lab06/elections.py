@@ -8,14 +8,8 @@ from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
-from labtools.grading.checks.lab06.programs.server import (
-    APPEND,
-    VOTE,
-    Server,
-    described,
-    patience,
-    times_of,
-)
+from labtools.grading.checks.lab06.programs.server import Server, described, patience, times_of
+from labtools.rules.task import APPEND, VOTE
 
 
 @check(points=8, requirement="R8", milestone=3, name="Three servers elect one leader")

@@ -12,8 +12,9 @@ from labtools.grading.checks.lab06.driver.subject import LEADS, STANDS, Subject
 from labtools.grading.checks.lab06.driver.timing import in_ms
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
-from labtools.grading.checks.lab06.programs.server import VOTE, Server, choose_ports
-from labtools.grading.checks.lab06.spec import CANDIDATE, LEADER, ME
+from labtools.grading.checks.lab06.programs.server import Server, choose_ports
+from labtools.rules.specs.lab6 import CANDIDATE, LEADER, ME
+from labtools.rules.task import VOTE
 
 _check = partial(check, milestone=1, starts_early=True)  # They need only one server.
 

@@ -12,7 +12,7 @@ from labtools.grading.checks.lab06.driver.sharing import start, table
 from labtools.grading.checks.lab06.driver.subject import Subject, servers
 from labtools.grading.checks.lab06.driver.timing import in_ms
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
-from labtools.grading.checks.lab06.spec import LEADER, ME, AppendEntries, RequestVote
+from labtools.rules.specs.lab6 import LEADER, ME, AppendEntries, RequestVote
 
 _SILENCE = 2.5  # s in which two silent peers take 100 threads of a leader
 _check = partial(check, milestone=3, starts_early=True)  # They need only one server.

@@ -9,7 +9,7 @@ from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import Row, rows
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS, LEADS, STANDS, Subject
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
-from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME
+from labtools.rules.specs.lab6 import CANDIDATE, FOLLOWER, LEADER, ME
 
 # A FOLLOWER has voted for server 0 and follows it. NEW is for the first rows of a table.
 NEW = "just started"

@@ -11,7 +11,7 @@ from labtools.author import GRADER, Failed, Scene, Spoiled
 from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
-from labtools.grading.checks.lab06.spec import LEADER, ME
+from labtools.rules.specs.lab6 import LEADER, ME
 
 _Server = TypeVar("_Server", bound=Subject)
 _Move = Callable[[_Server, random.Random], None]

@@ -1,15 +1,14 @@
 """Lab 6b, Raft's log replication. It begins as a copy of lab 6.
 
 The checks are in elections, replication, repair, succession, users and hard_states.
-spec.py says what is allowed, and driver/subject.py has the steps that their scenarios take.
+labtools/rules/specs/lab6b.py says what is allowed, and driver/subject.py has the steps that their
+scenarios take.
 """
 
 from dataclasses import replace
 
-from labtools.grading.checks import lab06
+from labtools.grading.checks import lab06, signs
 from labtools.grading.checks.lab06b.driver.gate import gate
 from labtools.grading.checks.lab06b.walk import walk_logs
 
-assert lab06.lab.signs
-_SIGNS = replace(lab06.lab.signs, extends="6", telling="set_?val")
-lab = replace(lab06.lab, name="6b", gate=gate, walk=walk_logs, signs=_SIGNS, settings=None)
+lab = replace(lab06.lab, name="6b", gate=gate, walk=walk_logs, signs=signs.LAB_6B, settings=None)

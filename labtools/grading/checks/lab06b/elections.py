@@ -12,7 +12,8 @@ from labtools.grading.checks.lab06.driver.sharing import in_turn, rows, table
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Command
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
-from labtools.grading.checks.lab06.spec import (
+from labtools.grading.checks.lab06b.driver.subject import LogSubject
+from labtools.rules.specs.lab6 import (
     CANDIDATE,
     FOLLOWER,
     LEADER,
@@ -20,7 +21,6 @@ from labtools.grading.checks.lab06.spec import (
     Request,
     RequestVote,
 )
-from labtools.grading.checks.lab06b.driver.subject import LogSubject
 
 _ROLES = *roles.FOLLOWERS, CANDIDATE, LEADER
 _OLDER = "an older log"

@@ -4,10 +4,11 @@ import functools
 import itertools
 
 from labtools.author import Scene, check, setting_up
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.programs.server import APPEND, described
+from labtools.grading.checks.lab06.programs.server import described
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, Pair, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import FAILOVER, MAJORITY
+from labtools.rules.messages import agrees
+from labtools.rules.task import APPEND
 
 
 @check(

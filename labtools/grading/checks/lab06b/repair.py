@@ -7,16 +7,9 @@ from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS
-from labtools.grading.checks.lab06.spec import (
-    CANDIDATE,
-    FOLLOWER,
-    LEADER,
-    ME,
-    AppendEntries,
-    RequestVote,
-)
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.subject import APPLIES, LogSubject
+from labtools.rules.specs.lab6 import CANDIDATE, FOLLOWER, LEADER, ME, AppendEntries, RequestVote
 
 _check = partial(check, milestone=3, starts_early=True)  # They need only one server.
 

@@ -8,11 +8,11 @@ from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.elections import lone_leader
 from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, AppendEntries, Entry
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import OUTAGE, LogSubject
 from labtools.grading.checks.lab06b.driver.wire import LogHabits
+from labtools.rules.messages import agrees
+from labtools.rules.specs.lab6 import CANDIDATE, FOLLOWER, LEADER, AppendEntries, Entry
 
 _NO_TRUE = "SetVal does not return True: no peer has its entry"
 _check = partial(check, milestone=2, starts_early=True)  # Most need only one server.

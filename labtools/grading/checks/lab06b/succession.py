@@ -7,7 +7,6 @@ from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.link import PeerCall
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS
-from labtools.grading.checks.lab06.spec import LEADER, AppendEntries, RequestVote
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import (
     APPLIES,
@@ -17,6 +16,7 @@ from labtools.grading.checks.lab06b.driver.subject import (
     LogSubject,
 )
 from labtools.grading.checks.lab06b.repair import replace_entries
+from labtools.rules.specs.lab6 import LEADER, AppendEntries, RequestVote
 
 # The end of a candidate's log: by how much its index and its term exceed those of the server's.
 _OLDER_ENDS = (-1, 0), (-1, -1), (0, -1)  # whether the term or the index is compared first

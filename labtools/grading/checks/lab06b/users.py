@@ -21,11 +21,11 @@ from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS
 from labtools.grading.checks.lab06.programs.client import Client, FakeServer
-from labtools.grading.checks.lab06.programs.messages import value_in
 from labtools.grading.checks.lab06.programs.server import Server, choose_ports, described
-from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER
 from labtools.grading.checks.lab06b.driver.store import LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import MAJORITY, LogSubject
+from labtools.rules.messages import value_in
+from labtools.rules.specs.lab6 import CANDIDATE, FOLLOWER, LEADER
 
 _check = partial(check, milestone=4)
 

@@ -3,10 +3,10 @@
 import random
 
 from labtools.author import Scene
-from labtools.grading.checks.lab06.spec import RequestVote
 from labtools.grading.checks.lab06.walk import walk
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
+from labtools.rules.specs.lab6 import RequestVote
 
 
 def walk_logs(scene: Scene) -> None:

@@ -1,25 +1,19 @@
 """Lab 6c, a Raft store with a disk, safe retries and fresh reads. It builds on lab 6b.
 
-The checks are in disk, writes and reads, in the task's order. spec.py says what clients may see,
-and driver/ has the steps that the scenarios take.
+The checks are in disk, writes and reads, in the task's order. labtools/rules/specs/lab6c.py says
+what clients may see, and driver/ has the steps that the scenarios take.
 """
 
-from dataclasses import replace
-
 from labtools.author import Lab
-from labtools.grading.checks import lab06
-from labtools.grading.checks.habits import SERVER_NAMES
+from labtools.grading.checks import signs
 from labtools.grading.checks.lab06c.driver.gate import gate
 from labtools.grading.checks.lab06c.walk import swap_through_kills
 
-assert lab06.lab.signs
 lab = Lab(
     "6c",
     programs={"server": "server.py ID --data-dir DATA"},
     gate=gate,
     walk=swap_through_kills,
     exceptions_are_final=True,
-    signs=replace(
-        lab06.lab.signs, roles={"server": SERVER_NAMES}, extends="6b", telling="compare_?and_?set"
-    ),
+    signs=signs.LAB_6C,
 )

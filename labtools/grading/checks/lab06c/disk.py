@@ -5,11 +5,11 @@ from functools import partial
 
 from labtools.author import Call, Scene, check, pass_time, require, show
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import Times
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06c.driver.lone import LoneServer, Place
 from labtools.grading.checks.lab06c.driver.store import Store, new_key
+from labtools.rules.task import APPEND, VOTE
 
 
 def _await_term_of_reply(server: LoneServer) -> None:

@@ -6,10 +6,10 @@ from itertools import product
 from typing import Any
 
 from labtools.author import Call, Failed, Scene, Unsafe, check, require, show, wait
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
-from labtools.grading.checks.lab06c import spec
 from labtools.grading.checks.lab06c.driver.store import SENDING_TIME, Store, is_append, new_key
+from labtools.rules.specs import lab6c as spec
+from labtools.rules.task import APPEND, VOTE
 
 STALE = "a confirmed read that is stale"
 _CALL_TIMEOUT = 1.0  # s after which the starter no longer waits for a reply

@@ -4,8 +4,8 @@ import functools
 from typing import Any
 
 from labtools.author import GRADER, Failed, Scene
-from labtools.grading.checks.lab06c import spec
 from labtools.grading.checks.lab06c.driver.store import Client, Store, is_append, new_key
+from labtools.rules.specs import lab6c as spec
 
 _KILLS = 2
 _SWAPS = 2  # that each of two clients tries around each kill

@@ -1,6 +1,6 @@
 """Lab 6c, milestone 2: compare-and-set, which a retry applies once.
 
-A scenario only makes the calls. `judge` then compares all their answers with spec.py.
+A scenario only makes the calls. `judge` then compares all their answers with the specification.
 """
 
 from contextlib import AbstractContextManager

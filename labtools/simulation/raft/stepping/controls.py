@@ -7,11 +7,11 @@ stand still. So no other timer runs out, and no other message arrives.
 from functools import partial
 from pathlib import Path
 
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
-from labtools.grading.reports.words import counted
+from labtools.common.words import counted
 from labtools.launcher.live.faults import Disturbance
 from labtools.launcher.live.request_form import TIMEOUT
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
+from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.network import Rpc
 from labtools.simulation.process import Process
 from labtools.simulation.raft.calls import brief

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from labtools.grading.reports.diagram import Row
-from labtools.launcher.live.views import LogsView, ServerView, Violation
+from labtools.launcher.live.views import LogsView, ServerView, ViolationView
 
 
 class Impossible(ValueError):
@@ -71,7 +71,7 @@ class Frame:
     faults: list[str]
     reply: str  # a line for each of the user's last requests
     notes: list[str]
-    findings: dict[str, Violation]
+    findings: dict[str, ViolationView]
     end: str  # why the run cannot go on
 
     @property

@@ -5,12 +5,12 @@ import os
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.grading.reports import words
+from labtools.common.words import plain
 from labtools.grading.reports.diagram import Row
 from labtools.launcher.live.drawing import STEPPED_PARTS, Page
 from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.views import LogsView, ProgramView, ServerView
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
 from labtools.simulation.raft.stepping.frames import ChangeView, Frame
 
 _BUTTONS = {"not started": [], "runs": ["time out", "kill"], "ended": ["restart"]}
@@ -102,7 +102,7 @@ class FramePage(Page):
         return f'{past}<div class="latest">{self.drawn(self.frame.rows)}</div>'
 
     def drawn(self, rows: list[Row]) -> str:
-        return words.plain(self.part("rows", rows))
+        return plain(self.part("rows", rows))
 
 
 def _from_the_difference(change: ChangeView) -> ChangeView:

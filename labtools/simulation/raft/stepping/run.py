@@ -6,11 +6,11 @@ A step is one event, such as a message that arrives, and what the servers do abo
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.author import Unsafe
 from labtools.launcher.live.raft_state import Servers
-from labtools.rules import raft as rules
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
+from labtools.rules import task as lab_task
 from labtools.rules.raft_entries import Append
+from labtools.rules.violations import Violation
 from labtools.simulation.network import Network, Packet
 from labtools.simulation.process import Process
 from labtools.simulation.program import Place, Program
@@ -43,7 +43,7 @@ class SteppedRun(Run):
         self,
         program: Program,
         folder: Path,
-        task: rules.Task,
+        task: lab_task.Task,
         methods: dict[str, Method],
         plan: Plan,
         keep_alive: Callable[[], None],
@@ -241,8 +241,8 @@ class SteppedRun(Run):
             self._find(finding)
         self.scheduler.after(SLICE, self._look)
 
-    def _violate(self, requirement: str, failure: Unsafe) -> None:
-        self.verdicts.add_violation(requirement, failure)
+    def _violate(self, violation: Violation) -> None:
+        self.verdicts.add_violation(violation)
 
     def _find(self, finding: Finding) -> None:
         self.verdicts.add_finding(finding)

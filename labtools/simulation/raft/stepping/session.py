@@ -9,13 +9,13 @@ import time
 from pathlib import Path
 from typing import Any
 
-from labtools.grading.harness.protos import Services, path_of
 from labtools.launcher.live import web_server
 from labtools.launcher.live.drawing import PARTS, STEPPED_PARTS, served
 from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.faults import disturbance
 from labtools.launcher.live.raft import judged_in, requests_of
 from labtools.launcher.live.request_form import RequestForm
+from labtools.records.methods import path_of
 from labtools.simulation.raft.lab import Lab
 from labtools.simulation.raft.stepping import pages
 from labtools.simulation.raft.stepping.frames import Action, Impossible
@@ -29,8 +29,7 @@ class Session:
     """Its public methods are what the page asks for."""
 
     def __init__(self, history: History, lab: Lab, spare: Path) -> None:
-        services = Services(lab.protos)
-        form = RequestForm(requests_of(lab.task(services), services))
+        form = RequestForm(requests_of(lab.task, lab.methods))
         self._setting = pages.Setting(lab.home.name, judged_in(lab.name), form)
         self._history = history
         self._lab = lab

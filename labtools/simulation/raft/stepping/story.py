@@ -6,13 +6,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
-from labtools.grading.checks.lab06.programs.messages import numbers, stated_result, stated_term
-from labtools.grading.checks.lab06.programs.server import APPEND
-from labtools.grading.checks.lab06b.driver.wire import items
+from labtools.common.words import listed
 from labtools.grading.reports.diagram import Row
-from labtools.grading.reports.words import listed
 from labtools.launcher.live.timeline import fields_of
-from labtools.rules.batch import CLIENT
+from labtools.records.batch import CLIENT
+from labtools.rules.messages import items, numbers, stated_result, stated_term
+from labtools.rules.task import APPEND
 from labtools.simulation.network import Packet
 from labtools.simulation.raft.calls import Call, brief, display_name
 from labtools.simulation.scheduler import Scheduler

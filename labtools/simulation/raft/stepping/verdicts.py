@@ -3,8 +3,8 @@
 import math
 from dataclasses import replace
 
-from labtools.author import Unsafe
-from labtools.launcher.live.views import Violation
+from labtools.launcher.live.views import ViolationView
+from labtools.rules.violations import Violation
 from labtools.simulation.chance import Faults
 from labtools.simulation.raft import findings
 from labtools.simulation.raft.calls import Call
@@ -15,38 +15,42 @@ from labtools.simulation.scheduler import Scheduler
 
 class Verdicts:
     def __init__(self, story: Story, faults: Faults, scheduler: Scheduler) -> None:
-        self.by_rule: dict[str, Violation] = {}  # It is replaced, never changed: frames share it.
+        # It is replaced, never changed, since frames share it.
+        self.by_rule: dict[str, ViolationView] = {}
         self.first_cause = math.inf  # the time of the first event that the first finding needs
         self._story = story
         self._faults = faults
         self._scheduler = scheduler
-        self._new: list[tuple[str, Violation, list[Call]]] = []
+        self._new: list[tuple[str, ViolationView, list[Call]]] = []
 
     @property
     def has_news(self) -> bool:
         return bool(self._new)
 
-    def add_violation(self, requirement: str, failure: Unsafe) -> None:
-        calls = findings.of_violation(requirement, failure).calls
-        self._new.append((requirement, Violation.of(requirement, failure, []), calls))
+    def add_violation(self, violation: Violation) -> None:
+        title = f"{violation.requirement.as_broken} is broken"
+        self._add(title, findings.of_violation(violation))
 
     def add_finding(self, finding: Finding) -> None:
         """Take an exception, an exit or a hang."""
         title = finding.event[:1].upper() + finding.event[1:]
-        violation = Violation(title, finding.expected, finding.seen, [], details=finding.details)
-        self._new.append((finding.rule, violation, finding.calls))
+        self._add(title, finding)
+
+    def _add(self, title: str, finding: Finding) -> None:
+        view = ViolationView(title, finding.expected, finding.seen, [], details=finding.details)
+        self._new.append((finding.rule, view, finding.calls))
 
     def catch_up(self) -> None:
         """Draw the new findings. The rules report one before its last message is in the story."""
-        for rule, violation, calls in self._new:
+        for rule, view, calls in self._new:
             if not self.by_rule:
                 faults = [fault.time for fault in self._faults.happened if fault.text]
                 began = [call.began for call in calls]
                 self.first_cause = min([*faults, *began, self._scheduler.now])
             if rule in self.by_rule:
-                drawn = self.by_rule[rule].again(violation.seen)
+                drawn = self.by_rule[rule].again(view.seen)
             else:
-                drawn = replace(violation, rows=self._story.evidence(calls))
-                self._story.note("failure", "", violation.title)
+                drawn = replace(view, rows=self._story.evidence(calls))
+                self._story.note("failure", "", view.title)
             self.by_rule = {**self.by_rule, rule: drawn}
         self._new.clear()

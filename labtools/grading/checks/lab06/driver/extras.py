@@ -6,8 +6,8 @@ from typing import NamedTuple
 from google.protobuf.message import Message
 
 from labtools.author import Unobservable
-from labtools.grading.checks.lab06.programs.messages import further
-from labtools.grading.checks.lab06.spec import AppendEntries, Request
+from labtools.rules.messages import further
+from labtools.rules.specs.lab6 import AppendEntries, Request
 
 BALLOTS = "requests for votes"
 HEARTBEATS = "heartbeats"

@@ -11,10 +11,11 @@ from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Dialect
 from labtools.grading.checks.lab06.programs.client import start_client
 from labtools.grading.checks.lab06.programs.habits import SERVER, Habits
-from labtools.grading.checks.lab06.programs.messages import numbers
-from labtools.grading.checks.lab06.programs.runs import number_of
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described, offered, times_of
-from labtools.grading.checks.lab06.spec import ME, RequestVote
+from labtools.grading.checks.lab06.programs.server import described, offered, times_of
+from labtools.rules.messages import numbers
+from labtools.rules.requests import number_of
+from labtools.rules.specs.lab6 import ME, RequestVote
+from labtools.rules.task import APPEND, VOTE
 
 _Server = TypeVar("_Server", bound=Subject)
 _TIMER_WAITS = 40.0  # s of the time limit that are for waits for our timeouts

@@ -21,16 +21,10 @@ from labtools.author import HOST, Call, GrpcPeer, Scene, fill, pass_time, status
 from labtools.grading.checks.lab06.driver.extras import Sample
 from labtools.grading.checks.lab06.driver.wire import Dialect, Step, rpc_of, sign
 from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers, value_in
-from labtools.grading.checks.lab06.programs.server import (
-    APPEND,
-    VOTE,
-    Server,
-    choose_ports,
-    described,
-    offered,
-)
-from labtools.grading.checks.lab06.spec import ME, AppendEntries, Request
+from labtools.grading.checks.lab06.programs.server import Server, choose_ports, described, offered
+from labtools.rules.messages import agrees, build, numbers, value_in
+from labtools.rules.specs.lab6 import ME, AppendEntries, Request
+from labtools.rules.task import APPEND, VOTE
 
 _START_MARGIN = 0.5  # s by which a late start may take longer than in the gate
 

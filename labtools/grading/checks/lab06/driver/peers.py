@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable, Collection
 
 from labtools.grading.checks.lab06.driver.link import Link, PeerCall, Reply
-from labtools.grading.checks.lab06.spec import AppendEntries, Entry, RequestVote
+from labtools.rules.specs.lab6 import AppendEntries, Entry, RequestVote
 
 _POLL_INTERVAL = 0.02  # s between two polls of a fact
 _STALL = 0.05  # s by which a poll may be late; some servers wait only twice as long for a reply

@@ -1,9 +1,9 @@
 """The server under test, as a scenario sees it.
 
-A method whose name begins with `judge` is a deciding step: spec.py says what is allowed, and no
-other check excuses a failure. The other methods set a scenario up. They ask only whether their
-state was reached. A server that never stands or leads has earned nothing for the rules of these
-roles, so `stand` and `lead` have only the `excuses` that a scenario gives them.
+A method whose name begins with `judge` is a deciding step: the specification says what is
+allowed, and no other check excuses a failure. The other methods set a scenario up. They ask only
+whether their state was reached. A server that never stands or leads has earned nothing for the
+rules of these roles, so `stand` and `lead` have only the `excuses` that a scenario gives them.
 """
 
 import math
@@ -17,7 +17,7 @@ from labtools.grading.checks.lab06.driver.wire import Command, Step, rpc_of
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
 from labtools.grading.checks.lab06.programs.server import CALL_TIME, times_of
-from labtools.grading.checks.lab06.spec import (
+from labtools.rules.specs.lab6 import (
     CANDIDATE,
     LEADER,
     ME,

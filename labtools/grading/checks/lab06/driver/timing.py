@@ -8,8 +8,8 @@ from labtools.author import setting_up
 from labtools.grading.checks.lab06.driver.link import Answer, PeerCall
 from labtools.grading.checks.lab06.driver.subject import BLOCKS, IN_FLIGHT, Subject, servers
 from labtools.grading.checks.lab06.driver.wire import Command
-from labtools.grading.checks.lab06.programs.runs import STRAY
-from labtools.grading.checks.lab06.spec import Request
+from labtools.rules.requests import STRAY
+from labtools.rules.specs.lab6 import Request
 
 FALLING_ASLEEP = 0.4  # s; some servers go to sleep at the next turn of their loop
 _MEASUREMENTS = 6  # of one timeout, at most

@@ -11,8 +11,8 @@ from google.protobuf.message import Message
 
 from labtools.author import fill
 from labtools.grading.checks.lab06.driver.extras import Extras, Sample
-from labtools.grading.checks.lab06.programs.messages import build, numbers, places, renumber
-from labtools.grading.checks.lab06.spec import AppendEntries, Request, RequestVote
+from labtools.rules.messages import build, numbers, places, renumber
+from labtools.rules.specs.lab6 import AppendEntries, Request, RequestVote
 
 _OWN_ID = re.compile(
     r"(?i)^(?!.*(?:ind|idx|leader)).*(?:id\b|id_|node|server|peer|from|sender|er$)"

@@ -25,19 +25,8 @@ from labtools.author import (
 )
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import one_leader
-from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.programs.runs import (
-    Announced,
-    Formed,
-    Killed,
-    Restarted,
-    Sent,
-    number_of,
-    sent,
-)
+from labtools.grading.checks.lab06.programs.runs import Announced, Formed, Killed, Restarted
 from labtools.grading.checks.lab06.programs.server import (
-    APPEND,
-    VOTE,
     Server,
     choose_ports,
     described,
@@ -46,6 +35,9 @@ from labtools.grading.checks.lab06.programs.server import (
     times_of,
 )
 from labtools.grading.checks.lab06.programs.settings import Settings
+from labtools.rules.messages import agrees
+from labtools.rules.requests import Sent, number_of, sent
+from labtools.rules.task import APPEND, VOTE
 
 _T = TypeVar("_T")
 _ELECTIONS = 5  # for a favoured candidate, whose votes a busy machine can make late

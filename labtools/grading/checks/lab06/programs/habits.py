@@ -1,21 +1,16 @@
 """Labs 6 and 6b: the habits of a submission's server, which the gate learns and the checks follow.
 
-The layout of its messages is guessed in messages.py.
+The layout of its messages is guessed in labtools/rules/messages.py.
 """
 
 from dataclasses import dataclass
 
 from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab06.programs.settings import Times
+from labtools.rules import startup
 
 ELECTION_TIME = Times().any_election
-SERVER = Role(
-    "server",
-    forms=("{id}", "{id} config.conf", "config.conf {id}"),
-    ports=(),
-    options={"conf": ["config.conf"], "id|node|server|num|index": ["{id}"]},
-    words=(),
-)
+SERVER = Role("server", startup.FORMS, ports=(), options=startup.OPTIONS, words=())
 
 
 @dataclass

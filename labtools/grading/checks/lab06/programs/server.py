@@ -27,12 +27,12 @@ from labtools.author import (
     unfold,
 )
 from labtools.grading.checks.lab06.programs.habits import SERVER, Habits
-from labtools.grading.checks.lab06.programs.messages import build, numbers, places
-from labtools.grading.checks.lab06.programs.settings import RPCS, Settings, Times
+from labtools.grading.checks.lab06.programs.settings import Settings, Times
+from labtools.rules import startup
+from labtools.rules.messages import build, numbers, places
+from labtools.rules.task import APPEND, RPCS, VOTE
 
 CALL_TIME = 3.0  # s
-VOTE = "RequestVote"
-APPEND = "AppendEntries"
 STATE = re.compile(r"I am (?:a |the )?(follower|candidate|leader)\W{1,4}Term:? *(\d+)", re.I)
 
 
@@ -70,19 +70,10 @@ def patience(scene: Scene) -> float:
 
 
 def configure(scene: Scene, folder: Path, ports: Sequence[int]) -> None:
-    """Write config.conf; its last line has a line end only if the submission's file has one."""
-    config = scene.known(Settings).config
-    line = scene.known(Settings).config_line
-    own = [path for path in folder.rglob("*") if path.name.lower() == config.lower()]
-    text = Cluster.config_text(line, ports).removesuffix("\n")
-    newline = "\n" if own and own[0].read_bytes().endswith(b"\n") else ""
-    paths = set(own)
-    for script in scene.scripts.values():
-        script_folder = (folder / script).parent
-        paths.update([script_folder / config, script_folder / config.capitalize()])
-    for path in paths:
-        path.unlink(missing_ok=True)
-        path.write_text(text + newline)
+    """Write config.conf, or the file that a teacher's variation has in its place."""
+    settings = scene.known(Settings)
+    text = Cluster.config_text(settings.config_line, ports)
+    startup.write_config(folder, scene.scripts.values(), text, settings.config)
 
 
 class Server:

@@ -6,15 +6,9 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.author import Cluster
+from labtools.rules import startup
+from labtools.rules.task import RPCS
 
-RPCS = {  # by the task's name: what a submission's name for it contains
-    "RequestVote": "(?<!pre)vote",
-    "AppendEntries": "append|heartbeat",
-    "GetLeader": "leader",
-    "Suspend": "suspend|sleep",
-    "SetVal": "setval|^set",
-    "GetVal": "getval|^get$",
-}
 HEARTBEAT = 0.050  # s
 SHORTEST = 0.150  # s, of an election timeout
 LONGEST = 0.300  # s
@@ -76,10 +70,10 @@ class Settings:
 
     election_timeout: tuple[float, float] = SHORTEST, LONGEST
     heartbeat: float = HEARTBEAT
-    config: str = "config.conf"
+    config: str = startup.CONFIG
     rpcs: Mapping[str, str] = field(default_factory=dict)
     leader_address: bool = True
-    config_line: str = "{id} {host} {port}"
+    config_line: str = startup.CONFIG_LINE
 
     def __post_init__(self) -> None:
         match self.election_timeout, self.heartbeat:

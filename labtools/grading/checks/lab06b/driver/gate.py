@@ -11,18 +11,13 @@ from labtools.grading.checks.lab06.driver import gate as elections
 from labtools.grading.checks.lab06.driver.extras import BALLOTS, ENTRIES, Sample
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Command, Dialect
-from labtools.grading.checks.lab06.programs.messages import build, further, numbers
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described
-from labtools.grading.checks.lab06.spec import ME, AppendEntries, Entry, Request, RequestVote
+from labtools.grading.checks.lab06.programs.server import described
 from labtools.grading.checks.lab06b.driver.store import APPLY_TIME, StoreCluster, carries, value_at
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
-from labtools.grading.checks.lab06b.driver.wire import (
-    LARGE_TERM,
-    LogHabits,
-    LogWire,
-    Template,
-    items,
-)
+from labtools.grading.checks.lab06b.driver.wire import LARGE_TERM, LogHabits, LogWire, Template
+from labtools.rules.messages import build, further, items, numbers
+from labtools.rules.specs.lab6 import ME, AppendEntries, Entry, Request, RequestVote
+from labtools.rules.task import APPEND, VOTE
 
 _SAMPLES = [(f"x{number}", f"5{number}") for number in range(901, 906)]
 _FIRST = _SAMPLES[:1]

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 
 from labtools.author import Box, RowsPicture
-from labtools.grading.checks.lab06.spec import ME, AppendEntries, Entry, Request, RequestVote
-from labtools.grading.checks.lab06b.spec import Server
+from labtools.rules.specs.lab6 import ME, AppendEntries, Entry, Request, RequestVote
+from labtools.rules.specs.lab6b import Server
 
 _CAPTION = (
     "The logs at the wrong step, as the steps require them. t2 x=5 is an entry of term 2 that"

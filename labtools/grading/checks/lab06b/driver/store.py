@@ -5,10 +5,11 @@ from collections.abc import Iterable
 
 from labtools.author import Call, Failed, Scene, Unsafe, require, setting_up, show, wait
 from labtools.grading.checks.lab06.programs.cluster import Cluster
-from labtools.grading.checks.lab06.programs.messages import agrees, value_in
-from labtools.grading.checks.lab06.programs.runs import Sent
-from labtools.grading.checks.lab06.programs.server import APPEND, Server, described
+from labtools.grading.checks.lab06.programs.server import Server, described
 from labtools.grading.checks.lab06b.driver.wire import LogHabits
+from labtools.rules.messages import agrees, value_in
+from labtools.rules.requests import Sent
+from labtools.rules.task import APPEND
 
 APPLY_TIME = 3.0  # s
 BY_INDEX = (

@@ -9,8 +9,6 @@ from labtools.author import Failed, RowsPicture, Scene, Unobservable, setting_up
 from labtools.grading.checks.lab06.driver.link import Answer, PeerCall, Reply
 from labtools.grading.checks.lab06.driver.subject import BLOCKS, Subject, servers
 from labtools.grading.checks.lab06.driver.wire import Command, Dialect, Step
-from labtools.grading.checks.lab06.spec import LEADER, AppendEntries, Entry, Request, RequestVote
-from labtools.grading.checks.lab06b import spec
 from labtools.grading.checks.lab06b.driver.logs import (
     FakeLeader,
     log_in,
@@ -20,6 +18,8 @@ from labtools.grading.checks.lab06b.driver.logs import (
 )
 from labtools.grading.checks.lab06b.driver.store import APPLY_TIME, DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.wire import LogHabits, LogWire
+from labtools.rules.specs import lab6b as spec
+from labtools.rules.specs.lab6 import LEADER, AppendEntries, Entry, Request, RequestVote
 
 # The checks that are about the steps of a set-up.
 APPLIES = "followers_apply_in_order"

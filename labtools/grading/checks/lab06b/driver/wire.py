@@ -4,23 +4,20 @@ The grader lets the server lead and write some values. An entry of its requests,
 the index, the key and the value taken out, is then the template for those of the fake leaders.
 """
 
-import contextlib
-import functools
 import json
 import re
 from collections import Counter
 from dataclasses import dataclass
-from typing import cast
 
 from google.protobuf import text_format
-from google.protobuf.descriptor import Descriptor, FieldDescriptor
+from google.protobuf.descriptor import Descriptor
 from google.protobuf.message import Message
 
 from labtools.author import Unobservable
 from labtools.grading.checks.lab06.driver.extras import BALLOTS, Sample
 from labtools.grading.checks.lab06.driver.wire import Command, Step, Wire, shifted
-from labtools.grading.checks.lab06.programs.messages import build, numbers, places, renumber
-from labtools.grading.checks.lab06.spec import AppendEntries, Entry, RequestVote
+from labtools.rules.messages import build, items, numbers, places, renumber
+from labtools.rules.specs.lab6 import AppendEntries, Entry, RequestVote
 
 # The name of a field, or a number that is not in a name and not the code of a byte.
 _TOKEN = re.compile(r"""([a-zA-Z]\w*)(?:: |\\?["']:)|(?<![\w\\])\d+\b""")
@@ -41,38 +38,6 @@ class LogHabits:
     def need_writes(self) -> None:
         if self.unwritable:
             raise Unobservable(self.unwritable)
-
-
-def items(request: Message, only_lists: bool = False) -> list[str]:
-    """Return each entry as the text of a request that has nothing else.
-
-    Entries stand in one list, in a list for each of their parts, in one message, or in JSON text.
-    With `only_lists`, one message is not taken for an entry.
-    """
-    columns = []
-    first = _first_field(cast(Descriptor, request.DESCRIPTOR))
-    for field, value in request.ListFields():  # those that are set, in the order of their numbers
-        if isinstance(value, int) or field == first:
-            continue
-        if isinstance(value, Message):
-            value = [] if only_lists else [value]
-        elif isinstance(value, str) and value.startswith("["):
-            with contextlib.suppress(ValueError):
-                value = [json.dumps([item]) for item in json.loads(value)]
-        if hasattr(value, "append") and len(value):
-            columns.append([_as_text(field, item) for item in value])
-    return ["".join(parts) for parts in zip(*columns, strict=False)]
-
-
-@functools.cache
-def _first_field(kind: Descriptor) -> FieldDescriptor | None:
-    return min(kind.fields, key=lambda field: field.number, default=None)
-
-
-def _as_text(field: FieldDescriptor, value: object) -> str:
-    out = text_format.TextWriter(False)
-    text_format.PrintField(field, value, out, as_one_line=True)  # type: ignore[arg-type]
-    return str(out.getvalue())
 
 
 class Template:

@@ -13,8 +13,8 @@ from labtools.author import (
     setting_up,
     show,
 )
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06c.driver.store import Servers
+from labtools.rules.task import APPEND, VOTE
 
 _LEAP = 1000  # terms; the server's own elections do not get so far
 Place = tuple[int, int]  # the index and the term of an entry

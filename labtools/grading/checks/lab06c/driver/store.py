@@ -23,10 +23,10 @@ from labtools.author import (
     wait,
 )
 from labtools.grading.checks.habits import unless_failed_before
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.driver.store import pair
-from labtools.grading.checks.lab06c import spec
+from labtools.rules.specs import lab6c as spec
+from labtools.rules.task import APPEND, VOTE
 
 TIMEOUT = 6.0  # s for a result; that is many elections
 SENDING_TIME = 0.5  # s after which a leader that has not sent a new entry is not going to
@@ -245,7 +245,7 @@ class Store(Servers):
         return own[: max(ends, default=None)]
 
     def judge(self, key: str, expected: str, harm: str) -> None:
-        """Raise Unsafe unless spec.py explains all that the clients were told of a key."""
+        """Raise Unsafe unless the specification explains all that clients were told of a key."""
         operations = [
             operation
             for operation in self.cluster.operations

@@ -3,7 +3,8 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.author import IMPOSSIBLE, can_be_ordered, show
+from labtools.records.linearizability import IMPOSSIBLE, can_be_ordered
+from labtools.records.messages import show
 
 
 class State(NamedTuple):

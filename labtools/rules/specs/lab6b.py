@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from labtools.grading.checks.lab06 import spec
-from labtools.grading.checks.lab06.spec import LEADER, AppendEntries, Entry, Request, RequestVote
+from labtools.rules.specs import lab6
+from labtools.rules.specs.lab6 import LEADER, AppendEntries, Entry, Request, RequestVote
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
 
 @dataclass(frozen=True)
-class Server(spec.Server):
+class Server(lab6.Server):
     index_first: bool = False  # Its votes so far fit comparing the index first, which R10 accepts.
     log: tuple[Entry, ...] = ()
     commit: int = 0

@@ -1,16 +1,18 @@
-"""Labs 6 and 6b: read and write the messages between servers, however a .proto lays them out."""
+"""Read and write the messages between servers, however a .proto lays them out."""
 
+import contextlib
 import functools
+import json
 import re
 from collections.abc import Iterator, Mapping
 from operator import attrgetter
 from typing import Any, cast
 
-from google.protobuf import message_factory
+from google.protobuf import message_factory, text_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import flat, unfold
+from labtools.records.messages import flat, unfold
 
 _WHOLE = re.compile(r"-?\d+")
 _UNSIGNED = FieldDescriptor.CPPTYPE_UINT32, FieldDescriptor.CPPTYPE_UINT64
@@ -148,6 +150,38 @@ def value_in(reply: Message) -> str | None:
         if value and not isinstance(value, bool) and value != "None":
             return str(value)
     return "" if flags else None
+
+
+def items(request: Message, only_lists: bool = False) -> list[str]:
+    """Return each entry as the text of a request that has nothing else.
+
+    Entries stand in one list, in a list for each of their parts, in one message, or in JSON text.
+    With `only_lists`, one message is not taken for an entry.
+    """
+    columns = []
+    first = _first_field(cast(Descriptor, request.DESCRIPTOR))
+    for field, value in request.ListFields():  # those that are set, in the order of their numbers
+        if isinstance(value, int) or field == first:
+            continue
+        if isinstance(value, Message):
+            value = [] if only_lists else [value]
+        elif isinstance(value, str) and value.startswith("["):
+            with contextlib.suppress(ValueError):
+                value = [json.dumps([item]) for item in json.loads(value)]
+        if hasattr(value, "append") and len(value):
+            columns.append([_as_text(field, item) for item in value])
+    return ["".join(parts) for parts in zip(*columns, strict=False)]
+
+
+@functools.cache
+def _first_field(kind: Descriptor) -> FieldDescriptor | None:
+    return min(kind.fields, key=lambda field: field.number, default=None)
+
+
+def _as_text(field: FieldDescriptor, value: object) -> str:
+    out = text_format.TextWriter(False)
+    text_format.PrintField(field, value, out, as_one_line=True)  # type: ignore[arg-type]
+    return str(out.getvalue())
 
 
 # An invariant must not guess, so these return None where a message could mean something else.

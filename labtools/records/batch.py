@@ -1,9 +1,9 @@
-"""The form in which the rules get the calls of a run."""
+"""The form in which a judge gets the calls of a run."""
 
 from typing import NamedTuple
 
-from labtools.author import Call
-from labtools.grading.common.trace import Event
+from labtools.records.calls import Call
+from labtools.records.trace import Event
 
 CLIENT = "client"  # the lane of all callers that are not part of the cluster
 

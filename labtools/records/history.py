@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from labtools.grading.common.trace import GRADER, Event
+from labtools.records.trace import GRADER, Event
 
 
 @dataclass(eq=False, kw_only=True)

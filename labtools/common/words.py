@@ -1,0 +1,41 @@
+"""Numbers, lists, commands and untrusted text, as all tools print them."""
+
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterable
+
+from labtools.catalog import HAS_SOLUTIONS
+
+# Control characters but tab and newline, marks that reorder text, and what XML forbids.
+UNPRINTABLE = re.compile(
+    r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
+)
+
+
+def counted(count: float, noun: str) -> str:
+    return f"{count:g} {noun}" if count == 1 else f"{count:g} {noun}s"
+
+
+def listed(parts: list[str]) -> str:
+    """Return "a", "a and b" or "a, b and c"."""
+    *others, last = parts
+    return f"{', '.join(others)} and {last}" if others else last
+
+
+def plain(text: str) -> str:
+    """Return text of an untrusted program with its control characters escaped."""
+
+    def escape(match: re.Match[str]) -> str:
+        code = ord(match[0])
+        return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
+
+    return UNPRINTABLE.sub(escape, text)
+
+
+def typed(words: Iterable[object]) -> str:
+    """Return a line to paste: `labs` with these words."""
+    parts = ["labs"] if HAS_SOLUTIONS else ["python", "-m", "labtools"]  # A kit has no `labs`.
+    parts += map(str, words)
+    return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)

@@ -1,0 +1,59 @@
+"""What the rules report: which requirement a server has broken, and at which call."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum
+
+from labtools.records.calls import Call
+
+
+class Requirement(Enum):
+    """A requirement that the rules judge: its lab, its number in that task, and a title."""
+
+    STALE_TERM = "6", "R3", "A stale term changes nothing"
+    ONE_VOTE = "6", "R4", "A server votes once in a term"
+    MAJORITY = "6", "R8", "Only a majority of its own term makes a leader"
+    ONE_LEADER = "6", "R10", "A term has one leader"
+    COMMIT_BEFORE_TRUE = "6b", "R2", "A write that has returned True is committed"
+    COMMIT_IN_OWN_TERM = "6b", "R4", "A leader counts copies only in its own term"
+    APPLY_COMMITTED = "6b", "R5", "Servers apply the committed entries"
+    READ_WRITTEN = "6b", "R6", "Reads return what was written"
+    PREVIOUS_ENTRY = "6b", "R7", "A follower checks the previous entry"
+    KEEP_CONFIRMED = "6b", "R9", "A follower keeps the entries that it has confirmed"
+    KEEP_COMMITTED = "6b", "R10", "No committed entry is lost"
+    LINEARIZABLE = "6c", "R6 to R12", "The store is linearizable"
+
+    def __init__(self, lab: str, number: str, title: str) -> None:
+        self.lab = lab
+        self.number = number
+        self.title = title
+
+    @property
+    def citation(self) -> str:
+        """Where the tasks state it, such as "R4 of lab 6"."""
+        return f"{self.number} of lab {self.lab}"
+
+    @property
+    def as_broken(self) -> str:
+        """What is known to be broken. A wrong order does not tell which of its requirements is."""
+        return f"One of {self.citation}" if self is Requirement.LINEARIZABLE else self.citation
+
+
+@dataclass(frozen=True)
+class Violation:
+    """A proof that a requirement is broken. `expected` and `seen` are only for people to read."""
+
+    requirement: Requirement
+    server: str  # the lane of the server that has gone wrong
+    call: Call  # in which it has sent the wrong request or reply
+    expected: str
+    seen: str
+    evidence: list[Call]  # the few calls that show it, `call` among them
+
+    @property
+    def lab(self) -> str:
+        """The lab whose task has the requirement. The program may be of a later one."""
+        return self.requirement.lab
+
+
+Violations = Iterator[Violation]

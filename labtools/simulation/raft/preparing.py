@@ -1,0 +1,64 @@
+"""Make a student's lab ready to be simulated. Their own folder is only read.
+
+The grader's code finds, copies and compiles the lab, so that `labs check` and `labs simulate` take
+the same folders. The runs themselves need nothing of the grader.
+"""
+
+from pathlib import Path
+
+from labtools.common.named_options import named_form, options_in
+from labtools.grading.common.files import sources
+from labtools.grading.common.jobs import Findings
+from labtools.grading.harness.program import HOST
+from labtools.grading.runner import stray_imports
+from labtools.grading.runner.stubs import compile_protos
+from labtools.launcher import lab_folder
+from labtools.rules import startup
+from labtools.rules.task import APPEND, VOTE, task_of
+from labtools.simulation.raft.lab import FIRST_PORT, SIZES, Lab
+
+
+def prepare(folder: Path, spare: Path) -> Lab:
+    """Copy a lab below `spare`; raise NotRunnable if it has no Raft server."""
+    found = lab_folder.find(folder, 6, "server")
+    scene = lab_folder.scene_of(found.folder, found.scripts, spare)
+    stray_imports.remove(sources(scene.folder))
+    compiled = Findings()
+    compile_protos(scene, compiled)
+    task = task_of(scene.services.methods, sources(scene.folder))
+    lacking = [rpc for rpc in (VOTE, APPEND) if rpc not in task.names.values()]
+    if lacking:
+        said = scene.services.complaint.replace(str(scene.folder), str(found.folder)).strip()
+        if said:
+            raise lab_folder.NotRunnable(f"protoc cannot compile the .proto file:\n{said}")
+        raise lab_folder.NotRunnable(f"{folder} has no .proto file with the RPC {lacking[0]}")
+    copies = {size: scene.copy_folder() for size in SIZES}
+    for size, copy in copies.items():
+        startup.write_config(copy, found.scripts.values(), _config(size))
+    return Lab(
+        name=task.lab,
+        home=found.folder.resolve(),
+        script=Path(found.scripts["server"]).as_posix(),
+        copies=copies,
+        protos=compiled.protos["described"],
+        rpcs={method.full_name: name for method, name in task.names.items()},
+        forms=_forms(scene.folder / found.scripts["server"]),
+    )
+
+
+def _config(size: int) -> str:
+    """Return the config.conf of a simulated cluster."""
+    lines = []
+    for number in range(size):
+        line = startup.CONFIG_LINE.format(id=number, host=HOST, port=FIRST_PORT + number)
+        lines.append(line)
+    return "\n".join(lines)
+
+
+def _forms(script: Path) -> list[str]:
+    """Return the arguments that a server may take, in the order in which the checks try them."""
+    forms = list(startup.FORMS)
+    options = options_in(script) if script.is_file() else []  # The copy leaves a huge file out.
+    if with_options := named_form(options, startup.OPTIONS):
+        forms.insert(1, with_options)
+    return forms
