@@ -10,6 +10,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import SCRIPTS
 from tests.support.edits import change
+from tests.support.harness import load
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
 WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
@@ -22,6 +23,22 @@ def folder(tmp_path):
     """Return a copy of lab 4 without stubs. The compiler could misread its name."""
     generated = shutil.ignore_patterns("*_pb2*")
     return shutil.copytree(ROOT / "lab04_grpc", tmp_path / "Казань: a=b", ignore=generated)
+
+
+@pytest.fixture
+def compiled_folder(folder):
+    """Return that copy with fresh stubs. To copy them is much faster than to compile them."""
+    refresh_stubs(ROOT / "lab04_grpc")
+    for stub in STUBS:
+        shutil.copy(ROOT / "lab04_grpc" / stub, folder)
+    return folder
+
+
+def refresh_stubs(lab):
+    """Bring the stubs in a lab's own folder up to date, without starting a script."""
+    (proto,) = lab.glob("*.proto")
+    with load(lab / "proto_stubs.py").up_to_date(proto.name):
+        pass
 
 
 def python(folder, *arguments, before=(), **variables):
@@ -51,7 +68,7 @@ def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folde
 
 @pytest.mark.parametrize("script", WITH_GRPC)
 def test_with_fresh_stubs_a_script_does_not_import_the_compiler(spawn, patched, script):
-    assert spawn(script, "--help").wait() == 0
+    refresh_stubs((ROOT / script).parent)
     assert spawn(script, "--help", env=patched(NO_COMPILER)).wait() == 0
 
 
@@ -78,13 +95,12 @@ def test_stubs_are_made_anew_for_another_version(folder, name):
 
 
 @pytest.mark.parametrize("stub", STUBS)
-def test_a_stub_that_is_cut_short_or_edited_is_made_anew(folder, stub):
-    output(folder, "import server")
-    whole = (folder / stub).read_bytes()
+def test_a_stub_that_is_cut_short_or_edited_is_made_anew(compiled_folder, stub):
+    whole = (compiled_folder / stub).read_bytes()
     for damaged in (whole[:300], b"", whole.replace(b"import", b"imprt", 1)):
-        (folder / stub).write_bytes(damaged)
-        output(folder, "import server")
-        assert (folder / stub).read_bytes() == whole
+        (compiled_folder / stub).write_bytes(damaged)
+        output(compiled_folder, "import server")
+        assert (compiled_folder / stub).read_bytes() == whole
 
 
 def test_stubs_that_another_script_has_written_within_the_same_second_are_found(folder):
@@ -169,17 +185,18 @@ def test_a_full_temporary_folder_stops_only_a_script_in_a_read_only_folder(
 
 
 @pytest.mark.linux
-def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(folder, tmp_path_factory):
-    output(folder, "import server")
-    change(folder / "service.proto", "parts =", "words =")
-    old = (folder / STUBS[0]).read_bytes()
+def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(
+    compiled_folder, tmp_path_factory
+):
+    change(compiled_folder / "service.proto", "parts =", "words =")
+    old = (compiled_folder / STUBS[0]).read_bytes()
     temporary = tmp_path_factory.mktemp("temporary")
-    folder.chmod(0o555)
+    compiled_folder.chmod(0o555)
     before = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
     # Servers end by os._exit, which would leave a folder that is to be removed at exit.
     code = f"{FIELDS}; import os, sys; sys.stdout.flush(); os._exit(0)"
-    assert output(folder, code, before=before, TMPDIR=str(temporary)) == "number words"
-    assert (folder / STUBS[0]).read_bytes() == old and stubs_in(folder) == STUBS
+    assert output(compiled_folder, code, before=before, TMPDIR=str(temporary)) == "number words"
+    assert (compiled_folder / STUBS[0]).read_bytes() == old and stubs_in(compiled_folder) == STUBS
     assert not list(temporary.iterdir())
 
 
@@ -208,14 +225,13 @@ def test_the_working_directory_may_be_one_that_cannot_be_read(folder):
     assert output(folder, f"{code}\n{FIELDS}") == "number parts"
 
 
-def test_a_typo_gives_the_message_of_the_compiler_and_keeps_the_stubs(folder):
-    output(folder, "import server")
-    change(folder / "service.proto", "repeated string", "repeated strnig")
-    done = python(folder, "server.py", "0")
+def test_a_typo_gives_the_message_of_the_compiler_and_keeps_the_stubs(compiled_folder):
+    change(compiled_folder / "service.proto", "repeated string", "repeated strnig")
+    done = python(compiled_folder, "server.py", "0")
     compiler, ours = done.stderr.splitlines()
     assert compiler.startswith("service.proto:") and '"strnig" is not defined' in compiler
     assert ours.startswith("server.py: cannot compile service.proto")
-    assert done.returncode == 1 and stubs_in(folder) == STUBS
+    assert done.returncode == 1 and stubs_in(compiled_folder) == STUBS
 
 
 def test_a_missing_proto_is_one_line(folder):
