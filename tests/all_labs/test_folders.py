@@ -1,6 +1,7 @@
 """The folders of the labs: each runs alone, cores import no I/O, and copied files are identical."""
 
 import ast
+import functools
 import graphlib
 import shutil
 import subprocess
@@ -11,6 +12,8 @@ import pytest
 from labtools.catalog import LABS, ROOT
 from tests import copies
 from tests.all_labs.scripts import SERVERS
+
+pytestmark = pytest.mark.in_a_row  # `imports` then parses each file once
 
 CORES = [
     "lab01_udp/messages.py",
@@ -78,6 +81,7 @@ def test_no_modules_of_a_lab_import_each_other(lab):
     graphlib.TopologicalSorter(imported).prepare()  # raises CycleError
 
 
+@functools.cache
 def imports(path):
     """Return the top-level modules that a file imports."""
     found = set()
@@ -86,7 +90,7 @@ def imports(path):
             found |= {alias.name.split(".")[0] for alias in node.names}
         elif isinstance(node, ast.ImportFrom) and not node.level:
             found.add(node.module.split(".")[0])
-    return found
+    return frozenset(found)
 
 
 def cores_of(lab):
