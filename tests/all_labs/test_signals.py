@@ -49,9 +49,9 @@ def test_ctrl_c_on_a_terminal_stops_a_server(spawn):
 @pytest.mark.parametrize("script, arguments", PROMPTS)
 @pytest.mark.parametrize("key", ["\x03", "\x04"])
 def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
-    spawn, script, arguments, key
+    spawn, script, prompt_arguments, key
 ):
-    process = spawn(script, *arguments, tty=True)
+    process = spawn(script, *prompt_arguments, tty=True)
     process.expect("> ")
     process.write(key)
     assert process.wait() == 0
@@ -63,10 +63,11 @@ def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
 @pytest.mark.parametrize("script, arguments", PROMPTS)
 @pytest.mark.linux
 def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
-    spawn, tmp_path, script, arguments, line_editor
+    spawn, tmp_path, script, prompt_arguments, line_editor
 ):
     (tmp_path / "shell.py").write_text(JOB_CONTROL)
-    shell = spawn(tmp_path / "shell.py", ROOT / script, *arguments, tty=True, env=line_editor)
+    command = ROOT / script, *prompt_arguments
+    shell = spawn(tmp_path / "shell.py", *command, tty=True, env=line_editor)
     shell.expect("> ")
     shell.write("\x1a")
     shell.expect("suspended")
@@ -81,13 +82,14 @@ def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
 
 
 @pytest.mark.linux
-def test_ctrl_z_suspends_a_client_even_if_it_does_not_interrupt_readline(spawn, tmp_path):
+def test_ctrl_z_suspends_a_client_even_if_it_does_not_interrupt_readline(
+    spawn, tmp_path, lab_3_ports
+):
     need("psutil")
     import psutil
 
     (tmp_path / "shell.py").write_text(JOB_CONTROL)
-    script, arguments = PROMPTS[0]
-    shell = spawn(tmp_path / "shell.py", ROOT / script, *arguments, tty=True)
+    shell = spawn(tmp_path / "shell.py", ROOT / "lab03_zmq/client.py", *lab_3_ports[:2], tty=True)
     shell.expect("> ")
     (client,) = psutil.Process(shell.pid).children()
     wait_until(lambda: client.status() == psutil.STATUS_SLEEPING)

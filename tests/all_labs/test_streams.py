@@ -4,7 +4,6 @@ import contextlib
 import functools
 import itertools
 import os
-import re
 import select
 import signal
 import socket
@@ -70,8 +69,8 @@ def test_a_client_whose_output_has_no_reader_still_does_its_work(spawn, tmp_path
 
 
 @pytest.mark.parametrize("script, arguments", PROMPTS)
-def test_a_prompt_whose_output_has_no_reader_ends_well(spawn, script, arguments):
-    client = spawn(script, *arguments, head=1)
+def test_a_prompt_whose_output_has_no_reader_ends_well(spawn, script, prompt_arguments):
+    client = spawn(script, *prompt_arguments, head=1)
     with contextlib.suppress(BrokenPipeError):  # it may end before it has read all
         client.write("help\n" * 1000)
     client.close_stdin()
@@ -109,10 +108,9 @@ def test_a_server_and_a_client_without_standard_files_do_their_work(start, tmp_p
     assert (server.wait(5), server.err) == (0, "")
 
 
-def test_a_long_answer_survives_a_stop_while_it_is_written(spawn):
+def test_a_long_answer_survives_a_stop_while_it_is_written(lab_4_port):
     """Also without Python's own buffers, which some containers switch off."""
-    port = spawn("lab04_grpc/server.py", 0).port()
-    command = f"{sys.executable} lab04_grpc/client.py 127.0.0.1:{port}"
+    command = f"{sys.executable} lab04_grpc/client.py 127.0.0.1:{lab_4_port}"
     with subprocess.Popen(
         command.split(),
         cwd=ROOT,
@@ -135,11 +133,10 @@ def test_a_long_answer_survives_a_stop_while_it_is_written(spawn):
     ]
 
 
-def test_a_client_waits_for_input_from_a_pipe_that_does_not_block(spawn):
-    port = spawn("lab04_grpc/server.py", 0).port()
+def test_a_client_waits_for_input_from_a_pipe_that_does_not_block(lab_4_port):
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
-    command = f"{sys.executable} lab04_grpc/client.py 127.0.0.1:{port}"
+    command = f"{sys.executable} lab04_grpc/client.py 127.0.0.1:{lab_4_port}"
     with subprocess.Popen(
         command.split(), cwd=ROOT, stdin=reading, stdout=subprocess.PIPE, text=True
     ) as client:
@@ -235,10 +232,8 @@ def test_a_server_that_can_write_only_a_part_of_its_ready_line_ends(start, tmp_p
 
 
 @pytest.mark.linux
-def test_a_worker_that_cannot_write_its_ready_line_ends(spawn):
-    line = spawn("lab03_zmq/server.py", 0, 0, 0, 0).expect("^Listening on .*")[0]
-    ports = re.findall(r":(\d+)", line)[2:]
-    assert on_a_full_disk("lab03_zmq/prime.py", *ports) == LOST
+def test_a_worker_that_cannot_write_its_ready_line_ends(lab_3_ports):
+    assert on_a_full_disk("lab03_zmq/prime.py", *lab_3_ports[2:]) == LOST
 
 
 @pytest.mark.linux

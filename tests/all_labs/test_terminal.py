@@ -19,9 +19,11 @@ HARMLESS = r"a\x1b[2Jb\x9b2J\r\n\u202ec"
 
 
 @pytest.mark.parametrize("script, arguments", INTERACTIVE_CLIENTS)
-def test_help_lists_the_commands_and_shows_the_form_and_an_example_of_one(spawn, script, arguments):
+def test_help_lists_the_commands_and_shows_the_form_and_an_example_of_one(
+    spawn, script, prompt_arguments
+):
     name = {"lab05": "find", "lab06": "getval"}.get(script[:5], "isprime")
-    client = spawn(script, *arguments, "-c", "help", "-c", "?", "-c", f"help {name}")
+    client = spawn(script, *prompt_arguments, "-c", "help", "-c", "?", "-c", f"help {name}")
     assert client.wait() == 0
     *lists, form, example = [line for line in client.lines if name in line]
     assert len(lists) == client.out.count("commands: ") == 2

@@ -41,10 +41,9 @@ def test_an_error_in_a_handler_is_printed_and_the_server_goes_on(
     assert client.wait() == 1 and "number: 1" in client.lines
 
 
-def test_an_error_in_a_stream_of_requests_is_printed(spawn, broken):
-    port = spawn("lab04_grpc/server.py", 0).port()
+def test_an_error_in_a_stream_of_requests_is_printed(spawn, broken, lab_4_port):
     client = broken("lab04_grpc/client.py", "messages.IsPrimeRequest")
-    expect_traceback(spawn(client, f"127.0.0.1:{port}", "-c", "isprime 7"))
+    expect_traceback(spawn(client, f"127.0.0.1:{lab_4_port}", "-c", "isprime 7"))
 
 
 def test_bytes_that_are_no_message_are_no_programming_error(spawn):
