@@ -22,6 +22,12 @@ def pipeline(parts):
     return parts.start_all()
 
 
+@pytest.fixture
+def prime_pipeline(parts):
+    """The same without the gcd worker, for the tests that ask only `isprime`."""
+    return parts.start_without_gcd()
+
+
 def start_pipeline(spawn):
     return Parts(spawn).start_all()
 

@@ -35,17 +35,29 @@ class Parts:
     def start_all(self):
         """Start a server and both workers; return when they answer."""
         self.broker = self.server()
-        self.prime_worker, self.gcd_worker = self.prime(), self.gcd()
+        self.prime_worker = self.prime()
+        self.gcd_worker = self.gcd()
+        self.wait_for_answer(b"isprime 7", b"7 is prime")
+        self.wait_for_answer(b"gcd 4 6", b"gcd for 4 6 is 2")
+        return self
+
+    def start_without_gcd(self):
+        """Start a server and the prime worker; return when it answers."""
+        self.broker = self.server()
+        self.prime_worker = self.prime()
+        self.wait_for_answer(b"isprime 7", b"7 is prime")
+        return self
+
+    def wait_for_answer(self, line, answer):
+        """Send a line again and again, until this answer to it is published."""
         with Peer() as peer:
             outputs = peer.connect(zmq.SUB, self.ports[1])
-            for line, answer in ((b"isprime 7", b"7 is prime"), (b"gcd 4 6", b"gcd for 4 6 is 2")):
 
-                def answered(line=line, answer=answer):
-                    peer.ask(self.ports[0], line)
-                    return outputs.poll(200) and outputs.recv() == answer
+            def answered():
+                peer.ask(self.ports[0], line)
+                return outputs.poll(200) and outputs.recv() == answer
 
-                wait_until(answered, "the workers to answer")
-        return self
+            wait_until(answered, "the worker to answer")
 
 
 class Peer:

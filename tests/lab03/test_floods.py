@@ -224,12 +224,12 @@ def test_the_client_reports_that_the_workers_are_busy(parts, peer):
     client.expect("^isprime 7: busy: ")
 
 
-def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(pipeline, peer):
+def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(prime_pipeline, peer):
     slow = 10**990 + 1_000_003
     lines = [b"isprime %d" % (slow + 2 * k) for k in range(1300)]
-    outputs = peer.connect(zmq.SUB, pipeline.ports[1])
+    outputs = peer.connect(zmq.SUB, prime_pipeline.ports[1])
     outputs.poll(200)
-    assert set(flood(peer, pipeline.ports[0], lines)) == {b"accepted"}
+    assert set(flood(peer, prime_pipeline.ports[0], lines)) == {b"accepted"}
     wait_until(lambda: outputs.poll(1000) and b" : isprime is busy" in outputs.recv())
 
 

@@ -64,32 +64,32 @@ def test_a_line_in_many_frames_that_is_too_long_ends_no_workers_connection(share
     wait_until(lambda: outputs.poll(1000) and outputs.recv() == b"gcd for 4 6 is 2")
 
 
-def test_a_malformed_message_of_a_client_that_left_costs_no_other_a_confirmation(pipeline):
+def test_a_malformed_message_of_a_client_that_left_costs_no_other_a_confirmation(prime_pipeline):
     """libzmq's REP would lose the next one, if it came to read the message only then."""
-    with Peer() as peer, peer.connect(zmq.REQ, pipeline.ports[0]) as honest:
+    with Peer() as peer, peer.connect(zmq.REQ, prime_pipeline.ports[0]) as honest:
         for _ in range(10):
-            with peer.connect(zmq.DEALER, pipeline.ports[0]) as stranger:
+            with peer.connect(zmq.DEALER, prime_pipeline.ports[0]) as stranger:
                 for each, message in ((honest, [b"isprime 7"]), (stranger, [b"", b"isprime 7"])):
                     each.send_multipart(message)
                     assert each.poll(20_000) and each.recv_multipart()[-1] == b"accepted"
-                pipeline.broker.pause()
+                prime_pipeline.broker.pause()
                 stranger.linger = 1000
                 stranger.send_multipart([b"no", b"empty", b"frame"])
             honest.send(b"isprime 7")
-            pipeline.broker.resume()
+            prime_pipeline.broker.resume()
             assert honest.poll(2000) and honest.recv() == b"accepted"
 
 
-def test_a_message_that_is_not_a_subscription_removes_no_worker(pipeline, peer):
-    stranger = peer.connect(zmq.XSUB, pipeline.ports[2])
+def test_a_message_that_is_not_a_subscription_removes_no_worker(prime_pipeline, peer):
+    stranger = peer.connect(zmq.XSUB, prime_pipeline.ports[2])
     stranger.send(b"xisprime")
     stranger.send(b"\x01seen")
 
     def seen():
-        return b"seen" in peer.ask(pipeline.ports[0], b"foo")
+        return b"seen" in peer.ask(prime_pipeline.ports[0], b"foo")
 
     wait_until(seen, "the server to hear the stranger")
-    assert peer.ask(pipeline.ports[0], b"isprime 7") == b"accepted"
+    assert peer.ask(prime_pipeline.ports[0], b"isprime 7") == b"accepted"
 
 
 @pytest.mark.parametrize("index, kind", [*enumerate([zmq.REQ, zmq.XSUB, zmq.XSUB, zmq.PUB])])

@@ -196,12 +196,12 @@ def test_a_worker_killed_under_load_loses_no_command_silently(pipeline):
         assert f"{n} is" in client.out or f"isprime {n}" in client.out
 
 
-def test_a_server_killed_under_load_loses_no_command_silently(pipeline):
-    client = pipeline.client()
+def test_a_server_killed_under_load_loses_no_command_silently(prime_pipeline):
+    client = prime_pipeline.client()
     client.write("".join(f"isprime {n}\n" for n in range(1000, 1030)))
     client.expect("1005 is not prime")
-    pipeline.broker.kill()
-    pipeline.server()
+    prime_pipeline.broker.kill()
+    prime_pipeline.server()
     client.close_stdin()
     assert client.wait(60) == 0
     silent = [

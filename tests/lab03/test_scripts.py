@@ -75,12 +75,12 @@ def test_the_same_port_given_twice_is_one_line_naming_it_and_exit_1(parts):
     assert server.err.count("\n") == 1 and f"127.0.0.1:{parts.ports[0]}:" in server.err
 
 
-def test_ctrl_c_ends_a_client_that_waits_for_an_answer(pipeline):
-    client = pipeline.client(tty=True)
+def test_ctrl_c_ends_a_client_that_waits_for_an_answer(prime_pipeline):
+    client = prime_pipeline.client(tty=True)
     client.expect("> ")
     client.send("isprime 7")
     client.expect("7 is prime\n> ")
-    pipeline.prime_worker.pause()
+    prime_pipeline.prime_worker.pause()
     client.send("isprime 9")
     client.expect("isprime 9\n")
     client.write("\x03")

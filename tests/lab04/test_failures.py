@@ -16,13 +16,13 @@ from tests.support.relays import TcpRelay
 REPORTED = 9.0  # s: silence may take 5, and a whole stream of one number 10
 
 
-def test_no_server_is_one_line_for_each_command_and_the_prompt_stays(spawn, server):
-    server.kill()
-    client = spawn(CLIENT, server.address)
+def test_no_server_is_one_line_for_each_command_and_the_prompt_stays(spawn):
+    address = f"127.0.0.1:{free_port()}"
+    client = spawn(CLIENT, address)
     client.write("reverse a\nsplit a\nisprime 7\nhelp\n")
     client.close_stdin()
     assert client.wait() == 0
-    unavailable = f"The server {server.address} is unavailable\n"
+    unavailable = f"The server {address} is unavailable\n"
     assert client.out == unavailable * 3 + COMMANDS + "\nShutting down\n"
 
 
