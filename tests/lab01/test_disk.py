@@ -11,6 +11,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
 from tests.support.harness import load
+from tests.support.stages import next_stage
 
 # fsync() takes as long as on a disk that writes `rate` bytes per second, after `burst` bytes that a
 # cache takes at once.
@@ -69,6 +70,7 @@ def test_the_buf_size_is_smaller_for_a_client_that_comes_during_an_upload(spawn,
         assert second.start(b"b", 5) < 65507
 
 
+@next_stage
 @pytest.mark.linux
 def test_ctrl_c_ends_a_server_whose_disk_hangs(spawn, tmp_path, folder, patched):
     (tmp_path / "source").write_bytes(b"abc")
@@ -154,6 +156,7 @@ def test_every_end_of_an_upload_gives_back_its_file_and_its_share_of_the_pace(tm
     assert len(os.listdir("/dev/fd")) == descriptors
 
 
+@next_stage
 @pytest.mark.linux
 def test_a_session_is_kept_for_a_second_after_a_save_that_took_longer(spawn, folder, patched):
     environment = patched(SLOW_DISK.format(rate=2, burst=0))
@@ -167,6 +170,7 @@ def test_a_session_is_kept_for_a_second_after_a_save_that_took_longer(spawn, fol
         assert [path.name for path in folder.iterdir()] == ["a"]
 
 
+@next_stage
 def test_no_session_expires_while_the_server_is_suspended(spawn, folder):
     server = spawn(SERVER, 0, "--dir", folder)
     port = server.port()

@@ -9,6 +9,7 @@ from labtools.common.processes import resident
 from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, unfinished
 from tests.support.patches import FEW_DESCRIPTORS
+from tests.support.stages import next_stage
 
 
 def test_a_refused_message_gets_a_log_line_and_no_ack(server, tmp_path):
@@ -46,6 +47,7 @@ def test_garbage_does_not_stop_the_server_or_fill_its_memory(server, tmp_path):
     assert {path.name for path in tmp_path.iterdir()} == {"warm", "good"}
 
 
+@next_stage
 def test_the_server_goes_on_if_nothing_reads_its_log(spawn, tmp_path):
     with RawClient(spawn(SERVER, 0, "--dir", tmp_path, deaf=True).port()) as client:
         for _ in range(3000):
@@ -71,6 +73,7 @@ def test_memory_does_not_grow_with_the_file(spawn, tmp_path):
     assert peak < 40 << 20
 
 
+@next_stage
 @pytest.mark.linux
 def test_many_sessions_that_only_start_do_not_prevent_an_upload(server, spawn, source, tmp_path):
     port = server.port()
