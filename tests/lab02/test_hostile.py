@@ -25,11 +25,14 @@ from tests.lab02.clients import (
 )
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import reset
+from tests.support.stages import NEXT_STAGE, next_stage
 
 # --- Greedy clients ---
 
 
-@pytest.mark.parametrize("clients, question", [(50, PRIME_150), (200, PRIME_24)])
+@pytest.mark.parametrize(
+    "clients, question", [(50, PRIME_150), pytest.param(200, PRIME_24, marks=NEXT_STAGE)]
+)
 def test_a_new_client_is_answered_beside_clients_that_pipeline(server, clients, question):
     with pipelining(server.port_number, clients, question):
         wait_until(lambda: server.out.count(" connected") == clients)
@@ -69,6 +72,7 @@ def test_many_ordinary_numbers_do_not_wait_for_huge_ones(server):
         assert answers.count(b"\n") < 5
 
 
+@next_stage
 def test_a_client_is_served_on_after_a_number_that_takes_long(server):
     with connect(server.port_number) as sock:
         for _ in range(3):
@@ -133,6 +137,7 @@ def test_clients_that_reset_cost_no_worker(server):
     wait_until(lambda: server.out.count(" disconnected") == 201)
 
 
+@next_stage
 @pytest.mark.linux
 def test_a_reset_in_the_middle_of_a_number_leaves_nothing(server):
     for _ in range(100):
@@ -184,6 +189,7 @@ def test_the_server_raises_a_low_limit_of_file_descriptors(spawn_after):
         wait_until(lambda: server.out.count(" connected") == 100)
 
 
+@next_stage
 @pytest.mark.linux
 def test_a_server_without_free_descriptors_serves_again_when_clients_go(server):
     import resource
@@ -209,6 +215,7 @@ def test_ctrl_c_disconnects_every_client(server):
     assert server.lines[-1] == "Done"
 
 
+@next_stage
 def test_ctrl_c_ends_a_server_whose_queue_is_full(spawn, patched):
     """The queue's own thread waits, because no worker takes anything from its pipe."""
     environment = patched(

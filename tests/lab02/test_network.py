@@ -13,6 +13,7 @@ from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, PRIME_1000, SERVER, connect, receive
 from tests.support.harness import load
 from tests.support.patches import LOCALHOST_IS_BOTH
+from tests.support.stages import next_stage
 
 # --- Addresses ---
 
@@ -24,6 +25,7 @@ def test_ipv6_works_for_both(spawn):
     assert client.lines[0] == f"Connected to ('::1', {port})" and ANSWERS in client.out
 
 
+@next_stage
 def test_localhost_is_the_same_address_for_both(spawn, patched):
     environment = patched(LOCALHOST_IS_BOTH)
     port = spawn(SERVER, 0, "--host", "localhost", env=environment).port()
@@ -33,6 +35,7 @@ def test_localhost_is_the_same_address_for_both(spawn, patched):
     assert client.wait() == 0 and client.lines[0] == f"Connected to ('127.0.0.1', {port})"
 
 
+@next_stage
 def test_a_link_local_address_keeps_its_interface(network, spawn):
     client, server = network.host(), network.router
     address = server.link_local("port1")
@@ -42,6 +45,7 @@ def test_a_link_local_address_keeps_its_interface(network, spawn):
     assert script.wait() == 0 and ANSWERS in script.out, script.transcript()
 
 
+@next_stage
 def test_a_client_takes_no_port_that_connects_to_itself_for_a_server(network, spawn):
     host, ports = network.host(), Path("/proc/sys/net/ipv4/ip_local_port_range")
     host.call(lambda: ports.write_text("40000 40001"))  # so that the client's own port is 40000
