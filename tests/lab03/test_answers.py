@@ -12,6 +12,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT
 from tests.support.harness import load
+from tests.support.stages import NEXT_STAGE, next_stage
 
 ANSWERS = [
     ("isprime 0", "0 is not prime"),
@@ -50,7 +51,14 @@ def test_every_line_gets_exactly_one_line(shared_pipeline):
     assert client.err == ""
 
 
-@pytest.mark.parametrize("command, status", [("gcd 4 6", 0), ("gcd 4", 1), ("foo", 1)])
+@pytest.mark.parametrize(
+    "command, status",
+    [
+        pytest.param("gcd 4 6", 0, marks=NEXT_STAGE),
+        ("gcd 4", 1),
+        pytest.param("foo", 1, marks=NEXT_STAGE),
+    ],
+)
 def test_a_refused_command_on_the_command_line_is_exit_1(shared_pipeline, command, status):
     client = shared_pipeline.spawn(CLIENT, *shared_pipeline.ports[:2], "-c", command)
     assert client.wait() == status
@@ -69,7 +77,11 @@ def test_from_a_pipe_every_line_is_answered_before_the_next_and_none_is_missing(
 
 
 @pytest.mark.parametrize(
-    "line, other", [("isprime 7", "gcd for 14 7 is 7"), ("gcd 3 5", "gcd for 1 3 is 5 and more")]
+    "line, other",
+    [
+        ("isprime 7", "gcd for 14 7 is 7"),
+        pytest.param("gcd 3 5", "gcd for 1 3 is 5 and more", marks=NEXT_STAGE),
+    ],
 )
 def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, line, other, peer):
     requests, inputs_port = peer.bind(zmq.REP)
@@ -98,6 +110,7 @@ def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, lin
     assert client.lines == [other, own, "2 is no answer", "1 was next", "2 was last"]
 
 
+@next_stage
 def test_output_that_is_held_up_does_not_count_as_a_missing_answer(shared_pipeline):
     """A pipe holds 64 KB. What is behind it here, such as `less`, reads only after 5 s."""
     command = '"$0" "$@" | { sleep 5; cat; }'
@@ -149,6 +162,7 @@ def test_the_cursor_keeps_its_column_and_moves_down_with_the_typed_line(monkeypa
     assert above(text, "> gcd 1071 462") == f"\n{text}\n> gcd 1071 462"  # it is wrapped
 
 
+@next_stage
 def test_after_a_stop_during_a_command_answers_still_go_above_the_typed_line(pipeline):
     client = pipeline.client(tty=True)
     client.expect("> ")
@@ -198,9 +212,17 @@ def test_a_line_longer_than_the_server_takes_is_refused_by_the_client(shared_pip
     "typed, printed",
     [
         ("isprime 7\r\ngcd\t4  6\r\n", "7 is prime\ngcd for 4 6 is 2\n"),
-        ("isprime \0\n", "isprime \\x00 : expected isprime N, an integer of at most 1000 digits\n"),
-        ("x" * 1_000_000 + "\nisprime 7", "The line is longer than 60000 bytes\n7 is prime\n"),
-        ("\n" * 1000 + "isprime 7", "7 is prime\n"),
+        pytest.param(
+            "isprime \0\n",
+            "isprime \\x00 : expected isprime N, an integer of at most 1000 digits\n",
+            marks=NEXT_STAGE,
+        ),
+        pytest.param(
+            "x" * 1_000_000 + "\nisprime 7",
+            "The line is longer than 60000 bytes\n7 is prime\n",
+            marks=NEXT_STAGE,
+        ),
+        pytest.param("\n" * 1000 + "isprime 7", "7 is prime\n", marks=NEXT_STAGE),
     ],
     ids=["CRLF and tabs", "NUL", "1 MB", "empty lines"],
 )

@@ -14,6 +14,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import CLIENT, GREETING, Peer
 from tests.support.harness import load
+from tests.support.stages import next_stage
 
 NO_TEXT = b"\xff" * 60_000  # three times as long if it is decoded with "replace"
 
@@ -233,6 +234,7 @@ def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(prime_pipeline, pe
     wait_until(lambda: outputs.poll(1000) and b" : isprime is busy" in outputs.recv())
 
 
+@next_stage
 def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(shared_pipeline):
     client = shared_pipeline.client()
     with Peer() as peer:
@@ -257,6 +259,7 @@ def test_the_longest_line_gets_its_answer_which_is_longer(shared_pipeline, peer)
 READY = b"\x04\x19\x05READY\x0bSocket-Type\0\0\0\x03SUB"
 
 
+@next_stage
 def test_a_client_that_has_just_connected_misses_no_answer(pipeline, peer):
     """While others are answered: the server then need not look after newcomers to send.
 

@@ -6,6 +6,7 @@ import zmq
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.support.harness import load
+from tests.support.stages import next_stage
 
 
 @pytest.mark.parametrize(
@@ -78,6 +79,7 @@ def test_a_line_is_taken_if_a_subscription_ends_where_a_word_does(topic, line, t
     assert load(ROOT / "lab03_zmq/server.py").begins_with(line, topic) == taken
 
 
+@next_stage
 def test_a_refused_line_still_reaches_a_subscriber_to_a_part_of_its_first_word(parts, peer):
     parts.server()
     worker = peer.connect(zmq.SUB, parts.ports[2], b"upper")

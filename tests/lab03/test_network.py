@@ -9,6 +9,7 @@ import zmq
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT, PRIME, SERVER
 from tests.support.namespaces import with_file
+from tests.support.stages import next_stage
 
 PORTS = [5555, 5556, 5557, 5558]
 
@@ -80,6 +81,7 @@ def test_a_client_ends_although_its_last_line_could_not_be_sent(parts, peer):
     assert client.wait(5) == 0
 
 
+@next_stage
 def test_all_parts_meet_at_a_name_that_has_only_an_ipv6_address(network, spawn, tmp_path):
     network.router.ip("-6 address add fd00::1/64 dev lo nodad")
     (tmp_path / "hosts").write_text("fd00::1 six\n")
@@ -91,6 +93,7 @@ def test_all_parts_meet_at_a_name_that_has_only_an_ipv6_address(network, spawn, 
     assert client.wait() == 0 and client.out == "2 is prime\n"
 
 
+@next_stage
 def test_a_worker_that_has_connected_to_itself_does_not_keep_the_server_out(network, spawn):
     host = network.host()
     source_ports = Path("/proc/sys/net/ipv4/ip_local_port_range")

@@ -9,15 +9,18 @@ import zmq
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import GCD, PRIME, SERVER
+from tests.support.stages import NEXT_STAGE, next_stage
+
+ORDERS = [
+    order
+    for order in itertools.permutations(["server", "prime", "gcd", "client"])
+    if order.index("gcd") == order.index("prime") + 1  # one program but for the keyword
+]
 
 
+# `make test` has the hardest order, in which the client is first and the server is last.
 @pytest.mark.parametrize(
-    "order",
-    [
-        order
-        for order in itertools.permutations(["server", "prime", "gcd", "client"])
-        if order.index("gcd") == order.index("prime") + 1  # one program but for the keyword
-    ],
+    "order", [*(pytest.param(order, marks=NEXT_STAGE) for order in ORDERS[:-1]), ORDERS[-1]]
 )
 def test_the_first_commands_are_answered_whatever_the_order_of_starting(spawn, parts, order):
     started = {}
@@ -45,6 +48,7 @@ def test_a_worker_keeps_its_answers_until_they_are_subscribed_to(parts, peer):
     assert outputs.poll(20_000) and outputs.recv() == b"7 is prime"
 
 
+@next_stage
 def test_a_worker_is_ready_only_when_it_hears_the_server_as_well(parts, peer):
     outputs, outputs_port = peer.bind(zmq.SUB)
     outputs.subscribe(b"")
@@ -56,6 +60,7 @@ def test_a_worker_is_ready_only_when_it_hears_the_server_as_well(parts, peer):
     wait_until(lambda: outputs.poll(10) or "Ready" in worker.out)
 
 
+@next_stage
 def test_a_very_long_line_from_a_server_of_any_author_ends_no_worker(parts, peer):
     inputs, inputs_port = peer.bind(zmq.XPUB)
     outputs, outputs_port = peer.bind(zmq.SUB)
@@ -69,6 +74,7 @@ def test_a_very_long_line_from_a_server_of_any_author_ends_no_worker(parts, peer
     assert outputs.poll(20_000) and outputs.recv() == b"gcd for 4 6 is 2"
 
 
+@next_stage
 def test_a_server_that_does_one_thing_after_the_other_loses_no_line(parts, peer):
     """It is the assignment's list of steps, word for word: it subscribes when it first receives."""
     inputs, inputs_port = peer.bind(zmq.XPUB)
@@ -82,6 +88,7 @@ def test_a_server_that_does_one_thing_after_the_other_loses_no_line(parts, peer)
         assert outputs.recv() == b"%d is prime" % number
 
 
+@next_stage
 def test_an_answer_waits_until_the_server_is_subscribed_again(parts, peer):
     inputs, inputs_port = peer.bind(zmq.XPUB)
     outputs, outputs_port = peer.bind(zmq.SUB)
@@ -113,6 +120,7 @@ def test_a_missing_worker_is_reported_at_once(parts):
     client.expect("gcd 1 2: no worker takes such a line; now taken: isprime$")
 
 
+@next_stage
 def test_a_line_that_waits_for_its_worker_holds_up_no_other_client(parts, peer):
     begun = time.monotonic()
     parts.server()
@@ -196,6 +204,7 @@ def test_a_worker_killed_under_load_loses_no_command_silently(pipeline):
         assert f"{n} is" in client.out or f"isprime {n}" in client.out
 
 
+@next_stage
 def test_a_server_killed_under_load_loses_no_command_silently(prime_pipeline):
     client = prime_pipeline.client()
     client.write("".join(f"isprime {n}\n" for n in range(1000, 1030)))
