@@ -10,6 +10,9 @@ from google.protobuf import text_format
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
+from tests.support.stages import NEXT_STAGE
+
+pytestmark = NEXT_STAGE
 
 client, server = load(ROOT / "lab04_grpc/client.py"), load(ROOT / "lab04_grpc/server.py")
 messages = client.messages
