@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import SCRIPTS, SERVERS
+from tests.all_labs.scripts import SCRIPTS, SERVERS, labs_now
 from tests.support.harness import load
 
 NO_PORTS = ["x", "-1", "65536", "1.5", "", "٣", "9" * 5000]
@@ -105,7 +105,7 @@ def run(spawn, tmp_path):
     return run
 
 
-@pytest.mark.parametrize("script, arguments", SCRIPTS)
+@pytest.mark.parametrize("script, arguments", labs_now(SCRIPTS, "lab01", "lab04"))
 def test_a_wrong_command_line_is_one_line_on_stderr_and_exit_2(run, script, arguments):
     wrong = [(["--nonsense"], ""), (["1"] * 9, ""), (["\udcff", "\udcff"], "")]
     if arguments and not arguments[0].startswith("-"):

@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 
 from labtools.common.waiting import wait_until
-from tests.all_labs.scripts import ONE_SHOT_LABS
+from tests.all_labs.scripts import ONE_SHOT_LABS, labs_now
 from tests.support.namespaces import with_file
+from tests.support.stages import next_stage
 
 SILENT = "nameserver 10.9.9.9\n"
 # A query then takes a minute, so a script that waits for its end fails `wait`.
@@ -49,7 +50,7 @@ def interrupted_query(query):
     return start
 
 
-@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
+@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab01"))
 def test_ctrl_c_ends_a_client_that_waits_for_a_name_server(interrupted_query, lab, more):
     client = interrupted_query(f"{lab}/client.py", "server.example:5555", *more)
     assert client.wait() == 130
@@ -75,6 +76,7 @@ def test_ctrl_c_ends_a_server_that_waits_for_a_name_server(interrupted_query, co
     assert server.err == ""
 
 
+@next_stage
 def test_ctrl_c_ends_an_interactive_client_that_waits_for_a_name_server(interrupted_query):
     client = interrupted_query("lab03_zmq/client.py", 5555, 5556, "--host", "server.example")
     assert (client.wait(), client.err) == (0, "")

@@ -6,10 +6,11 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import ONE_OF_EACH_LAB, SCRIPTS
+from tests.all_labs.scripts import ONE_OF_EACH_LAB, SCRIPTS, labs_now
+from tests.support.stages import NEXT_STAGE
 
 
-@pytest.mark.parametrize("script, arguments", ONE_OF_EACH_LAB)
+@pytest.mark.parametrize("script, arguments", labs_now(ONE_OF_EACH_LAB, "lab01"))
 def test_a_python_that_is_too_old_is_one_line_with_what_is_needed(
     spawn, patched, script, arguments
 ):
@@ -31,7 +32,12 @@ def test_an_old_python_can_parse_a_script_up_to_that_line(path):
 
 @pytest.mark.parametrize(
     "package, distribution",
-    [("zmq", "pyzmq"), ("grpc", "grpcio"), ("grpc_tools", "grpcio-tools"), ("google", "protobuf")],
+    [
+        ("zmq", "pyzmq"),
+        ("grpc", "grpcio"),
+        pytest.param("grpc_tools", "grpcio-tools", marks=NEXT_STAGE),
+        pytest.param("google", "protobuf", marks=NEXT_STAGE),
+    ],
 )
 def test_a_missing_package_is_one_line_with_both_ways_to_get_it(
     spawn, patched, package, distribution

@@ -8,6 +8,7 @@ import pytest
 
 from labtools.common.waiting import wait_until
 from tests.support.namespaces import with_file
+from tests.support.stages import next_stage, one_now
 
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
 PORT = 5555
@@ -51,7 +52,7 @@ def test_a_port_taken_at_one_of_two_addresses_is_an_error(
     assert server.out == ""
 
 
-@pytest.mark.parametrize("script", LISTENERS)
+@pytest.mark.parametrize("script", one_now(*LISTENERS))
 def test_a_server_on_localhost_listens_on_all_its_addresses(
     two_localhosts, spawn, tmp_path, script
 ):
@@ -61,6 +62,7 @@ def test_a_server_on_localhost_listens_on_all_its_addresses(
         host.call(lambda a=address: socket.create_connection((a, PORT), timeout=20)).close()
 
 
+@next_stage
 def test_a_server_on_localhost_starts_without_ipv6(two_localhosts, spawn):
     host, interpreter = two_localhosts
     off = Path("/proc/sys/net/ipv6/conf/all/disable_ipv6")
@@ -71,6 +73,7 @@ def test_a_server_on_localhost_starts_without_ipv6(two_localhosts, spawn):
     client.expect("cba")
 
 
+@next_stage
 def test_a_name_in_etc_hosts_is_found_whatever_it_is_and_without_a_name_server(
     network, spawn, tmp_path
 ):
@@ -88,6 +91,7 @@ def test_a_name_in_etc_hosts_is_found_whatever_it_is_and_without_a_name_server(
     assert client.expect("cba|unavailable|does not answer")[0] == "cba"
 
 
+@next_stage
 def test_a_server_that_comes_back_with_another_address_is_found_soon(network, spawn, tmp_path):
     """As a container does, or a machine with DHCP."""
     host, hosts = network.host(), tmp_path / "hosts"
@@ -109,6 +113,7 @@ def test_a_server_that_comes_back_with_another_address_is_found_soon(network, sp
     wait_until(answered, "an answer")  # By default, gRPC resolves a name again after 30 s.
 
 
+@next_stage
 def test_a_link_local_address_keeps_its_interface(network, spawn):
     client, server = network.host(), network.router
     address = server.link_local("port1")

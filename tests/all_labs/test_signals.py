@@ -16,8 +16,10 @@ from tests.all_labs.scripts import (
     PROMPTS,
     SCRIPTS,
     SERVERS,
+    labs_now,
 )
 from tests.support.packages import need
+from tests.support.stages import next_stage
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGHUP])
@@ -29,7 +31,7 @@ def test_sigterm_and_a_closed_window_stop_a_server_as_ctrl_c_does(spawn, signum)
     assert server.err == ""
 
 
-@pytest.mark.parametrize("script, arguments", SERVERS)
+@pytest.mark.parametrize("script, arguments", labs_now(SERVERS, "lab01"))
 def test_ctrl_c_stops_a_server_also_if_it_is_held_down(spawn, tmp_path, script, arguments):
     server = spawn(script, *arguments, cwd=tmp_path)
     server.port()
@@ -46,7 +48,7 @@ def test_ctrl_c_on_a_terminal_stops_a_server(spawn):
     assert "Traceback" not in process.out
 
 
-@pytest.mark.parametrize("script, arguments", PROMPTS)
+@pytest.mark.parametrize("script, arguments", labs_now(PROMPTS, "lab04"))
 @pytest.mark.parametrize("key", ["\x03", "\x04"])
 def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
     spawn, script, prompt_arguments, key
@@ -60,7 +62,7 @@ def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
     assert process.out.endswith("\n") or key == "\x03"
 
 
-@pytest.mark.parametrize("script, arguments", PROMPTS)
+@pytest.mark.parametrize("script, arguments", labs_now(PROMPTS, "lab03"))
 @pytest.mark.linux
 def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
     spawn, tmp_path, script, prompt_arguments, line_editor
@@ -81,6 +83,7 @@ def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
     assert "ended with 0" in shell.out
 
 
+@next_stage
 @pytest.mark.linux
 def test_ctrl_z_suspends_a_client_even_if_it_does_not_interrupt_readline(
     spawn, tmp_path, lab_3_ports
@@ -128,7 +131,7 @@ print("ended with", os.WEXITSTATUS(status) if os.WIFEXITED(status) else "a stop"
 """
 
 
-@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
+@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab01"))
 def test_a_second_ctrl_c_does_not_interrupt_the_end_of_a_client(
     spawn, tmp_path, patched, lab, more
 ):
@@ -158,7 +161,7 @@ builtins.print = interrupted
     assert client.err.count("\n") == 1 and "interrupted" in client.err
 
 
-@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
+@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab02"))
 def test_ctrl_c_ends_a_client_whose_output_is_not_read(spawn, tmp_path, patched, lab, more):
     (tmp_path / "source").touch()
     environment = patched(
@@ -179,6 +182,7 @@ builtins.print = wait
     assert client.wait(5) == (0 if more else 130)  # lab 1's file is saved
 
 
+@next_stage
 @pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
 def test_ctrl_c_when_all_is_done_changes_no_exit_status(spawn, tmp_path, patched, lab, more):
     (tmp_path / "source").touch()

@@ -21,7 +21,9 @@ from tests.all_labs.scripts import (
     PROMPTS,
     RING_AND_CLUSTER,
     SERVERS,
+    labs_now,
 )
+from tests.support.stages import next_stage
 
 
 @pytest.mark.slow
@@ -39,7 +41,7 @@ def test_closed_standard_files_are_as_good_as_dev_null(spawn, labs, script, argu
         assert ("commands: " in process.out) == (redirect == "2>&-"), redirect
 
 
-@pytest.mark.parametrize("script, arguments", SERVERS[2:])
+@pytest.mark.parametrize("script, arguments", labs_now(SERVERS[2:], "lab03"))
 def test_a_server_without_standard_files_serves_and_stops(spawn, labs, script, arguments):
     port = free_port()
     command = ["-c", 'exec "$@" <&- >&- 2>&-', "sh", sys.executable, labs / script]
@@ -49,7 +51,8 @@ def test_a_server_without_standard_files_serves_and_stops(spawn, labs, script, a
     assert process.wait(5) == 0
 
 
-@pytest.mark.parametrize("script, arguments", SERVERS[1::2])  # which write a line at their end
+# The servers of labs 2 and 4 write a line at their end.
+@pytest.mark.parametrize("script, arguments", labs_now(SERVERS[1::2], "lab02"))
 def test_a_closed_stdout_stops_no_server_and_gives_no_traceback(spawn, script, arguments):
     process = spawn(script, *arguments, head=1)
     process.port()
@@ -59,7 +62,7 @@ def test_a_closed_stdout_stops_no_server_and_gives_no_traceback(spawn, script, a
     assert process.err == ""
 
 
-@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
+@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab01"))
 def test_a_client_whose_output_has_no_reader_still_does_its_work(spawn, tmp_path, lab, more):
     (tmp_path / "source").write_bytes(b"x" * 100)
     server = spawn(f"{lab}/server.py", 0, cwd=tmp_path)
@@ -68,7 +71,7 @@ def test_a_client_whose_output_has_no_reader_still_does_its_work(spawn, tmp_path
     assert client.err == ""
 
 
-@pytest.mark.parametrize("script, arguments", PROMPTS)
+@pytest.mark.parametrize("script, arguments", labs_now(PROMPTS, "lab04"))
 def test_a_prompt_whose_output_has_no_reader_ends_well(spawn, script, prompt_arguments):
     client = spawn(script, *prompt_arguments, head=1)
     with contextlib.suppress(BrokenPipeError):  # it may end before it has read all
@@ -108,6 +111,7 @@ def test_a_server_and_a_client_without_standard_files_do_their_work(start, tmp_p
     assert (server.wait(5), server.err) == (0, "")
 
 
+@next_stage
 def test_a_long_answer_survives_a_stop_while_it_is_written(lab_4_port):
     """Also without Python's own buffers, which some containers switch off."""
     command = f"{sys.executable} lab04_grpc/client.py 127.0.0.1:{lab_4_port}"
@@ -133,6 +137,7 @@ def test_a_long_answer_survives_a_stop_while_it_is_written(lab_4_port):
     ]
 
 
+@next_stage
 def test_a_client_waits_for_input_from_a_pipe_that_does_not_block(lab_4_port):
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
@@ -149,7 +154,7 @@ def test_a_client_waits_for_input_from_a_pipe_that_does_not_block(lab_4_port):
         assert 'message: "zyx"' in client.stdout.read()
 
 
-@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
+@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab02"))
 @pytest.mark.linux
 def test_a_disk_that_becomes_full_stops_no_server(start, tmp_path, lab, more):
     (tmp_path / "log").write_text("x" * 999 + "\n")
@@ -231,11 +236,13 @@ def test_a_server_that_can_write_only_a_part_of_its_ready_line_ends(start, tmp_p
     assert (server.wait(), server.err) == (1, "server.py: cannot write: File too large\n")
 
 
+@next_stage
 @pytest.mark.linux
 def test_a_worker_that_cannot_write_its_ready_line_ends(lab_3_ports):
     assert on_a_full_disk("lab03_zmq/prime.py", *lab_3_ports[2:]) == LOST
 
 
+@next_stage
 @pytest.mark.linux
 def test_a_node_that_cannot_write_its_id_ends(spawn):
     registry = spawn("lab05_chord/Registry.py", "127.0.0.1:0", 5).port()

@@ -11,6 +11,7 @@ from labtools.catalog import ROOT
 from tests.all_labs.scripts import SCRIPTS
 from tests.support.edits import change
 from tests.support.harness import load
+from tests.support.stages import next_stage, one_now
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
 WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
@@ -66,7 +67,7 @@ def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folde
     assert "class SplitReply" in (folder / "service_pb2.pyi").read_text()
 
 
-@pytest.mark.parametrize("script", WITH_GRPC)
+@pytest.mark.parametrize("script", one_now(*WITH_GRPC))
 def test_with_fresh_stubs_a_script_does_not_import_the_compiler(spawn, patched, script):
     refresh_stubs((ROOT / script).parent)
     assert spawn(script, "--help", env=patched(NO_COMPILER)).wait() == 0
@@ -85,7 +86,7 @@ def test_an_edit_counts_whatever_the_times_and_sizes_of_the_files(folder):
 
 
 @pytest.mark.parametrize(
-    "name", ["grpc_tools.grpc_version.VERSION", "google.protobuf.__version__"], ids=str
+    "name", one_now("grpc_tools.grpc_version.VERSION", "google.protobuf.__version__"), ids=str
 )
 def test_stubs_are_made_anew_for_another_version(folder, name):
     output(folder, f"import {name.rpartition('.')[0]}; {name} = '1.60.99'; import server")
@@ -94,7 +95,7 @@ def test_stubs_are_made_anew_for_another_version(folder, name):
     assert not any("1.60.99" in (folder / stub).read_text() for stub in STUBS)
 
 
-@pytest.mark.parametrize("stub", STUBS)
+@pytest.mark.parametrize("stub", one_now(*STUBS))
 def test_a_stub_that_is_cut_short_or_edited_is_made_anew(compiled_folder, stub):
     whole = (compiled_folder / stub).read_bytes()
     for damaged in (whole[:300], b"", whole.replace(b"import", b"imprt", 1)):
@@ -103,6 +104,7 @@ def test_a_stub_that_is_cut_short_or_edited_is_made_anew(compiled_folder, stub):
         assert (compiled_folder / stub).read_bytes() == whole
 
 
+@next_stage
 def test_stubs_that_another_script_has_written_within_the_same_second_are_found(folder):
     code = """if True:
         import os, subprocess, sys
@@ -115,6 +117,7 @@ def test_stubs_that_another_script_has_written_within_the_same_second_are_found(
     assert output(folder, f"{code}\n{FIELDS}", PYTHONPATH=str(folder)) == "number parts"
 
 
+@next_stage
 def test_stubs_from_protoc_itself_do_not_hide_a_later_edit(folder):
     outputs = "--python_out=.", "--grpc_python_out=.", "--pyi_out=."
     assert not python(folder, "-m", "grpc_tools.protoc", "-I.", *outputs, "service.proto").stderr
@@ -139,6 +142,7 @@ def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
     assert output(folder, code) == "minute"
 
 
+@next_stage
 def test_an_import_in_a_comment_does_not_count_and_a_string_begins_no_comment(folder):
     (folder / "draft.proto").write_text("This does not compile.")
     (folder / "clock.proto").write_text('syntax = "proto3"; message Time { int32 hour = 1; }')
@@ -154,6 +158,7 @@ def test_an_import_in_a_comment_does_not_count_and_a_string_begins_no_comment(fo
     assert stubs_in(folder) == ["clock_pb2.py", "clock_pb2.pyi", "clock_pb2_grpc.py", *STUBS]
 
 
+@next_stage
 def test_stubs_are_written_although_the_temporary_folder_is_missing(folder):
     before = set(os.listdir(folder))
     code = f"import tempfile; tempfile.tempdir = 'missing'; {FIELDS}"
@@ -161,6 +166,7 @@ def test_stubs_are_written_although_the_temporary_folder_is_missing(folder):
     assert set(os.listdir(folder)) - before - {"__pycache__"} == set(STUBS)
 
 
+@next_stage
 @pytest.mark.linux
 @pytest.mark.parametrize(
     "size, is_read_only, starts", [("8k", False, True), ("8k", True, False), ("64k", True, True)]
@@ -200,6 +206,7 @@ def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(
     assert not list(temporary.iterdir())
 
 
+@next_stage
 def test_threads_that_compile_at_once_keep_the_working_directory(folder):
     temporary = folder / "a:b"
     temporary.mkdir()
@@ -212,6 +219,7 @@ def test_threads_that_compile_at_once_keep_the_working_directory(folder):
     assert output(folder, code, TMPDIR=str(temporary)) == str(folder / "cli")
 
 
+@next_stage
 def test_the_working_directory_may_be_one_that_cannot_be_read(folder):
     """As the home of another user is."""
     code = """if True:
@@ -240,7 +248,7 @@ def test_a_missing_proto_is_one_line(folder):
     assert done.returncode == 1 and done.stderr.count("\n") == 1 and "No such file" in done.stderr
 
 
-@pytest.mark.parametrize("script", WITH_GRPC)
+@pytest.mark.parametrize("script", one_now(*WITH_GRPC))
 def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
     spawn, patched, script
 ):
@@ -252,6 +260,7 @@ def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
     assert "grpcio-tools>=1.66," in (ROOT / "labtools/requirements.txt").read_text()
 
 
+@next_stage
 def test_a_grpcio_that_is_older_than_the_compiler_is_one_line(spawn, patched, folder):
     process = spawn(folder / "server.py", 0, env=patched("import grpc; grpc.__version__ = '1.5.1'"))
     assert process.wait() == 1 and process.err.count("\n") == 1 and "grpcio>=" in process.err

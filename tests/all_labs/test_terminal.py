@@ -9,8 +9,9 @@ import grpc
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import INTERACTIVE_CLIENTS
+from tests.all_labs.scripts import INTERACTIVE_CLIENTS, labs_now
 from tests.support.harness import load
+from tests.support.stages import next_stage
 
 CLIENT = "lab04_grpc/client.py", "localhost:1"  # no server is there
 # "Clear the screen" in both its forms, a new line, and a switch to writing from right to left.
@@ -30,7 +31,7 @@ def test_help_lists_the_commands_and_shows_the_form_and_an_example_of_one(
     assert form.startswith(f"{name} ") and example.startswith(f"example: {name} ")
 
 
-@pytest.mark.parametrize("script, arguments", INTERACTIVE_CLIENTS)
+@pytest.mark.parametrize("script, arguments", labs_now(INTERACTIVE_CLIENTS, "lab04"))
 def test_a_failed_command_on_the_command_line_is_exit_1(spawn, script, arguments):
     client = spawn(script, *arguments, "-c", "help isprime", "-c", "getval a", "-c", "reverse a")
     assert client.wait() == 1
@@ -75,6 +76,7 @@ def test_libedit_keeps_a_history_although_it_reads_only_files_with_its_header(
     assert [editing.open_history()] == read
 
 
+@next_stage
 def test_a_user_without_a_home_has_a_prompt_without_a_history(spawn, patched):
     environment = patched(
         """
@@ -148,6 +150,7 @@ def test_no_text_of_lab_4s_server_controls_the_terminal(hostile, spawn):
     assert len(client.lines) == 5
 
 
+@next_stage
 def test_no_text_of_lab_6s_server_controls_the_terminal(hostile, spawn):
     port = hostile(
         *("lab06_raft", "raft.proto", "Raft"),

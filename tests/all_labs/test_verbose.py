@@ -9,6 +9,7 @@ import zmq
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import wait_for_followers
+from tests.support.stages import next_stage, one_now
 
 STAMP = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} "
 
@@ -26,7 +27,7 @@ def all_have_the_time(server):
     assert all(re.match(STAMP, line) for line in server.err.splitlines()), server.err
 
 
-@pytest.mark.parametrize("verbose", [["--verbose"], []])
+@pytest.mark.parametrize("verbose", one_now(["--verbose"], []))
 def test_lab_1_logs_each_upload(spawn, tmp_path, verbose):
     (tmp_path / "file").write_bytes(b"x" * 5000)
     server = spawn("lab01_udp/server.py", 0, "--dir", tmp_path, *verbose)
@@ -44,7 +45,7 @@ def test_lab_1_logs_each_upload(spawn, tmp_path, verbose):
     assert re.fullmatch(expected, server.err)
 
 
-@pytest.mark.parametrize("verbose", [["--verbose"], []])
+@pytest.mark.parametrize("verbose", one_now(["--verbose"], []))
 def test_lab_2_logs_each_client_and_number(spawn, verbose):
     server = spawn("lab02_tcp_threads/server.py", 0, *verbose)
     client = spawn("lab02_tcp_threads/client.py", f"127.0.0.1:{server.port()}", 7, 8)
@@ -81,6 +82,7 @@ def test_lab_3_logs_each_line_and_worker(spawn):
     assert len(server.lines) == 1
 
 
+@next_stage
 def test_lab_3s_workers_log_when_the_server_goes_and_comes_back(spawn):
     ports = [free_port() for _ in range(4)]
     server = spawn("lab03_zmq/server.py", *ports)
