@@ -4,7 +4,7 @@ import os
 import shutil
 import signal
 import sqlite3
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
@@ -31,8 +31,21 @@ def status(cluster, member, cwd=None):
     return client.wait(), client.lines[1:-1]
 
 
-def await_catch_up(cluster, member=0):
-    wait_until(lambda: status(cluster, member)[0] == 0, "all servers to catch up")
+def await_catch_up(cluster):
+    """Wait until all servers have caught up. The library asks, so no poll starts a process."""
+
+    def have_caught_up():
+        with client_of(cluster) as store, suppress(ConnectionError):
+            return all(server.is_caught_up for server in store.status())
+        return False
+
+    wait_until(have_caught_up, "all servers to catch up")
+
+
+def await_good_status(cluster):
+    """Wait until all servers have caught up, and the client's `status` at server 0 says so."""
+    await_catch_up(cluster)
+    wait_until(lambda: status(cluster, 0)[0] == 0, "`status` to succeed")
 
 
 def fill(cluster, values=VALUES):
@@ -67,7 +80,9 @@ def cluster(start):
     return cluster
 
 
-def test_status_names_all_servers_to_a_client_that_knows_one(three):
+def test_status_names_all_servers_to_a_client_that_knows_one(start):
+    three = start(3)  # The shared cluster would send heartbeats until the end of this file.
+
     def scene():
         lines = [
             f"{member} 127.0.0.1:{three.ports[member]} {role}, term {term}, 0 behind"
@@ -90,6 +105,7 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     (tmp_path / "other").mkdir()
     ours = start(3, *options)
     other = Cluster(spawn, tmp_path / "other", size, *options)
+    await_catch_up(ours)
     await_catch_up(other)
     stop(ours, 0, 1, 2)
     move(ours, 0, other.ports[0])
@@ -101,7 +117,7 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
 
 
 def test_status_knows_a_peer_under_two_addresses(start, relay):
-    await_catch_up(start(3, relay=relay))
+    await_good_status(start(3, relay=relay))
 
 
 def test_status_fails_for_two_leaders_of_one_term():
@@ -125,7 +141,7 @@ def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster)
     assert code == 1 and dead.endswith("does not answer") and " recovering, " in emptied
     assert stale.endswith("follows no leader") and not cluster.setval(2, "new", "1")
     cluster.start(0)
-    await_catch_up(cluster)
+    await_good_status(cluster)
     stop(cluster, 0)
     assert has(cluster)
 
@@ -245,7 +261,7 @@ def test_a_rollback_of_each_server_and_a_new_upgrade_lose_nothing(cluster, relea
         for member in range(3):
             stop(cluster, member, empty=script != SERVER)
             cluster.start(member)
-            await_catch_up(cluster)
+            await_good_status(cluster)
         assert has(cluster, values)
         if script != SERVER and release not in since("1.6.0"):
             code, lines = status(cluster, 0, cwd=tmp_path)
