@@ -19,6 +19,7 @@ from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, s
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
 
 pytestmark = pytest.mark.ci
+PAGE = 4096  # bytes of a page of SQLite
 EARLIER_FORMATS = ["format1", "format2/0", "format3/0", "format4/0", "format5/0"]
 FILES = dict.fromkeys([*EARLIER_FORMATS, "format6/0"], "raft-0.sqlite3")
 FILES["format2/0"] = "raft.sqlite3"
@@ -95,15 +96,16 @@ def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, n
 
 # A migration that is interrupted
 
-# Opens the directory argv[1], and gets SIGKILL as SQLite begins statement number argv[2]. Queries
-# do not count, and of the rows that go into one table only the first does.
-KILLED_START = """
+# For each line "NUMBER DIRECTORY" it forks, which is quicker than a new Python, and prints the
+# child's exit status. The child opens the directory, and gets SIGKILL as SQLite begins statement
+# NUMBER. Queries do not count, and of the rows that go into one table only the first does.
+KILLED_STARTS = """
 import os, pathlib, signal, sys, data_format, storage
 
 def count(statement, seen=set()):
     if not statement.startswith("SELECT"):
         seen.add(statement.partition("VALUES")[0])
-    if len(seen) == int(sys.argv[2]):
+    if len(seen) == int(number):
         os.kill(os.getpid(), signal.SIGKILL)
 
 def connect(path, connect=data_format.connect):
@@ -113,8 +115,26 @@ def connect(path, connect=data_format.connect):
     return db
 
 data_format.connect = connect
-storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))
+for line in sys.stdin:
+    number, directory = line.rstrip().split(" ", 1)
+    if os.fork() == 0:
+        storage.Disk(pathlib.Path(directory), 0, range(3)).close()
+        os._exit(0)
+    _, status = os.wait()
+    print("status", os.waitstatus_to_exitcode(status), flush=True)
 """
+
+
+def overwrite(path, content):
+    """Give a file this content. Write only the pages that differ, since SQLite syncs each one."""
+    present = path.read_bytes()
+    with path.open("r+b") as file:
+        for start in range(0, len(content), PAGE):
+            page = content[start : start + PAGE]
+            if page != present[start : start + PAGE]:
+                file.seek(start)
+                file.write(page)
+        file.truncate(len(content))
 
 
 @pytest.mark.slow
@@ -129,11 +149,12 @@ def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path, monk
         wal = Path(f"{path}-wal").read_bytes()
     new = path.read_bytes()
     appending = [(old, wal[:size]) for size in range(0, len(wal), min(3000, len(wal) // 3))]
-    ends = range(4096, len(new) + 1, 4096)
-    changed = [end for end in ends if new[end - 4096 : end] != old[end - 4096 : end]]
+    ends = range(PAGE, len(new) + 1, PAGE)
+    changed = [end for end in ends if new[end - PAGE : end] != old[end - PAGE : end]]
     assert len(appending) > 2 and changed
-    for database, log in appending + [(new[:end] + old[end:], wal) for end in changed]:
-        path.write_bytes(database)
+    copying = ((new[:end] + old[end:], wal) for end in changed)  # lazily: each has up to 4 MB
+    for database, log in itertools.chain(appending, copying):
+        overwrite(path, database)
         Path(f"{path}-wal").write_bytes(log)
         assert opened(path.parent) == whole(name)
 
@@ -141,12 +162,15 @@ def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path, monk
 @pytest.mark.slow
 @pytest.mark.linux
 @each_earlier_format
-def test_kill_9_at_each_statement_of_the_migration_loses_nothing(name, tmp_path):
+def test_kill_9_at_each_statement_of_the_migration_loses_nothing(name, spawn, tmp_path):
+    script = tmp_path / "killed_starts.py"
+    script.write_text(KILLED_STARTS)
+    starter = spawn(script, env={"PYTHONPATH": str(ROOT / "lab06_raft")})
     formats = set()
     for count in itertools.count(1):
         directory = unpack(name, tmp_path / str(count))
-        command = [sys.executable, "-c", KILLED_START, directory, str(count)]
-        status = subprocess.run(command, cwd=ROOT / "lab06_raft").returncode
+        starter.send(f"{count} {directory}")
+        status = int(starter.expect(r"^status (-?\d+)$")[1])
         if not status:
             break
         assert status == -signal.SIGKILL

@@ -15,6 +15,7 @@ the vote that each one printed last.
 import json
 import zipfile
 from collections import ChainMap
+from functools import cache
 from pathlib import Path
 
 from labtools.common.waiting import wait_until
@@ -50,6 +51,7 @@ def swap(cluster: Cluster, client: int) -> None:
         assert wait_until(committed).swapped == swaps
 
 
+@cache
 def printed(name: str, server: int) -> tuple[int, int | None]:
     """Return the last term of a server, and its vote in that term."""
     with zipfile.ZipFile(ARCHIVE) as archive:
