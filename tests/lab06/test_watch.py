@@ -155,10 +155,7 @@ def test_many_pages_cost_a_server_one_stream(spawn, tmp_path, listening):
         server.stop(0).wait()
 
 
-def test_a_server_has_a_bounded_number_of_watchers_and_forgets_those_that_go(spawn, tmp_path):
-    cluster = Cluster(spawn, tmp_path, 1)
-    cluster.leader()
-
+def test_a_server_has_a_bounded_number_of_watchers_and_forgets_those_that_go(one):
     def first_reports(stub):
         streams = [stub.Watch(messages.WatchRequest(), timeout=20) for _ in range(17)]
         codes = []
@@ -171,7 +168,7 @@ def test_a_server_has_a_bounded_number_of_watchers_and_forgets_those_that_go(spa
             stream.cancel()
         return codes
 
-    with rpc.open_channel(f"127.0.0.1:{cluster.ports[0]}") as channel:
+    with rpc.open_channel(f"127.0.0.1:{one.ports[0]}") as channel:
         stub = services.RaftStub(channel)
         full = rpc.grpc.StatusCode.RESOURCE_EXHAUSTED
         for _ in range(2):
