@@ -7,6 +7,7 @@ import pytest
 
 from lab05_chord.chord_client import _batches as batches
 from tests.lab05.loop import wire
+from tests.support.stages import next_stage
 
 grpc = wire.grpc
 protobuf = wire.protobuf
@@ -104,6 +105,7 @@ def test_calls_one_after_the_other_stay_unary_and_overlapping_ones_open_the_stre
     asyncio.run(scene())
 
 
+@next_stage
 def test_each_call_gets_its_own_reply_and_none_waits_for_a_slow_one():
     async def test(node):
         slow = asyncio.create_task(node.ask("wait"))
@@ -210,6 +212,7 @@ def test_a_stream_is_not_idle_while_a_caller_waits_for_its_greeting(monkeypatch)
     with_node(test, Late())
 
 
+@next_stage
 def test_a_server_that_does_not_read_leaves_nothing_in_the_queue():
     class NotReading(services.BatchServiceServicer):
         async def batch(self, requests, context):

@@ -10,6 +10,7 @@ from labtools.common.ports import free_port
 from tests.lab05.ring import Ring, save_some
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import TcpRelay
+from tests.support.stages import next_stage
 
 
 def test_connect_tells_what_is_there(spawn, lone_ring):
@@ -70,6 +71,7 @@ def test_a_hundred_connections_do_not_stop_a_new_client(spawn, spawn_after, aske
         assert client.out == f"Connected to {asked.title()}\n"
 
 
+@next_stage
 def test_a_collection_of_garbage_passes_over_what_earlier_ones_have_left(spawn, patched):
     """It stops the node, and with millions of records for longer than a lease lasts."""
     environment = patched(

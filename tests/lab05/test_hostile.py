@@ -12,6 +12,7 @@ from tests.lab05.loop import serving, wire
 from tests.lab05.parts import serving_node
 from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
+from tests.support.stages import next_stage, one_now
 
 LARGEST = 2**63 - 1
 
@@ -172,6 +173,7 @@ def test_no_text_of_others_controls_a_terminal(spawn, rpc):
     assert sum("owned" in line for line in seen) == 8
 
 
+@next_stage
 def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
     ring = Ring(spawn, 1)  # with a node that is heard, or the false one would be waited for
     registry = rpc.registry(ring)
@@ -181,7 +183,7 @@ def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
     assert ring.registry.expect_err("node 1 at .* is silent, it is out")[0].isprintable()
 
 
-@pytest.mark.parametrize("options", [(), ("--pipeline",)])
+@pytest.mark.parametrize("options", one_now((), ("--pipeline",)))
 def test_the_prompt_does_not_retry_a_value_that_is_too_large_for_a_node(spawn, options):
     class Small(wire.services.NodeServiceServicer):
         def get_finger_table(self, request, context):

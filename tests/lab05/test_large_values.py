@@ -15,6 +15,7 @@ from tests.lab05.ring import Ring
 from tests.lab05.test_slow_links import Link
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
+from tests.support.stages import next_stage
 
 large_replies = load(ROOT / "lab05_chord/large_replies.py")
 MBIT = 125_000  # bytes/s
@@ -187,6 +188,7 @@ class Owner(Replica):
         return wire.protobuf.NodeState(keys=[LARGE])
 
 
+@next_stage
 def test_a_repeated_get_outlasts_its_timeout_while_the_owner_answers(loop, monkeypatch):
     monkeypatch.setattr(runtime, "OPERATION_TIMEOUT", 0.2)
     get = operation(messages.Kind.GET)

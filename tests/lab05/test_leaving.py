@@ -7,6 +7,7 @@ import pytest
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
+from tests.support.stages import next_stage
 
 
 def test_keys_move_to_a_node_that_joins_and_back_when_it_leaves(spawn):
@@ -124,6 +125,7 @@ def test_a_ring_that_ends_with_its_registry_says_how_many_keys_go_with_it(spawn,
     assert "".join(node.err for node in ring.nodes).count(last) == 1
 
 
+@next_stage
 def test_ctrl_c_after_all_is_handed_over_gives_up_nothing(spawn, rpc, patched):
     """The process still waits for the last answers to its clients."""
     environment = patched(
@@ -167,6 +169,7 @@ def test_all_nodes_may_leave_at_once(spawn):
     wait_until(lambda: ring.ask("get_info") == [], "an empty ring")
 
 
+@next_stage
 def test_neither_a_doubled_signal_nor_a_closed_window_cuts_a_handoff_short(spawn, rpc):
     ring = Ring(spawn, 2)
     wait_until(lambda: rpc.is_whole(ring), "both nodes to be in sync")

@@ -14,6 +14,7 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.loop import Loop, runtime, serving, wire
 from tests.support.harness import LOSSY
 from tests.support.relays import TcpRelay
+from tests.support.stages import next_stage
 
 values = wire.messages
 REGISTRY_PORT, NODE_PORT = 5000, 5001
@@ -164,6 +165,7 @@ class Distributed:
         return client
 
 
+@next_stage
 def test_a_client_connects_although_its_first_packet_is_lost(spawn, network):
     ring, host = Distributed(spawn, network, 0), network.host()
     ring.hosts[0].vanish()

@@ -7,6 +7,7 @@ import pytest
 
 from tests.lab05.parts import advance, messages
 from tests.lab05.test_network import Distributed
+from tests.support.stages import next_stage
 
 MEMBERS = ["near:1", "near:2", "far:1", "far:2"]  # They get the ids 24, 26, 2 and 16.
 NEWCOMER = "near:3"
@@ -126,6 +127,7 @@ def refusal(node):
     return line
 
 
+@next_stage
 def test_a_ring_on_loopback_refuses_nodes_of_another_machine_and_keeps_serving(spawn, network):
     ring = Distributed(spawn, network, 0)
     there = network.host()

@@ -16,6 +16,7 @@ from tests.lab05.loop import runtime, wire
 from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.support.harness import load
+from tests.support.stages import NEXT_STAGE
 
 codec = load(ROOT / "lab05_chord/codec.py")
 script = load(ROOT / "lab05_chord/Node.py")
@@ -156,9 +157,9 @@ def test_background_work_reports_all_but_an_unreachable_peer(loop, caplog, error
 @pytest.mark.parametrize(
     "file, line, ends",
     [
-        ("sync.py", "self.running = True", False),  # a task
+        pytest.param("sync.py", "self.running = True", False, marks=NEXT_STAGE),  # a task
         ("member.py", "return messages.Ack(True, process=self.process)", False),  # a handler
-        ("member.py", "place.start_joining()", True),
+        pytest.param("member.py", "place.start_joining()", True, marks=NEXT_STAGE),
     ],
 )
 def test_a_node_prints_the_traceback_of_a_programming_error(spawn, tmp_path, file, line, ends):

@@ -11,6 +11,7 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.example import EXAMPLE
 from tests.lab05.ring import Ring, assert_all_found, save_some
 from tests.support.relays import TcpRelay
+from tests.support.stages import next_stage
 
 
 @pytest.mark.slow
@@ -129,6 +130,7 @@ def test_nodes_that_join_at_once_and_the_registry_print_the_same_lines(spawn):
     assert sorted(members) == sorted(EXAMPLE[:5])
 
 
+@next_stage
 def test_a_node_waits_for_a_registry_that_starts_a_little_later(spawn):
     """It waits for 2.5 s, in which a busy machine starts no process."""
     ring, own = Ring(spawn, 0), free_port()
@@ -153,6 +155,7 @@ def test_ctrl_c_ends_everything_soon(spawn):
         assert "Traceback" not in script.err
 
 
+@next_stage
 def test_output_without_a_reader_stops_no_server(spawn):
     """As with `python3 Registry.py ... | head -1`."""
     port = free_port()

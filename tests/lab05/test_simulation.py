@@ -13,6 +13,7 @@ from tests.lab05.sim.processes import start
 from tests.lab05.sim.ring import Ring
 from tests.lab05.sim.scenarios import QUIET, play, scenario
 from tests.support.marks import seeds
+from tests.support.stages import one_now
 
 pytestmark = pytest.mark.ci
 SEEDS = seeds(8)
@@ -20,7 +21,8 @@ SEEDS = seeds(8)
 
 @pytest.mark.parametrize(
     "name",
-    [
+    one_now(
+        "everything",
         "joins and leaves",
         "a bad network",
         "two crashes at once",
@@ -30,14 +32,14 @@ SEEDS = seeds(8)
         "links that reject",
         "slow transfers",
         "two rings",
-        "everything",
-    ],
+    ),
 )
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_ring_under_load_answers_as_one_dictionary_and_becomes_whole_again(seed, name):
     scenario(name, seed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [*SEEDS, 706])  # there a node is dropped while it leaves
 def test_writes_in_doubt_are_decided_once_and_for_all(seed):
     scenario("writes in doubt", seed)
@@ -55,6 +57,7 @@ def test_an_operation_that_is_asked_for_again_is_done_once_whatever_came_in_betw
     scenario("many at one key", seed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_removed_keys_stay_removed_when_their_tombstones_are_swept_away(seed, monkeypatch):
     monkeypatch.setattr(store, "TOMBSTONE_TIMEOUT", 8.0)  # longer than any node hangs
@@ -68,6 +71,7 @@ def test_removed_keys_stay_removed_when_their_tombstones_are_swept_away(seed, mo
     assert tombstones == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS[:4])
 def test_a_ring_of_one_of_two_and_of_all_ids_works(seed):
     for nodes, m in ((1, 3), (2, 3), (8, 3)):
@@ -265,6 +269,7 @@ def leave_all(seed, nodes):
     return have_heirs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes, first", [(2, 0), (2, 100), (4, 250)])
 def test_the_last_of_all_that_leave_without_a_registry_knows_that_it_is_the_last(nodes, first):
     """As when Ctrl-C ends a whole ring in one terminal."""
@@ -296,6 +301,7 @@ def test_writes_at_nodes_that_have_yet_to_join_are_told_apart():
     ring.close()
 
 
+@pytest.mark.slow
 def test_a_node_that_joins_as_the_last_one_leaves_has_all_its_keys_or_none():
     """It has copied them before one was removed."""
     seen = set()
@@ -316,7 +322,7 @@ def test_a_node_that_joins_as_the_last_one_leaves_has_all_its_keys_or_none():
     assert seen == {(True, False, True), (False, False, False)}
 
 
-@pytest.mark.parametrize("also", ["leaves", "hangs", "joins"])
+@pytest.mark.parametrize("also", one_now("leaves", "hangs", "joins"))
 def test_a_leaving_node_serves_until_others_have_its_keys_whatever_happens_meanwhile(
     also, monkeypatch
 ):
