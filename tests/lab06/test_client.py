@@ -10,6 +10,7 @@ from labtools.common.ports import listens
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, messages, rpc
 from tests.support.harness import VirtualTime, load
+from tests.support.stages import next_stage, one_now
 
 read_config = load(ROOT / "lab06_raft/config.py").read_config
 
@@ -49,7 +50,7 @@ def test_the_client_takes_an_ipv6_address_in_every_form(spawn):
     assert client.lines[1:-1] == [f"The server [::1]:{port} is unavailable" for port in (1, 2, 3)]
 
 
-@pytest.mark.parametrize("key", ["\x03", "\x04"])
+@pytest.mark.parametrize("key", one_now("\x03", "\x04"))
 def test_ctrl_c_and_ctrl_d_end_the_client_on_a_terminal(key, spawn):
     client = spawn(CLIENT, tty=True)
     client.expect("> ")
@@ -74,6 +75,7 @@ def test_sigterm_ends_client_and_server(spawn, start):
         assert (script.wait(), script.err) == (0, "")
 
 
+@next_stage
 def test_no_leader_is_known_before_the_first_election(spawn, start):
     cluster = start(2)
     cluster.servers[1].kill()

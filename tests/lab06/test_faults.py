@@ -11,6 +11,7 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, messages, rpc, services
 from tests.support.harness import load
 from tests.support.relays import turn_away
+from tests.support.stages import next_stage
 
 peers = load(ROOT / "lab06_raft/peers.py")
 
@@ -107,6 +108,7 @@ def stop_the_followers(cluster) -> tuple[int, list[int]]:
     return wait_until(attempt, "a leader whose followers are stopped")
 
 
+@next_stage
 def test_commands_of_a_leader_without_followers_are_committed_when_a_majority_returns(start):
     cluster = start(3)
     leader, followers = stop_the_followers(cluster)
@@ -138,6 +140,7 @@ def test_a_follower_that_was_stopped_for_a_moment_starts_no_election(start):
     assert elections <= 6  # 12 if it acts before it reads; none when nothing else runs
 
 
+@next_stage
 def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
     cluster = start(3, relay=relay)
     cluster.followers()
@@ -191,6 +194,7 @@ def test_a_leader_with_a_slow_disk_goes_on_leading(start):
     cluster.settled(scene)
 
 
+@next_stage
 def test_a_server_that_is_interrupted_with_calls_under_way_ends_at_once_and_silently(start):
     cluster = start(3)
     leader, followers = stop_the_followers(cluster)

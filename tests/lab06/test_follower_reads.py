@@ -42,6 +42,7 @@ def test_a_follower_that_is_behind_shows_a_write_that_went_through_it(seed):
         assert reply == messages.GetValReply(success=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_caught_up", [False, True])
 @pytest.mark.parametrize("seed", seeds(3))
 def test_without_a_leader_a_follower_answers_only_if_it_has_such_a_write(seed, has_caught_up):

@@ -21,6 +21,7 @@ from tests.lab06.released import unpack
 from tests.lab06.test_library import service
 from tests.lab06.test_state_machine import state_machine
 from tests.lab06.test_store import client_of
+from tests.support.stages import next_stage
 
 # Listings
 
@@ -51,6 +52,7 @@ def test_a_small_listing_of_many_keys_takes_one_turn_of_the_server(play):
 # Sessions
 
 
+@next_stage
 @pytest.mark.parametrize("is_applied", [True, False])
 @pytest.mark.parametrize("arrived", [True, False])
 @pytest.mark.parametrize("others", [9_999, 10_000])

@@ -13,6 +13,7 @@ from tests.lab06.cluster import SERVER, messages, rpc, services
 from tests.lab06.driven import protocol, until
 from tests.lab06.sim_servers.network import Context, grpc, server
 from tests.support.harness import load
+from tests.support.stages import one_now
 
 Peer = load(ROOT / "lab06_raft/peers.py").Peer
 IMPOSSIBLE = [
@@ -162,7 +163,7 @@ def test_a_command_of_1_mb_is_replicated_and_a_larger_one_refused(three):
     three.write("k", "y")
 
 
-@pytest.mark.parametrize("size", [1_000_000, 5_000_000])  # gRPC itself refuses the second one
+@pytest.mark.parametrize("size", one_now(1_000_000, 5_000_000))  # gRPC refuses the second one
 def test_the_client_says_that_a_value_is_too_large(size, one):
     (answer,) = one.ask(0, f"setval k {'x' * size}")
     assert re.search(r"1 to 1000000 bytes|larger than max", answer)

@@ -17,6 +17,7 @@ from labtools.common.waiting import wait_until
 from tests.lab06.core import raft
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
+from tests.support.stages import one_now
 
 pytestmark = pytest.mark.ci
 PAGE = 4096  # bytes of a page of SQLite
@@ -78,7 +79,7 @@ def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
         assert ({key: cluster.value(node_id, key) for key in VALUES}, server.err) == (VALUES, "")
 
 
-@pytest.mark.parametrize("name", ["format4", "format5", "format6"])
+@pytest.mark.parametrize("name", one_now("format5", "format4", "format6"))
 def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, name, tmp_path):
     for node_id in range(3):
         unpack(f"{name}/{node_id}", tmp_path / "data")
@@ -194,7 +195,7 @@ def test_a_kill_before_the_commit_leaves_the_old_format(tmp_path, monkeypatch):
     assert opened(tmp_path / "killed") == whole(name)
 
 
-@each_earlier_format
+@pytest.mark.parametrize("name", one_now(*EARLIER_FORMATS))
 def test_a_full_disk_ends_the_migration_and_loses_nothing(name, tmp_path):
     code = (
         "import pathlib, resource, storage, sys\n"
@@ -306,6 +307,7 @@ def test_a_server_with_its_own_file_ignores_format_2_of_another_that_runs(tmp_pa
 # What format 3 is for
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 @pytest.mark.parametrize("migrated", [False, True])
 @pytest.mark.parametrize(

@@ -10,6 +10,7 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import CLIENT, Cluster
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
+from tests.support.stages import next_stage
 
 PORT = 50000
 
@@ -90,6 +91,7 @@ def test_connections_that_a_firewall_has_forgotten_are_made_anew(cluster, networ
         wait_until(lambda n=n: cluster.ask(n, "getval k") == ["2"], "the value everywhere")
 
 
+@next_stage
 def test_a_command_of_the_page_is_sent_although_the_first_attempt_to_connect_fails(spawn, tmp_path):
     """An attempt takes 1.5 s."""
     actions = load(ROOT / "lab06_raft/watch.py").Actions

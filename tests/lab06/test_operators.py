@@ -17,6 +17,7 @@ from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
 from tests.lab06.test_store import client_of
 from tests.support.releases import since, unpacked
+from tests.support.stages import NEXT_STAGE, next_stage
 
 RECOVER = "lab06_raft/recover.py"
 VALUES = {f"key{n}": f"{n}" for n in range(50)}
@@ -98,7 +99,14 @@ def test_status_names_all_servers_to_a_client_that_knows_one(start):
         store.status()
 
 
-@pytest.mark.parametrize("size, options", [(3, ()), (3, ("--data-dir", "data")), (1, ())])
+@pytest.mark.parametrize(
+    "size, options",
+    [
+        pytest.param(3, (), marks=NEXT_STAGE),
+        pytest.param(3, ("--data-dir", "data"), marks=NEXT_STAGE),
+        (1, ()),
+    ],
+)
 def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     start, spawn, tmp_path, size, options
 ):
@@ -116,6 +124,7 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     assert code == 1 and ["another cluster" in line for line in lines] == [True, False, False]
 
 
+@next_stage
 def test_status_knows_a_peer_under_two_addresses(start, relay):
     await_good_status(start(3, relay=relay))
 
@@ -179,6 +188,7 @@ def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, rele
     await_catch_up(cluster)
 
 
+@next_stage
 def test_a_server_that_is_stopped_right_after_a_commit_remembers_it(start):
     cluster = start(1, "--data-dir", "data")
     cluster.write("last", "1")
@@ -202,6 +212,7 @@ def test_recover_copies_snapshot_and_log_and_refuses_what_would_lose_data(spawn,
     assert [opened(tmp_path / "new", member)[1] for member in MEMBERS] == [LATER_VALUES] * 3
 
 
+@next_stage
 def test_servers_with_the_files_of_separate_recoveries_say_so(cluster, spawn):
     stop(cluster, 0, 1, 2)
     cluster.options = "--data-dir", "recovered"

@@ -9,6 +9,7 @@ from tests.lab06.sim_servers.faults import violation
 from tests.lab06.sim_servers.network import server
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.support.harness import load
+from tests.support.stages import next_stage
 
 parts = load(ROOT / "lab06_raft/parts.py")
 protocol = load(ROOT / "lab06_raft/protocol.py")
@@ -73,6 +74,7 @@ def calls_of(cluster):
     return calls
 
 
+@next_stage
 @pytest.mark.parametrize("snapshot_after", [1, 1000], ids=["snapshot", "log"])
 @pytest.mark.parametrize(
     ("rate", "count", "size"), [(125_000, 60, 10_000), (12_500, 60, 1000), (12_500, 1, 60_000)]
@@ -102,6 +104,7 @@ def test_a_slow_disk_does_not_pass_for_a_slow_link():
         assert {call.path for call in calls} == {"/raft.Raft/AppendEntries"}
 
 
+@next_stage
 @pytest.mark.linux  # Elsewhere a timer must be later to show overload.
 @pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A kill finds tasks unstarted.
 @pytest.mark.parametrize("seed", range(3))
@@ -129,6 +132,7 @@ def test_a_slow_processor_passes_neither_for_a_slow_link_nor_for_a_dead_leader(s
         cluster.wait(lambda: len(cluster.leaders) > count, 1.0, "the timers stay long")
 
 
+@next_stage
 def test_an_overloaded_leader_sends_an_idle_follower_no_larger_parts_than_its_link_allows():
     with led(1) as (cluster, leader):
         cluster.network.line.bandwidth = 12_500
@@ -176,6 +180,7 @@ def test_all_properties_hold_when_parts_are_lost_doubled_and_overtaken(monkeypat
 # Real servers
 
 
+@next_stage
 def test_a_part_that_makes_no_sense_is_refused(start):
     cluster = start(2)
     cluster.roles()

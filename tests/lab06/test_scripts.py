@@ -7,6 +7,7 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT
+from tests.support.stages import next_stage, one_now
 
 
 def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
@@ -47,6 +48,7 @@ def test_every_server_in_turn_can_be_killed_and_started_again(start):
     cluster.followers()
 
 
+@next_stage
 def test_a_server_alone_of_three_never_leads(start):
     cluster = start(3)
     for server in cluster.servers[1:]:
@@ -84,6 +86,7 @@ def test_the_client_says_when_a_server_is_not_there(spawn):
     assert client.wait() == 0
 
 
+@next_stage
 def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, one, relay):
     line = relay(one.ports[0])
     line.hold()
@@ -95,7 +98,7 @@ def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, one
     assert client.expect("^True$|unavailable")[0] == "True"
 
 
-@pytest.mark.parametrize("suspended", [False, True])
+@pytest.mark.parametrize("suspended", one_now(False, True))
 def test_ctrl_c_stops_a_server_also_during_a_suspension(suspended, start):
     cluster = start(1)
     cluster.leader()

@@ -9,6 +9,7 @@ import pytest
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
 from tests.support.patches import FEW_DESCRIPTORS
+from tests.support.stages import next_stage
 
 
 def test_a_client_reads_what_it_wrote_at_any_server(spawn, three):
@@ -63,6 +64,7 @@ def test_a_value_survives_the_loss_of_the_leader_that_committed_it(start):
     wait_until(lambda: cluster.value(old, "a") == "1", "the value at the restarted server")
 
 
+@next_stage
 def test_a_follower_that_is_stopped_and_started_alone_shows_a_write_that_went_through_it(start):
     cluster = start(3, "--data-dir", "data")
     follower = cluster.followers()[0]
@@ -183,6 +185,7 @@ def test_a_taken_port_is_one_line_and_exit_1(spawn, one):
     assert second.err.startswith(f"server.py: cannot listen on {address}: Address already in use")
 
 
+@next_stage
 def test_a_hundred_connections_do_not_stop_a_new_client(spawn_after, tmp_path):
     cluster = Cluster(partial(spawn_after, FEW_DESCRIPTORS), tmp_path, 1)
     cluster.leader()

@@ -12,6 +12,7 @@ from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
 from tests.support.harness import load
 from tests.support.releases import since, unpacked
+from tests.support.stages import next_stage
 
 
 def client_of(cluster, kind=raft_client.Client, timeout=30):
@@ -80,6 +81,7 @@ def test_the_prompt_tells_a_swap_that_may_have_taken_effect_from_one_never_sent(
     assert client.lines[2] == f"The server {address} is unavailable"
 
 
+@next_stage
 def test_a_new_cluster_lists_at_once_and_names_the_server_that_a_swap_waits_for(start):
     cluster = start(3)
     cluster.servers[2].kill()  # It is still starting.
@@ -91,6 +93,7 @@ def test_a_new_cluster_lists_at_once_and_names_the_server_that_a_swap_waits_for(
     await_upgrade(cluster)
 
 
+@next_stage
 def test_a_client_that_knows_only_a_follower_with_a_hung_disk_writes(start):
     cluster = start(3, "--data-dir", "data", script=TROUBLED)
     leader, (follower, _) = cluster.roles()

@@ -6,6 +6,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
+from tests.support.stages import one_now
 
 PLACES = {
     "an RPC": ("raft.py", "granted = self._may_vote(request)"),
@@ -15,7 +16,7 @@ PLACES = {
 }
 
 
-@pytest.mark.parametrize("place", PLACES)
+@pytest.mark.parametrize("place", one_now(*PLACES))
 def test_a_name_error_is_shown_with_its_place_in(place, start, tmp_path):
     name, statement = PLACES[place]
     lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "lab")
