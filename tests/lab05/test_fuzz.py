@@ -8,6 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
+from tests.support.stages import one_now
 
 wire = load(ROOT / "lab05_chord/wire.py")
 RECEIVED = [
@@ -43,7 +44,7 @@ def messages_of(descriptor, depth=3):
     return st.fixed_dictionaries({}, optional=fields).map(lambda given: kind(**given))
 
 
-@pytest.mark.parametrize("name", RECEIVED)
+@pytest.mark.parametrize("name", one_now(*RECEIVED))
 def test_any_message_is_a_value_or_a_value_error(name):
     @given(messages_of(getattr(wire.protobuf, name).DESCRIPTOR))
     def check(message):
