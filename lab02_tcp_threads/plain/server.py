@@ -5,7 +5,9 @@ takes one and serves it to its end, so a slow client holds up one worker and not
 the main thread sees Ctrl-C. So no thread waits for long without a look at `stopping`.
 """
 
+import errno
 import math
+import os
 import signal
 import socket
 import sys
@@ -88,6 +90,11 @@ def main() -> None:
                     # Milestone 3: pass the connection and its address to the workers instead (R7).
                     connections.put(listener.accept())
                     # End. Starter: serve(listener.accept()[0], stopping)
+    except OSError as error:
+        if error.errno == errno.EMFILE:  # `get` needs a descriptor too, so a worker may never stop.
+            print(f"Too many clients are waiting: {error}", file=sys.stderr)
+            os._exit(1)
+        raise
     finally:  # After an error too, because the workers would keep the process alive.
         print("Shutting down")
         # Milestone 4: tell the workers to stop, and wait until they have (R10).

@@ -1,6 +1,5 @@
 """The plain labs 1 and 2: where their servers listen, how they stop, and what a client reports."""
 
-import signal
 import socket
 from contextlib import ExitStack
 
@@ -12,6 +11,12 @@ from labtools.course.starter import starter
 
 # The server of lab 2 keeps a descriptor for each client that waits.
 DESCRIPTORS = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({0}, {0}))"
+# A socket comes out of the queue through a connection to a helper thread. If the workers take the
+# last descriptors for that, the thread cannot accept them. This brings it about every time.
+GET_HANGS = """
+import multiprocessing.resource_sharer, time
+multiprocessing.resource_sharer.DupFd.detach = lambda self: time.sleep(60)
+"""
 # It runs a script, and presses Ctrl-C just as the main thread has taken the lock of a queue.
 CTRL_C_IN_PUT = """
 import itertools, runpy, signal, sys, threading
@@ -72,12 +77,13 @@ def test_ctrl_c_ends_lab_2_while_it_puts_a_connection_into_the_queue(spawn, tmp_
 
 
 @pytest.mark.linux
-def test_lab_2_ends_with_its_workers_when_it_has_no_descriptor_left(spawn_after):
-    server = spawn_after(DESCRIPTORS.format(64), plain_folder(2) / "server.py", 0)
+@pytest.mark.parametrize("patch", ["", GET_HANGS], ids=["as it comes", "get hangs"])
+def test_lab_2_ends_with_its_workers_when_it_has_no_descriptor_left(spawn_after, patched, patch):
+    script = plain_folder(2) / "server.py"
+    server = spawn_after(DESCRIPTORS.format(64), script, 0, env=patched(patch))
     address = "127.0.0.1", port_of(server)
     with ExitStack() as clients:
         with pytest.raises(ConnectionError):
             while True:
                 clients.enter_context(socket.create_connection(address))
-        # The status is not always 1: glibc aborts if it cannot open libgcc to end a daemon thread.
-        assert server.wait() in (1, -signal.SIGABRT) and "Too many open files" in server.err
+        assert server.wait() == 1 and "Too many clients are waiting" in server.err
