@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.stages import NEXT_STAGE
+from tests.support.marks import NEXT_STAGE
 
 SERVERS = [
     ("lab01_udp/server.py", ["0"]),

@@ -7,7 +7,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import ONE_SHOT_LABS, SERVERS, labs_now
 from tests.support.harness import load
-from tests.support.stages import one_now
+from tests.support.marks import one_now
 
 
 @pytest.mark.parametrize("script, arguments", labs_now(SERVERS, "lab01", "lab02", "lab04"))

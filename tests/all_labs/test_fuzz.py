@@ -12,7 +12,7 @@ from labtools.catalog import ROOT
 from tests.all_labs.scripts import ONE_SHOT_CLIENTS, SERVERS
 from tests.support.fuzzing import given, settings, st
 from tests.support.harness import load
-from tests.support.stages import NEXT_STAGE
+from tests.support.marks import NEXT_STAGE
 
 pytestmark = NEXT_STAGE
 

@@ -7,8 +7,8 @@ import pytest
 
 from labtools.common.waiting import wait_until
 from tests.all_labs.scripts import ONE_SHOT_LABS, labs_now
+from tests.support.marks import next_stage
 from tests.support.namespaces import with_file
-from tests.support.stages import next_stage
 
 SILENT = "nameserver 10.9.9.9\n"
 # A query then takes a minute, so a script that waits for its end fails `wait`.

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.support.harness import load
-from tests.support.stages import NEXT_STAGE, next_stage
+from tests.support.marks import NEXT_STAGE, next_stage
 
 primes = load(ROOT / "lab02_tcp_threads/primes.py")
 

@@ -11,8 +11,8 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.support.harness import load
+from tests.support.marks import one_now
 from tests.support.packages import need
-from tests.support.stages import one_now
 
 CLIENT = """
 import sys

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import ONE_OF_EACH_LAB, SCRIPTS, labs_now
-from tests.support.stages import NEXT_STAGE
+from tests.support.marks import NEXT_STAGE
 
 
 @pytest.mark.parametrize("script, arguments", labs_now(ONE_OF_EACH_LAB, "lab01"))

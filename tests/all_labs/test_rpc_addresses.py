@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from labtools.common.waiting import wait_until
+from tests.support.marks import next_stage, one_now
 from tests.support.namespaces import with_file
-from tests.support.stages import next_stage, one_now
 
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
 PORT = 5555

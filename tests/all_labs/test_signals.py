@@ -18,8 +18,8 @@ from tests.all_labs.scripts import (
     SERVERS,
     labs_now,
 )
+from tests.support.marks import next_stage
 from tests.support.packages import need
-from tests.support.stages import next_stage
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGHUP])

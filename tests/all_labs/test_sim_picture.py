@@ -11,7 +11,7 @@ from tests import sim_picture
 from tests.lab06.sim_servers import faults
 from tests.support import chromium
 from tests.support.live_page import HOSTILE, cluster_event, ring_event
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 
 def recorded(path) -> dict:

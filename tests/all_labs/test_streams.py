@@ -23,7 +23,7 @@ from tests.all_labs.scripts import (
     SERVERS,
     labs_now,
 )
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ from labtools.catalog import ROOT
 from tests.all_labs.scripts import SCRIPTS
 from tests.support.edits import change
 from tests.support.harness import load
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
 WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]

@@ -11,7 +11,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import INTERACTIVE_CLIENTS, labs_now
 from tests.support.harness import load
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 CLIENT = "lab04_grpc/client.py", "localhost:1"  # no server is there
 # "Clear the screen" in both its forms, a new line, and a switch to writing from right to left.

@@ -9,7 +9,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.lab03.parts import Parts
 from tests.support.harness import load
-from tests.support.stages import NEXT_STAGE, next_stage
+from tests.support.marks import NEXT_STAGE, next_stage
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import zmq
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import wait_for_followers
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 STAMP = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} "
 

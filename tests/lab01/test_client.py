@@ -14,7 +14,7 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, SERVER, RawServer
 from tests.support.harness import LOSSY, load
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 
 def test_the_client_understands_acks_without_blanks(raw_server, upload):

@@ -11,7 +11,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
 from tests.support.harness import load
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 # fsync() takes as long as on a disk that writes `rate` bytes per second, after `burst` bytes that a
 # cache takes at once.

@@ -12,7 +12,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinished
 from tests.support.harness import load
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 
 def test_the_file_appears_only_when_it_is_complete(client, tmp_path):

@@ -9,7 +9,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.lab01.peers import SERVER
 from tests.support.harness import load
-from tests.support.stages import one_now
+from tests.support.marks import one_now
 
 
 @pytest.fixture(params=one_now("absolute", "relative", "current"))

@@ -6,7 +6,7 @@ from labtools.catalog import ROOT
 from tests.lab01.memory import Uploads
 from tests.support.fuzzing import assume, given, st
 from tests.support.harness import load
-from tests.support.stages import NEXT_STAGE
+from tests.support.marks import NEXT_STAGE
 
 pytestmark = NEXT_STAGE
 

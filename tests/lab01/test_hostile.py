@@ -8,8 +8,8 @@ import pytest
 from labtools.common.processes import resident
 from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, unfinished
+from tests.support.marks import next_stage
 from tests.support.patches import FEW_DESCRIPTORS
-from tests.support.stages import next_stage
 
 
 def test_a_refused_message_gets_a_log_line_and_no_ack(server, tmp_path):

@@ -4,7 +4,7 @@ import os
 
 from labtools.catalog import ROOT
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, saved, unfinished
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 
 def test_a_second_server_in_the_folder_keeps_the_unfinished_files_of_the_first(

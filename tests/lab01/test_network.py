@@ -9,9 +9,9 @@ import pytest
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
+from tests.support.marks import next_stage, one_now
 from tests.support.namespaces import with_file
 from tests.support.patches import LOCALHOST_IS_BOTH
-from tests.support.stages import next_stage, one_now
 
 IP_TRANSPARENT = 19  # of <linux/in.h>
 

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.lab01.simulation import Client, Server, transfer
+from tests.support.marks import one_now
 from tests.support.simnet import Network, Simulation
-from tests.support.stages import one_now
 
 
 @pytest.mark.parametrize("block", one_now(*range(10)))

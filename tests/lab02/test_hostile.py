@@ -23,9 +23,9 @@ from tests.lab02.clients import (
     pipelining,
     receive,
 )
+from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import reset
-from tests.support.stages import NEXT_STAGE, next_stage
 
 # --- Greedy clients ---
 

@@ -12,8 +12,8 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, PRIME_1000, SERVER, connect, receive
 from tests.support.harness import load
+from tests.support.marks import next_stage
 from tests.support.patches import LOCALHOST_IS_BOTH
-from tests.support.stages import next_stage
 
 # --- Addresses ---
 

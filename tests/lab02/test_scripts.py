@@ -10,8 +10,8 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
+from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.relays import TcpRelay
-from tests.support.stages import NEXT_STAGE, next_stage
 
 
 def test_a_fault_of_the_server_itself_ends_only_one_connection(spawn):

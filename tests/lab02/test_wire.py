@@ -8,8 +8,8 @@ import pytest
 from labtools.catalog import ROOT
 from tests.lab02.clients import PRIME_1000, connect, receive
 from tests.support.harness import load
+from tests.support.marks import NEXT_STAGE
 from tests.support.relays import TcpRelay
-from tests.support.stages import NEXT_STAGE
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT
 from tests.support.harness import load
-from tests.support.stages import NEXT_STAGE, next_stage
+from tests.support.marks import NEXT_STAGE, next_stage
 
 ANSWERS = [
     ("isprime 0", "0 is not prime"),

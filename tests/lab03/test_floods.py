@@ -14,7 +14,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import CLIENT, GREETING, Peer
 from tests.support.harness import load
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 NO_TEXT = b"\xff" * 60_000  # three times as long if it is decoded with "replace"
 

@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 prime, gcd, client, server = (
     load(ROOT / f"lab03_zmq/{name}.py") for name in ("prime", "gcd", "client", "server")

@@ -10,8 +10,8 @@ from zmq.utils.monitor import recv_monitor_message
 
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import GREETING, Peer
+from tests.support.marks import next_stage
 from tests.support.relays import reset
-from tests.support.stages import next_stage
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ import zmq
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.support.harness import load
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 
 @pytest.mark.parametrize(

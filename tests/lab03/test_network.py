@@ -8,8 +8,8 @@ import zmq
 
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT, PRIME, SERVER
+from tests.support.marks import next_stage
 from tests.support.namespaces import with_file
-from tests.support.stages import next_stage
 
 PORTS = [5555, 5556, 5557, 5558]
 

@@ -9,7 +9,7 @@ import zmq
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import GCD, PRIME, SERVER
-from tests.support.stages import NEXT_STAGE, next_stage
+from tests.support.marks import NEXT_STAGE, next_stage
 
 ORDERS = [
     order

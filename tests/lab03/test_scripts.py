@@ -10,7 +10,7 @@ import zmq
 from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE, pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, PRIME, SERVER
-from tests.support.stages import NEXT_STAGE, next_stage, one_now
+from tests.support.marks import NEXT_STAGE, next_stage, one_now
 
 
 @next_stage

@@ -11,8 +11,8 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 from tests.support.harness import load
+from tests.support.marks import next_stage, one_now
 from tests.support.relays import TcpRelay
-from tests.support.stages import next_stage, one_now
 
 REPORTED = 9.0  # s: silence may take 5, and a whole stream of one number 10
 

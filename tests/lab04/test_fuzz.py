@@ -10,7 +10,7 @@ from google.protobuf import text_format
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
-from tests.support.stages import NEXT_STAGE
+from tests.support.marks import NEXT_STAGE
 
 pytestmark = NEXT_STAGE
 

@@ -6,7 +6,7 @@ import pytest
 
 from labtools.common.ports import free_port
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
-from tests.support.stages import NEXT_STAGE, next_stage
+from tests.support.marks import NEXT_STAGE, next_stage
 
 # --- The session ---
 

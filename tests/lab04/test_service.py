@@ -9,8 +9,8 @@ import pytest
 
 from labtools.common.waiting import wait_until
 from tests.lab04.scripts import SERVER
+from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.patches import FEW_DESCRIPTORS
-from tests.support.stages import NEXT_STAGE, next_stage
 
 END = 5.0  # s from a signal to the exit, on a busy machine
 

@@ -7,7 +7,7 @@ import pytest
 
 from lab05_chord.chord_client import _batches as batches
 from tests.lab05.loop import wire
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 grpc = wire.grpc
 protobuf = wire.protobuf

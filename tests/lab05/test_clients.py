@@ -8,9 +8,9 @@ import pytest
 
 from labtools.common.ports import free_port
 from tests.lab05.ring import Ring, save_some
+from tests.support.marks import next_stage
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import TcpRelay
-from tests.support.stages import next_stage
 
 
 def test_connect_tells_what_is_there(spawn, lone_ring):

@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
-from tests.support.stages import one_now
+from tests.support.marks import one_now
 
 wire = load(ROOT / "lab05_chord/wire.py")
 RECEIVED = [

@@ -12,7 +12,7 @@ from tests.lab05.loop import serving, wire
 from tests.lab05.parts import serving_node
 from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 LARGEST = 2**63 - 1
 

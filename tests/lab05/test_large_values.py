@@ -14,8 +14,8 @@ from tests.lab05.parts import KEY, NOW, chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.lab05.test_slow_links import Link
 from tests.support.harness import load
+from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
-from tests.support.stages import next_stage
 
 large_replies = load(ROOT / "lab05_chord/large_replies.py")
 MBIT = 125_000  # bytes/s

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 
 def test_keys_move_to_a_node_that_joins_and_back_when_it_leaves(spawn):

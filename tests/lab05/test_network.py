@@ -13,8 +13,8 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.loop import Loop, runtime, serving, wire
 from tests.support.harness import LOSSY
+from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
-from tests.support.stages import next_stage
 
 values = wire.messages
 REGISTRY_PORT, NODE_PORT = 5000, 5001

@@ -7,7 +7,7 @@ import pytest
 
 from tests.lab05.parts import advance, messages
 from tests.lab05.test_network import Distributed
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 MEMBERS = ["near:1", "near:2", "far:1", "far:2"]  # They get the ids 24, 26, 2 and 16.
 NEWCOMER = "near:3"

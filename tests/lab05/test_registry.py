@@ -12,7 +12,7 @@ from tests.lab05.parts import (
     membership,
     messages,
 )
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 
 def test_ids_are_drawn_as_in_the_example(registry):

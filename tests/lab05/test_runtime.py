@@ -16,7 +16,7 @@ from tests.lab05.loop import runtime, wire
 from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.support.harness import load
-from tests.support.stages import NEXT_STAGE
+from tests.support.marks import NEXT_STAGE
 
 codec = load(ROOT / "lab05_chord/codec.py")
 script = load(ROOT / "lab05_chord/Node.py")

@@ -10,8 +10,8 @@ from labtools.common.ports import free_port, listens
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.example import EXAMPLE
 from tests.lab05.ring import Ring, assert_all_found, save_some
+from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
-from tests.support.stages import next_stage
 
 
 @pytest.mark.slow

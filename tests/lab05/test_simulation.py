@@ -12,8 +12,7 @@ from tests.lab05.sim.faults import hang, join, leave, nothing
 from tests.lab05.sim.processes import start
 from tests.lab05.sim.ring import Ring
 from tests.lab05.sim.scenarios import QUIET, play, scenario
-from tests.support.marks import seeds
-from tests.support.stages import one_now
+from tests.support.marks import one_now, seeds
 
 pytestmark = pytest.mark.ci
 SEEDS = seeds(8)

@@ -12,7 +12,7 @@ from labtools.common.waiting import wait_until
 from tests.lab05.parts import chord, membership, messages
 from tests.lab05.ring import Ring
 from tests.support.harness import load
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 WATCHING = ROOT / "lab05_chord/watching.py"
 

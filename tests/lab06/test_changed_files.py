@@ -12,7 +12,7 @@ from labtools.catalog import ROOT
 from tests.lab06.disks import MEMBERS, Disk, Entry, StorageError, unsaved
 from tests.lab06.released import unpack
 from tests.lab06.test_migration import execute, opened, whole
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 RESTORED = "raft-0.sqlite3 is older than raft-0.saves: using it as a restored backup"
 

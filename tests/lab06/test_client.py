@@ -10,7 +10,7 @@ from labtools.common.ports import listens
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, messages, rpc
 from tests.support.harness import VirtualTime, load
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 read_config = load(ROOT / "lab06_raft/config.py").read_config
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.lab06.disks import MEMBERS, Disk, Entry, Snapshot, StorageError, unsaved
 from tests.lab06.test_migration import execute
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, Cluster, messages
 from tests.lab06.disks import MEMBERS, Disk
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 
 @pytest.mark.slow

@@ -10,8 +10,8 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, messages, rpc, services
 from tests.support.harness import load
+from tests.support.marks import next_stage
 from tests.support.relays import turn_away
-from tests.support.stages import next_stage
 
 peers = load(ROOT / "lab06_raft/peers.py")
 

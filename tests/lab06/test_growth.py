@@ -21,7 +21,7 @@ from tests.lab06.released import unpack
 from tests.lab06.test_library import service
 from tests.lab06.test_state_machine import state_machine
 from tests.lab06.test_store import client_of
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 # Listings
 

@@ -13,7 +13,7 @@ from tests.lab06.cluster import SERVER, messages, rpc, services
 from tests.lab06.driven import protocol, until
 from tests.lab06.sim_servers.network import Context, grpc, server
 from tests.support.harness import load
-from tests.support.stages import one_now
+from tests.support.marks import one_now
 
 Peer = load(ROOT / "lab06_raft/peers.py").Peer
 IMPOSSIBLE = [

@@ -17,7 +17,7 @@ from labtools.common.waiting import wait_until
 from tests.lab06.core import raft
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
-from tests.support.stages import one_now
+from tests.support.marks import one_now
 
 pytestmark = pytest.mark.ci
 PAGE = 4096  # bytes of a page of SQLite

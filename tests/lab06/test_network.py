@@ -9,8 +9,8 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import CLIENT, Cluster
 from tests.support.harness import load
+from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
-from tests.support.stages import next_stage
 
 PORT = 50000
 

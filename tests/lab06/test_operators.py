@@ -16,8 +16,8 @@ from tests.lab06.disks import MEMBERS, Disk, StorageError, storage
 from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
 from tests.lab06.test_store import client_of
+from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.releases import since, unpacked
-from tests.support.stages import NEXT_STAGE, next_stage
 
 RECOVER = "lab06_raft/recover.py"
 VALUES = {f"key{n}": f"{n}" for n in range(50)}

@@ -9,7 +9,7 @@ from tests.lab06.sim_servers.faults import violation
 from tests.lab06.sim_servers.network import server
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.support.harness import load
-from tests.support.stages import next_stage
+from tests.support.marks import next_stage
 
 parts = load(ROOT / "lab06_raft/parts.py")
 protocol = load(ROOT / "lab06_raft/protocol.py")

@@ -7,7 +7,7 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 
 def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):

@@ -8,8 +8,8 @@ import pytest
 
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
+from tests.support.marks import next_stage
 from tests.support.patches import FEW_DESCRIPTORS
-from tests.support.stages import next_stage
 
 
 def test_a_client_reads_what_it_wrote_at_any_server(spawn, three):

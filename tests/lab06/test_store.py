@@ -11,8 +11,8 @@ from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
 from tests.support.harness import load
+from tests.support.marks import next_stage
 from tests.support.releases import since, unpacked
-from tests.support.stages import next_stage
 
 
 def client_of(cluster, kind=raft_client.Client, timeout=30):

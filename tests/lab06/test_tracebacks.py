@@ -6,7 +6,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.support.stages import one_now
+from tests.support.marks import one_now
 
 PLACES = {
     "an RPC": ("raft.py", "granted = self._may_vote(request)"),

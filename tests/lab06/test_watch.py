@@ -15,7 +15,7 @@ from tests.lab06.cluster import Cluster, messages, rpc, services
 from tests.lab06.page import watch
 from tests.support.harness import LOSSY
 from tests.support.live_page import HOSTILE, Events, do
-from tests.support.stages import next_stage, one_now
+from tests.support.marks import next_stage, one_now
 
 
 @pytest.fixture

@@ -1,6 +1,19 @@
-"""Marks for the parameters of a test."""
+"""Marks that choose the stage in which a test, or one case of it, runs: see docs/testing.md."""
 
 import pytest
+
+NEXT_STAGE = [pytest.mark.slow, pytest.mark.ci]  # `make test` leaves these to `make test-ci`.
+
+
+def next_stage(test):
+    """Mark a test as `slow` and `ci`."""
+    return pytest.mark.slow(pytest.mark.ci(test))
+
+
+def one_now(*cases):
+    """Return the cases of a parameter: the first for `make test`, the others for the next stage."""
+    first, *others = cases
+    return [first, *(pytest.param(case, marks=NEXT_STAGE) for case in others)]
 
 
 def seeds(count: int) -> list:
