@@ -29,7 +29,7 @@ test: $(VENV)/ready
 
 ## The slow tests that .ci/run runs for every commit
 test-ci: $(VENV)/ready
-	$(RUN) -m pytest -m "slow and ci" -n 3
+	$(RUN) -m pytest -m "slow and ci" -n 4
 
 ## Before a release: all that .ci/run leaves out
 test-release:

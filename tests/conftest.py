@@ -65,6 +65,9 @@ def row_of(item):
     """Return what a test has in common with the tests that should run in a row with it."""
     if "browser" in item.fixturenames:
         return "browser"
+    # Each worker unpacks and compiles a release for itself.
+    if hasattr(item, "callspec") and "release" in item.callspec.params:
+        return item.callspec.params["release"]
     if "shared_spawn" in item.fixturenames or item.get_closest_marker("in_a_row"):
         return item.path
     if "shared" in item.fixturenames:

@@ -164,6 +164,7 @@ def test_make_keeps_its_targets_and_variables(release):
     assert "demo" in offered(unpacked(release, "Makefile")) <= offered(ROOT)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "release, command",
     [

@@ -7,6 +7,7 @@ from labtools.grading.checks.lab05 import concurrency, fingers, handoffs, keys, 
 from labtools.grading.checks.lab05.steps import Answer, Ask, Key
 from labtools.grading.checks.lab05.topology import Topology
 from tests.grading.memory_chord import Ring, changed, failures
+from tests.support.marks import one_now
 
 ROUTES = fingers.lookup_takes_the_farthest_finger
 SAVES = keys.save_goes_to_the_owner
@@ -64,7 +65,7 @@ def test_the_small_rings_have_a_node_at_each_end(m):
     assert {0, 2**m - 1} <= {*Ring(m, 4).texts}
 
 
-@pytest.mark.parametrize("read", ["get", "find"])
+@pytest.mark.parametrize("read", one_now("get", "find"))
 @pytest.mark.parametrize(
     "old, new, check, is_harmful",
     [

@@ -5,6 +5,7 @@ import pytest
 from tests.grading import test_own_lines
 from tests.grading.samples import put
 from tests.grading.test_own_lines import planted
+from tests.support.marks import one_row_now
 
 folders = test_own_lines.folders
 unhurried = test_own_lines.unhurried
@@ -61,7 +62,7 @@ while word := input():
 
 @pytest.mark.parametrize(
     "words, first, has_later",
-    [
+    one_row_now(
         ("cause effect effect", 'totals["sum"] = 1 / 0\n      ZeroDivisionError', True),
         ("waits cause effect", 'totals["sum"] = 1 / 0\n      ZeroDivisionError', True),
         ("is_reset effect", '("by the peer")\n      ConnectionResetError', True),
@@ -70,7 +71,7 @@ while word := input():
         ("handled effect", "KeyError: 'sum'\n  Earlier, handled() in server.py raised File", False),
         ("chained", "return undefined\n      NameError", False),
         ("interleaved", "raise Slow\n      Slow: whole", False),
-    ],
+    ),
 )
 def test_the_first_exception_has_the_stack_trace_and_the_last_one_a_line(
     folders, tmp_path, unhurried, words, first, has_later
@@ -84,10 +85,10 @@ def test_the_first_exception_has_the_stack_trace_and_the_last_one_a_line(
 
 @pytest.mark.parametrize(
     "seen, marked, heading",
-    [
+    one_row_now(
         ('"none"', "> 3. type in the server: waits", "server, at its first exception, in step 2:"),
         ("server.tail()", "> 2. type in the server: cause", "server, at its first exception:"),
-    ],
+    ),
     ids=["a wrong answer", "only the exception"],
 )
 def test_the_mark_is_at_the_exception_only_if_nothing_else_was_seen(

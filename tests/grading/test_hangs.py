@@ -21,6 +21,7 @@ from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.test_own_lines import ASYNCIO, planted
+from tests.support.marks import next_stage
 
 folders = test_own_lines.folders
 unhurried = test_own_lines.unhurried
@@ -83,6 +84,7 @@ def test_stacks_are_folded_and_do_not_disturb_the_next_row(folders, tmp_path, un
     assert "server.py:10 in &lt;module&gt;" in page.read_text()
 
 
+@next_stage
 @with_signals
 def test_a_task_that_hangs_in_the_gate_is_shown_with_its_call(folders, tmp_path, unhurried):
     put(tmp_path, {"lab/checks.py": GATE, "work/server.py": ASYNCIO.replace("(0.1)", "(999)")})
@@ -127,6 +129,7 @@ def test_a_crash_shows_the_student_s_frames_without_a_trace(folders, tmp_path, u
     assert "threading.py" not in out and "What server.py ran" not in out
 
 
+@next_stage
 @pytest.mark.parametrize("order", ["10", "01"])
 def test_a_row_is_not_blamed_for_the_exception_of_another(folders, tmp_path, unhurried, order):
     rows_of(tmp_path, order)
@@ -151,6 +154,7 @@ def test_a_server_that_does_not_start_says_why(folders, tmp_path, unhurried, sou
     assert all(part in out for part in parts), out
 
 
+@next_stage
 def test_a_remark_has_no_traceback(folders, tmp_path, unhurried):
     rows_of(tmp_path, "0", points="0")
     out = unhurried(*folders, "-v")
@@ -163,6 +167,7 @@ def test_a_task_that_its_deadline_has_cancelled_is_traced(folders, tmp_path, unh
     assert "await asyncio.sleep(999)" in unhurried(*folders, "-x")
 
 
+@next_stage
 @with_signals
 def test_a_program_that_ignores_the_request_fails_without_stacks(folders, tmp_path, unhurried):
     ignoring = POOL.replace("jobs = ", "signal.signal(signal.SIGURG, signal.SIG_IGN)\njobs = ")

@@ -15,6 +15,7 @@ from labtools.grading.common.editions import LATER_RULES, Task
 from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 from tests.grading.samples import put
+from tests.support.marks import next_stage
 from tests.support.releases import unpacked
 from tests.tools.commands import labs, score
 
@@ -117,6 +118,7 @@ def test_the_teacher_sees_what_a_submission_s_own_task_has_waived(kit_of, tmp_pa
     assert "TASK.md in the submission lacks" in (tmp_path / "out/index.html").read_text("utf-8")
 
 
+@next_stage
 def test_a_translation_waives_a_rule_in_the_open_until_the_edition_is_set(tmp_path):
     breaking(QUICKEST, tmp_path / "subs/ann/lab6")
     rubric = f"lab,test,points,sentence\n6,{QUICKEST.check},2,Eine verweigerte Stimme nicht.\n"

@@ -13,6 +13,7 @@ import pytest
 from labtools import author
 from labtools.catalog import LABS, PACKAGE, ROOT
 from labtools.grading.harness.network import Network
+from tests.support.marks import next_stage
 
 pytestmark = pytest.mark.in_a_row
 
@@ -69,11 +70,13 @@ def test_the_docs_show_the_layers_of_a_contract_in_their_order(contract, page):
     assert shown == [re.findall(r"\w+", layer) for layer in layers]
 
 
+@next_stage
 def test_no_modules_import_each_other():
     graph = {module: names - {module} for module, names in imports().items()}
     graphlib.TopologicalSorter(graph).prepare()
 
 
+@next_stage
 def test_our_code_uses_no_module_by_an_earlier_name():
     in_a_wheel = {f"labtools.labs.{lab}" for lab in LABS}
     imported = set().union(*imports().values())

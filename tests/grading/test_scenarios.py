@@ -17,6 +17,7 @@ from labtools.grading.runner.machine import Machine
 from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
+from tests.support.marks import one_row_now
 
 CHECKS = """
 from labtools.author import *
@@ -186,14 +187,14 @@ def retries(scene):
 
 @pytest.mark.parametrize(
     "bugs, dropped, status, shown",
-    [
+    one_row_now(
         ("delete", "", "excused", "delete"),
         ("delete list", "", "excused", "delete"),
         ("delete retry_l", "", "failed", "retry_l"),
         ("delete retry_s", "", "failed", "retry_s"),
         ("retry_d", "", "failed", "retry_d"),
         ("delete", "deletes", "passed", ""),
-    ],
+    ),
 )
 def test_a_row_that_relies_on_another_check_is_excused_or_left_out_and_the_others_decide(
     tmp_path, bugs, dropped, status, shown

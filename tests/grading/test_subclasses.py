@@ -1,5 +1,6 @@
 """A teacher's subclass may have its own member under any name that a later release has added."""
 
+import functools
 import json
 import subprocess
 import sys
@@ -13,6 +14,7 @@ from labtools.grading.loader import known
 from labtools.grading.runner import judge
 from labtools.grading.runner.leads import Leads
 from tests.grading import members
+from tests.support.marks import next_stage
 from tests.support.releases import since, unpacked
 
 # Only the grader makes these, so no instance is of a teacher's class.
@@ -27,11 +29,12 @@ SETTINGS |= {"author.Failed.spans", "author.Unsafe.spans"}
 PRIVATE = "raft_client.AsyncClient._", "chord_client.AsyncClient._"
 
 
+@functools.cache
 def members_in(root):
     return json.loads(subprocess.check_output([sys.executable, members.__file__], cwd=root))
 
 
-@pytest.mark.ci
+@next_stage
 @pytest.mark.parametrize("release", since("1.4.0"))
 def test_a_class_neither_guards_nor_uses_a_name_that_was_free_in_a_release(release):
     old = members_in(unpacked(release))

@@ -10,6 +10,7 @@ import pytest
 
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from labtools.grading.submissions.overrides import Override, apply_row
+from tests.support.marks import next_stage
 from tests.support.releases import since, unpacked
 
 PRINT_TITLES = """
@@ -38,8 +39,7 @@ def named(title, lab, tests):
     return next(iter(override.points))
 
 
-@pytest.mark.ci
-@pytest.mark.in_a_row
+@next_stage
 @pytest.mark.parametrize("variation", ["", "our-raft"])
 @pytest.mark.parametrize("release", since("1.0.1"))  # The first one had no grader.
 def test_old_and_new_titles_lead_to_their_check_with_an_old_or_a_new_rubric(release, variation):

@@ -16,6 +16,12 @@ def one_now(*cases):
     return [first, *(pytest.param(case, marks=NEXT_STAGE) for case in others)]
 
 
+def one_row_now(*rows):
+    """Do as `one_now`, for a table with several parameters."""
+    first, *others = rows
+    return [first, *(pytest.param(*row, marks=NEXT_STAGE) for row in others)]
+
+
 def seeds(count: int) -> list:
     """Return the seeds from 0 to count - 1. All but the first belong to the slow tests."""
     return [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, count))]

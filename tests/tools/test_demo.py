@@ -13,6 +13,7 @@ from labtools.catalog import ROOT
 from labtools.common.processes import MARK, leftovers, spawning
 from labtools.common.system import STOP_SIGNALS
 from labtools.common.waiting import wait_until
+from tests.support.marks import one_now
 
 
 @pytest.mark.slow
@@ -40,7 +41,7 @@ def test_an_unknown_lab_is_one_line_and_exit_2(spawn):
     assert demo.err.count("\n") == 1
 
 
-@pytest.mark.parametrize("signum", sorted(STOP_SIGNALS))
+@pytest.mark.parametrize("signum", one_now(*sorted(STOP_SIGNALS)))
 def test_a_signal_ends_the_demo_and_all_its_processes(spawn, signum):
     before = set(leftovers())
     demo = spawn(ROOT / "demo.py", 1)

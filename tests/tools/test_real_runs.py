@@ -5,6 +5,7 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
+from tests.support.marks import next_stage
 from tests.tools.commands import labs, score
 from tests.tools.watched import plain
 
@@ -36,6 +37,7 @@ def test_the_live_page_shows_a_server_s_output_and_a_client_s_call(watch, tmp_pa
     run.shows("rows", "client calls server 0")
 
 
+@next_stage
 def test_the_library_works_with_a_watched_cluster(watch):
     run = watch("cluster", None)
     run.shows("state", "follows.*follows")

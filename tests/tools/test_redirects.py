@@ -6,6 +6,7 @@ import importlib.util
 import pytest
 
 from labtools.compat import redirects
+from tests.support.marks import one_now
 from tests.tools.commands import python
 
 ROWS = {
@@ -46,7 +47,7 @@ def test_every_row_leads_to_modules_and_names_that_are_there():
         assert all(hasattr(module, name) for name in module.__all__), old
 
 
-@pytest.mark.parametrize("module", ["grading", "grading.check", "grading.gradescope"])
+@pytest.mark.parametrize("module", one_now("grading", "grading.check", "grading.gradescope"))
 def test_a_command_runs_at_its_earlier_place(module):
     done = python("-m", f"labtools.{module}", "--help")
     assert done.returncode == 0 and "--rubric" in done.stdout, done.stderr

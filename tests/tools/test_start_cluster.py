@@ -11,6 +11,7 @@ from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.launcher import cli, lab_folder, rehearsal
+from tests.support.marks import next_stage, one_now
 from tests.tools.watched import plain
 
 pytestmark = pytest.mark.linux  # macOS has no 127.0.0.2.
@@ -82,6 +83,7 @@ def test_a_host_that_this_machine_does_not_have_is_refused(refusal, monkeypatch,
     assert f"'{host}' is not an address of this machine" in refusal(text)
 
 
+@next_stage
 @pytest.mark.parametrize("host", ["127.0.0.2", "[::1]"])
 def test_one_port_serves_on_two_hosts(start, host):
     if ":" in host and "'::1'" not in str(psutil.net_if_addrs()):
@@ -91,6 +93,7 @@ def test_one_port_serves_on_two_hosts(start, host):
     assert "does not listen" not in cluster.out
 
 
+@next_stage
 def test_a_port_that_is_taken_on_another_host_does_not_matter(start):
     port = free_port()
     with socket.create_server(("127.0.0.1", port)):
@@ -115,7 +118,7 @@ sys.exit({status})
 """
 
 
-@pytest.mark.parametrize("status", [0, 3])
+@pytest.mark.parametrize("status", one_now(0, 3))
 def test_the_end_of_a_script_is_reported_and_frees_the_port_of_its_child(start, status):
     port = free_port()
     cluster = start(leaves_a_child(port, status), config(port, "127.0.0.1"))
@@ -124,6 +127,7 @@ def test_the_end_of_a_script_is_reported_and_frees_the_port_of_its_child(start, 
     wait_until(lambda: not listens(port), "the child to end")
 
 
+@next_stage
 def test_a_crash_is_reported_although_the_child_has_left_the_process_group(start):
     port = free_port()
     server = leaves_a_child(port, 3, "os.setpgid(child, child)")

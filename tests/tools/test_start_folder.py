@@ -13,6 +13,7 @@ from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.launcher import cli, lab_folder
+from tests.support.marks import next_stage, one_now
 from tests.support.releases import plain_of
 
 # In place of a registry, a node or a server. It never flushes, and prints no line of the task.
@@ -29,7 +30,7 @@ except KeyboardInterrupt:
 """
 
 
-@pytest.mark.parametrize("case", [str, str.lower])
+@pytest.mark.parametrize("case", one_now(str, str.lower))
 def test_a_ring_starts_in_order_and_ends_in_the_reverse(start, tmp_path, case):
     write_missing({case("Registry.py"): LISTENS, case("Node.py"): LISTENS}, tmp_path)
     port = free_port(count=3)
@@ -43,7 +44,7 @@ def test_a_ring_starts_in_order_and_ends_in_the_reverse(start, tmp_path, case):
     assert ended[-2:] == [f"node {port + 1}", "registry"]
 
 
-@pytest.mark.parametrize("is_sized", [False, True])
+@pytest.mark.parametrize("is_sized", one_now(False, True))
 def test_a_cluster_has_the_folder_s_configuration_unless_options_ask(start, tmp_path, is_sized):
     config_port = free_port()
     option_port = free_port()
@@ -65,6 +66,7 @@ def test_a_crash_at_the_start_is_shown_and_ends_all(start, tmp_path):
     assert f"node {port + 1} ended during its start; stopping all programs" in ring.out
 
 
+@next_stage
 @pytest.mark.parametrize("again", [True, pytest.param(False, marks=pytest.mark.slow)])
 def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_path, again):
     stubborn = "import os, signal\nfor n in 2, 15: signal.signal(n, signal.SIG_IGN)\n"

@@ -4,6 +4,7 @@ import pytest
 
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import moodle, work
+from tests.support.marks import one_now
 
 COLUMNS = ["GitHub username", "Email", "ID"]
 PLACEHOLDERS = ["n/a", "-", "none", "TBD", "?", "0", "ask again", "folgt"]
@@ -28,7 +29,7 @@ def two_weeks(teacher, header, first, second):
 
 
 @pytest.mark.parametrize("column", COLUMNS)
-@pytest.mark.parametrize("value", PLACEHOLDERS)
+@pytest.mark.parametrize("value", one_now(*PLACEHOLDERS))
 @pytest.mark.parametrize("others", [[], ["Bob Roe"]], ids=["one at a time", "two at once"])
 def test_a_newcomer_with_a_leaver_s_placeholder_gets_no_mark(teacher, column, value, others):
     if others and column == "ID" and value == "folgt":
