@@ -21,6 +21,7 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import settled
 from tests.support.harness import load
+from tests.support.marks import one_now
 
 READMES = [
     path
@@ -140,7 +141,7 @@ def start(line: str, folder: Path) -> list:
     return [folder / script, *arguments]
 
 
-@pytest.mark.parametrize("lab", LABS)
+@pytest.mark.parametrize("lab", one_now(*LABS))
 def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
     folder = shutil.copytree(ROOT / lab, tmp_path / lab)
     ports = collections.defaultdict(

@@ -12,6 +12,7 @@ from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.harness import load
+from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay, turn_away
 
 rpc = load(ROOT / "lab04_grpc/rpc.py")
@@ -54,6 +55,7 @@ def test_a_command_over_a_dead_connection_is_answered_over_a_new_one(network, ho
     assert client.expect("11 is prime|unavailable|not answer")[0] == "11 is prime"
 
 
+@next_stage
 def test_a_machine_that_vanished_and_came_back_is_found_again(network, hosts, spawn):
     near, far = hosts
     client = connected_client(near, far, spawn)

@@ -58,6 +58,7 @@ def stubs_in(folder):
     return sorted(path.name for path in folder.glob("*_pb2*"))
 
 
+@next_stage
 def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folder):
     servers = [spawn(folder / "server.py", 0) for _ in range(6)]
     assert len({server.port() for server in servers}) == 6

@@ -7,7 +7,7 @@ from labtools.grading.checks.lab05 import concurrency, fingers, handoffs, keys, 
 from labtools.grading.checks.lab05.steps import Answer, Ask, Key
 from labtools.grading.checks.lab05.topology import Topology
 from tests.grading.memory_chord import Ring, changed, failures
-from tests.support.marks import one_now
+from tests.support.marks import next_stage, one_now
 
 ROUTES = fingers.lookup_takes_the_farthest_finger
 SAVES = keys.save_goes_to_the_owner
@@ -104,6 +104,7 @@ def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
         assert check.__name__ in failure._labtools_notes.set_up_by, (other.__name__, failure.steps)
 
 
+@next_stage
 @pytest.mark.parametrize(
     "old, new, dropped",
     [

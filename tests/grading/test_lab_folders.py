@@ -5,6 +5,7 @@ import shlex
 
 from tests.grading.samples import put
 from tests.grading.scripted import python
+from tests.support.marks import next_stage
 
 CHECKS = """
 from labtools.author import *
@@ -17,6 +18,7 @@ def greets(scene):
 """
 
 
+@next_stage
 def test_the_report_s_command_repeats_a_failure_where_the_class_was_graded(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     put(tmp_path, {"week 7/checks.py": CHECKS, "subs/ann/greeter/server.py": "print('bye')"})

@@ -65,7 +65,6 @@ def test_a_right_server_passes_every_scenario_and_the_walk(lab, edits, seed):
     assert not failed, summary([("walk", failed)])
 
 
-@next_stage
 @pytest.mark.parametrize("seed", seeds(20))
 @pytest.mark.parametrize("lab", [6, REPLICATION])
 def test_a_grader_that_is_delayed_is_never_certain_of_a_right_server_s_fault(lab, seed):
@@ -94,6 +93,7 @@ def test_a_grader_that_is_delayed_is_never_certain_of_a_right_server_s_fault(lab
     assert not final, summary(final)
 
 
+@next_stage
 @pytest.mark.parametrize(
     "old, new, check, is_harmful",
     [

@@ -10,6 +10,7 @@ from labtools.grading.common import results
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from tests.grading.zoo import __main__ as zoo
 from tests.grading.zoo import specimens
+from tests.support.marks import next_stage
 
 ALL = [*REQUIRED, *OPTIONAL]
 
@@ -23,6 +24,7 @@ def test_each_lab_has_100_points_of_tests_that_exist(path, labs):
         assert sum(test.points for test in rubric if test.lab == lab) == 100, lab
 
 
+@next_stage
 @pytest.mark.parametrize("lab", ALL)
 def test_every_edit_applies_and_every_named_test_exists(lab, tmp_path):
     tests = {test.test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == lab}

@@ -92,6 +92,7 @@ def test_a_server_whose_machine_vanishes_ends_the_client_after_30_s(network, spa
     assert client.err == f"client.py: {far.address}:5555: timed out\n"
 
 
+@next_stage
 def test_a_server_that_cannot_be_reached_ends_the_client_within_seconds(network, spawn):
     client, server = network.host(), network.host()
     server.vanish()

@@ -39,6 +39,7 @@ def await_answer(client):
     wait_until(answered, "an answer over new connections")
 
 
+@next_stage
 def test_all_parts_replace_connections_that_have_died(network, hosts):
     network.forget_connections()
     await_answer(hosts[2])

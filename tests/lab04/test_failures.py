@@ -97,6 +97,7 @@ def test_a_function_that_hangs_is_reported_when_it_has_been_silent_for_5_s(fake,
     go_on.set()
 
 
+@next_stage
 def test_a_stream_may_take_longer_than_one_answer_may(fake, spawn):
     def answer_slowly(messages, requests, context):
         for request in requests:

@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
-from tests.support.marks import one_now
+from tests.support.marks import next_stage
 
 wire = load(ROOT / "lab05_chord/wire.py")
 RECEIVED = [
@@ -44,7 +44,8 @@ def messages_of(descriptor, depth=3):
     return st.fixed_dictionaries({}, optional=fields).map(lambda given: kind(**given))
 
 
-@pytest.mark.parametrize("name", one_now(*RECEIVED))
+@next_stage
+@pytest.mark.parametrize("name", RECEIVED)
 def test_any_message_is_a_value_or_a_value_error(name):
     @given(messages_of(getattr(wire.protobuf, name).DESCRIPTOR))
     def check(message):
@@ -73,6 +74,7 @@ def test_records_arrive_as_they_were_sent(records):
     assert wire.from_message(wire.to_message(copies)) == copies
 
 
+@next_stage
 @given(st.text(max_size=40))
 def test_the_client_splits_any_line_into_a_key_and_a_text(line):
     split_key = load(ROOT / "lab05_chord/Client.py").split_key
@@ -83,6 +85,7 @@ def test_the_client_splits_any_line_into_a_key_and_a_text(line):
         assert line.strip().split(None, 1) == expected
 
 
+@next_stage
 @given(st.text(alphabet="0123456789:[]x.- ٣²", max_size=12))
 def test_any_argument_is_taken_or_named(text):
     registry = load(ROOT / "lab05_chord/Registry.py")

@@ -105,6 +105,7 @@ def size(directory):
     return sum(file.stat().st_size for file in directory.iterdir())
 
 
+@next_stage
 def test_deleting_gives_the_space_back_without_further_writes(start):
     cluster = start(1, "--data-dir", "data")
     with client_of(cluster) as store:

@@ -16,7 +16,7 @@ from tests.lab06.disks import MEMBERS, Disk, StorageError, storage
 from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
 from tests.lab06.test_store import client_of
-from tests.support.marks import NEXT_STAGE, next_stage
+from tests.support.marks import next_stage
 from tests.support.releases import since, unpacked
 
 RECOVER = "lab06_raft/recover.py"
@@ -99,14 +99,8 @@ def test_status_names_all_servers_to_a_client_that_knows_one(start):
         store.status()
 
 
-@pytest.mark.parametrize(
-    "size, options",
-    [
-        pytest.param(3, (), marks=NEXT_STAGE),
-        pytest.param(3, ("--data-dir", "data"), marks=NEXT_STAGE),
-        (1, ()),
-    ],
-)
+@next_stage
+@pytest.mark.parametrize("size, options", [(3, ()), (3, ("--data-dir", "data")), (1, ())])
 def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     start, spawn, tmp_path, size, options
 ):

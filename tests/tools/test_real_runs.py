@@ -1,10 +1,13 @@
-"""The quick suite's real runs of the tools: one check of each lab, and starts of `--watch`."""
+"""The quick suite's real runs of the tools: one check of each lab, a class, and `--watch`."""
+
+import shutil
 
 import pytest
 
 from labtools.catalog import plain_folder
 from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
+from tests.grading.scripted import scores
 from tests.support.marks import next_stage
 from tests.tools.commands import labs, score
 from tests.tools.watched import plain
@@ -52,3 +55,12 @@ def test_the_library_works_with_a_watched_cluster(watch):
         wait_until(lambda: all(server.is_caught_up for server in cluster.status()))
     run.shows("rows", "Delete")
     assert not run.text("findings")
+
+
+def test_a_class_of_one_is_graded_by_a_rubric_of_one_check(tmp_path):
+    shutil.copytree(plain_folder(1), tmp_path / "subs/ann/lab1")
+    rubric = tmp_path / "rubric.csv"
+    rubric.write_text(f"lab,test,points\n1,{CHECKS['1']},7\n")
+    done = labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", 1, "--rubric", rubric)
+    assert done.returncode == 0, done.stderr
+    assert scores(tmp_path / "out") == {"ann": 7}

@@ -22,6 +22,7 @@ from labtools.common.waiting import wait_until
 from labtools.grading.sandbox.plain import kill_all
 from labtools.launcher import cli
 from tests.lab05.example import EXAMPLE
+from tests.support.marks import one_row_now
 from tests.support.plain import compiled
 
 
@@ -211,7 +212,7 @@ def test_a_closed_terminal_ends_everything(start):
 
 @pytest.mark.parametrize(
     "arguments, reason",
-    [
+    one_row_now(
         (["rings"], "invalid choice"),
         (["watch", "lab5"], "need the full solutions"),
         (["ring", "-n", "0"], "-n"),
@@ -219,7 +220,7 @@ def test_a_closed_terminal_ends_everything(start):
         (["ring", "-m", "33"], "from 1 to 32"),
         (["cluster", "--port", "65535"], "--port"),
         (["watch", "--port", "65525"], "from 1 to 65524"),
-    ],
+    ),
 )
 def test_a_wrong_command_line_is_one_line_and_exit_2(spawn, arguments, reason):
     process = spawn(ROOT / "tests/start.py", *arguments)

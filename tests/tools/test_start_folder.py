@@ -13,7 +13,7 @@ from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.launcher import cli, lab_folder
-from tests.support.marks import next_stage, one_now
+from tests.support.marks import one_now
 from tests.support.releases import plain_of
 
 # In place of a registry, a node or a server. It never flushes, and prints no line of the task.
@@ -66,7 +66,6 @@ def test_a_crash_at_the_start_is_shown_and_ends_all(start, tmp_path):
     assert f"node {port + 1} ended during its start; stopping all programs" in ring.out
 
 
-@next_stage
 @pytest.mark.parametrize("again", [True, pytest.param(False, marks=pytest.mark.slow)])
 def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_path, again):
     stubborn = "import os, signal\nfor n in 2, 15: signal.signal(n, signal.SIG_IGN)\n"

@@ -9,6 +9,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.grading.samples import contents
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
+from tests.support.marks import next_stage
 from tests.support.releases import LATEST, unpacked
 from tests.tools.commands import python
 
@@ -36,6 +37,7 @@ def stored_by(tree):
     return int(number), hashlib.sha256(shape.encode()).hexdigest()[:12]
 
 
+@next_stage
 def test_the_stored_fields_change_only_with_the_format_s_number():
     number, digest = stored_by(ROOT)
     assert DIGESTS[number] == digest

@@ -4,7 +4,7 @@ import pytest
 
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import moodle, work
-from tests.support.marks import one_now
+from tests.support.marks import next_stage, one_now
 
 COLUMNS = ["GitHub username", "Email", "ID"]
 PLACEHOLDERS = ["n/a", "-", "none", "TBD", "?", "0", "ask again", "folgt"]
@@ -41,6 +41,7 @@ def test_a_newcomer_with_a_leaver_s_placeholder_gets_no_mark(teacher, column, va
     assert teacher.marks()["Ann Lee"] == ["60", ""]
 
 
+@next_stage
 @pytest.mark.parametrize("column", COLUMNS)
 @pytest.mark.parametrize("value", ["n/a", "not on github", "guest"])
 def test_a_placeholder_does_not_join_students_with_one_surname(teacher, column, value):
@@ -90,6 +91,7 @@ def test_a_placeholder_for_the_name_joins_nothing(teacher):
     assert marks(teacher) == {"TBD": ",100"}
 
 
+@next_stage
 @pytest.mark.parametrize(
     "header, before, after",
     [

@@ -11,6 +11,7 @@ from labtools.grading.submissions import find
 from labtools.grading.term import starters
 from labtools.grading.term.record import Term
 from tests.grading.samples import put
+from tests.support.marks import next_stage
 from tests.support.releases import labs_since, unpacked
 from tests.tools.commands import python
 
@@ -35,6 +36,7 @@ def as_on_windows(files):
     return {name: ("\ufeff" + files[name].replace("\n", "\r\n")).encode() for name in files}
 
 
+@next_stage
 @pytest.mark.parametrize("lab", [6, REPLICATION])
 @pytest.mark.parametrize("milestone", [0, 1], ids=["untouched", "with lab 6 copied"])
 @pytest.mark.parametrize("saved", [dict, as_on_windows])

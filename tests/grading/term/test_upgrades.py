@@ -17,6 +17,7 @@ from tests.grading.samples import put, zipped
 from tests.grading.scripted import scores
 from tests.grading.term.test_migration import SCRIPTED
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
+from tests.support.marks import one_row_now
 from tests.support.releases import RELEASES, since, unpacked
 from tests.tools.commands import labs, python
 
@@ -79,13 +80,13 @@ def test_each_report_names_the_release(upgraded):
 
 @pytest.mark.parametrize(
     "column, cell",
-    [
+    one_row_now(
         ("sentence", "Der Server antwortet."),
         ("name", "Antwort"),
         ("milestone", 2),
         ("visibility", "hidden"),
         ("task_edition", "1.3.0"),
-    ],
+    ),
 )
 def test_an_edit_of_the_rubric_that_moves_no_points_leaves_a_mark_kept(upgraded, column, cell):
     upgraded.grade("week1.zip")
