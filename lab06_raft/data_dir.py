@@ -16,6 +16,7 @@ import data_format
 from data_format import EMPTY, FORMAT, Owner, StorageError, connect, format_of, in_words
 
 UNNUMBERED = "raft.sqlite3"
+_CHECK_TIMEOUT = 0.5  # s to wait for a file's lock before its damage is checked
 
 
 class Content(NamedTuple):
@@ -109,7 +110,10 @@ def _is_whole(path: Path, option: str, formats: list[int]) -> bool:
     """Tell whether a file, opened with this option, has one of these formats and no damage."""
     uri = f"{path.resolve().as_uri()}?{option}"
     try:
-        with in_words(path), contextlib.closing(sqlite3.connect(uri, timeout=0.5, uri=True)) as db:
+        with (
+            in_words(path),
+            contextlib.closing(sqlite3.connect(uri, timeout=_CHECK_TIMEOUT, uri=True)) as db,
+        ):
             version = format_of(db)
             if version not in formats:
                 return False

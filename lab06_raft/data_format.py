@@ -41,6 +41,7 @@ FORMAT = 6
 EMPTY = 0  # in place of a format: nothing was ever saved in the file
 EMPTY_SUM = "0 0 0 0"  # snapshot_sum: the values' count and sum of checksums, then the sessions'
 LONGEST_INDEXED_KEY = 200  # characters
+_LOCK_TIMEOUT = 0.5  # s to wait for a file that another process has open
 
 # SQLite reads a whole index record to compare it. So nothing large may be in the index: neither a
 # value, as in a table WITHOUT ROWID, nor a long key. The checksum comes before both, so that it can
@@ -99,7 +100,7 @@ def connect(path: Path) -> sqlite3.Connection:
     """Open a file; from the first statement until close(), no other process can."""
     # isolation_level=None: transactions begin and end where it is written. The thread that saves is
     # not the one that opens; there are never two at a time.
-    db = sqlite3.connect(path, timeout=0.5, isolation_level=None, check_same_thread=False)
+    db = sqlite3.connect(path, timeout=_LOCK_TIMEOUT, isolation_level=None, check_same_thread=False)
     db.execute("PRAGMA locking_mode = EXCLUSIVE")
     return db
 

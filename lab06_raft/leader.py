@@ -20,6 +20,10 @@ from protocol import (
 from replica import Replica
 from snapshots import Outgoing
 
+# For a follower that lags, the log may grow to these multiples of the limits for a snapshot.
+_LAG_ENTRIES_FACTOR = 10  # of Limits.snapshot_after
+_LAG_SIZE_FACTOR = 40  # of Limits.snapshot_after_size
+
 
 @dataclass
 class Follower:
@@ -226,7 +230,9 @@ class Leadership:
         frees = self.replica.has_shrunk
         if not (frees or self.log.reaches(start + 1, last, count, size)):
             return
-        if not self.log.reaches(start + 1, last, 10 * count, 40 * size):
+        most_entries = _LAG_ENTRIES_FACTOR * count
+        largest_size = _LAG_SIZE_FACTOR * size
+        if not self.log.reaches(start + 1, last, most_entries, largest_size):
             held = (self._held(it) for it in self.followers.values() if not (frees and it.is_away))
             # 0: not known yet. One that is behind the log needs a snapshot in any case.
             last = min([last, *(index for index in held if index and index >= start)])

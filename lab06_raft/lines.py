@@ -12,6 +12,7 @@ from raft import Role
 logger = logging.getLogger(__name__)
 
 MAX_UNPRINTED = 10_000  # lines
+_CLOSE_TIMEOUT = 0.2  # s for the last lines, at the end
 
 
 def announcements(before: Announced, after: Announced) -> Iterator[str]:
@@ -51,7 +52,7 @@ class Printer:
 
     def close(self) -> None:
         self._lines.put(None)
-        self._thread.join(0.2)
+        self._thread.join(_CLOSE_TIMEOUT)
 
     def _run(self) -> None:
         while (line := self._lines.get()) is not None:
