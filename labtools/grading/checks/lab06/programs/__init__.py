@@ -1,1 +1,1 @@
-"""Labs 6 and 6b: start a submission's servers, clusters and client, and read their messages."""
+"""Labs 6 and 6b: start a submission's servers, clusters and client, and judge their history."""
