@@ -27,9 +27,10 @@ ring cluster watch: $(VENV)/ready
 test: $(VENV)/ready
 	$(RUN) -m pytest
 
+# Many of these tests only wait, so more run at once than in test-slow.
 ## The slow tests that .ci/run runs for every commit
 test-ci: $(VENV)/ready
-	$(RUN) -m pytest -m "slow and ci" -n 4
+	$(RUN) -m pytest -m "slow and ci" -n 5
 
 ## Before a release: all that .ci/run leaves out
 test-release:

@@ -9,20 +9,12 @@ import pytest
 from labtools.catalog import label
 from labtools.grading.submissions import read_rubric
 from tests.grading.samples import put
-from tests.grading.scripted import scores
+from tests.grading.scripted import SCRIPTED, scores
 from tests.grading.term.works import RUBRIC, canvas
 from tests.support.releases import labs_since, plain_of, since, unpacked
 from tests.tools.commands import labs, python, score
 
 pytestmark = pytest.mark.slow
-# `labs grade` on the machine of that tree's own tests, on which every check passes.
-SCRIPTED = """
-import contextlib, sys
-from labtools.grading import __main__ as grading, command
-from tests.grading.scripted import ScriptedMachine
-command.this_machine = lambda args: contextlib.nullcontext(ScriptedMachine())
-sys.exit(grading.main())
-"""
 
 
 def rubric_of(release, folder):

@@ -6,7 +6,7 @@ import os
 import pytest
 
 from tests.grading.samples import contents, put, zipped
-from tests.grading.scripted import python
+from tests.grading.scripted import SCRIPTED, python
 from tests.grading.term.works import canvas, moodle, work
 from tests.support import releases
 from tests.tools import commands
@@ -15,14 +15,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.ci]
 # Releases that write these formats.
 FORMAT_2 = "fd99408"
 FORMAT_3 = "6aaaec8"
-# A release with the machine of its own tests, on which every check passes.
-SCRIPTED = """
-import contextlib, sys
-from labtools.grading import __main__ as grading, command
-from tests.grading.scripted import ScriptedMachine
-command.this_machine = lambda args: contextlib.nullcontext(ScriptedMachine())
-sys.exit(grading.main())
-"""
 
 
 def grade_by_release(commit, teacher, subs):

@@ -14,8 +14,7 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC
 from labtools.grading.term import basis
 from tests.grading.samples import put, zipped
-from tests.grading.scripted import scores
-from tests.grading.term.test_migration import SCRIPTED
+from tests.grading.scripted import SCRIPTED, scores
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 from tests.support.marks import one_row_now
 from tests.support.releases import RELEASES, since, unpacked
