@@ -9,7 +9,7 @@ from pathlib import Path
 from labtools.common.named_options import named_form, options_in
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import Findings
-from labtools.grading.harness.program import HOST
+from labtools.grading.harness.cluster import Cluster
 from labtools.grading.runner import stray_imports
 from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher import lab_folder
@@ -34,7 +34,9 @@ def prepare(folder: Path, spare: Path) -> Lab:
         raise lab_folder.NotRunnable(f"{folder} has no .proto file with the RPC {lacking[0]}")
     copies = {size: scene.copy_folder() for size in SIZES}
     for size, copy in copies.items():
-        startup.write_config(copy, found.scripts.values(), _config(size))
+        ports = range(FIRST_PORT, FIRST_PORT + size)
+        config = Cluster.config_text(startup.CONFIG_LINE, ports)
+        startup.write_config(copy, found.scripts.values(), config)
     return Lab(
         name=task.lab,
         home=found.folder.resolve(),
@@ -44,15 +46,6 @@ def prepare(folder: Path, spare: Path) -> Lab:
         rpcs={method.full_name: name for method, name in task.names.items()},
         forms=_forms(scene.folder / found.scripts["server"]),
     )
-
-
-def _config(size: int) -> str:
-    """Return the config.conf of a simulated cluster."""
-    lines = []
-    for number in range(size):
-        line = startup.CONFIG_LINE.format(id=number, host=HOST, port=FIRST_PORT + number)
-        lines.append(line)
-    return "\n".join(lines)
 
 
 def _forms(script: Path) -> list[str]:
