@@ -12,10 +12,9 @@ from google.protobuf import message_factory, text_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
-from labtools.records.messages import flat, unfold
+from labtools.records.messages import UNSIGNED, flat, unfold
 
 _WHOLE = re.compile(r"-?\d+")
-_UNSIGNED = FieldDescriptor.CPPTYPE_UINT32, FieldDescriptor.CPPTYPE_UINT64
 Slot = tuple[Message, FieldDescriptor]  # a field, and the message that holds it
 _Place = tuple[str, FieldDescriptor]  # a field, and its path from the whole message
 
@@ -116,7 +115,7 @@ def renumber(message: Message, changes: Mapping[int, int]) -> None:
         if field.type == field.TYPE_STRING:
             setattr(holder, field.name, str(value))
         else:
-            is_unsigned = field.cpp_type in _UNSIGNED
+            is_unsigned = field.cpp_type in UNSIGNED
             setattr(holder, field.name, int(max(value, 0) if is_unsigned else value))
 
 
