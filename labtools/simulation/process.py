@@ -1,6 +1,5 @@
 """One running copy of a program: its threads, its output, and the hooks in its code."""
 
-import io
 import os
 import sys
 import zlib
@@ -8,6 +7,7 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from random import Random
 from types import ModuleType
@@ -19,6 +19,7 @@ from labtools.simulation.program import Place, Program
 from labtools.simulation.replacing import replaced
 from labtools.simulation.scheduler import Killed, Scheduler, Task, running
 from labtools.simulation.statements import Statement
+from labtools.simulation.streams import NAMES, Terminal
 
 # A loop that never waits would stop the clock. After so many rounds it takes virtual time.
 FREE_ROUNDS = 100
@@ -83,8 +84,11 @@ class Process:
         self.directory = str((around.folder / self.program.script).parent)  # its current one
         self.clock_lead = 0.0  # s by which its clock is ahead of the run's
         self.last_reading = 0.0  # of its clock
-        self.stdout = _Output(self, is_error=False)
-        self.stderr = _Output(self, is_error=True)
+        self.terminals = [  # by descriptor
+            Terminal(descriptor, partial(around.observer.printed, self, is_error=name == "stderr"))
+            for descriptor, name in enumerate(NAMES)
+        ]
+        self.import_module: Callable[[str], Any]  # as the program would; see modules/importer.py
         self.main: Task | None = None
         self.last_statement: Statement | None = None  # if an observer keeps track of it
         self._counts: Counter[str] = Counter()
@@ -153,7 +157,7 @@ class Process:
         if error and not isinstance(error, SystemExit):
             self.around.observer.raised(task, error, is_fatal=True)
         elif isinstance(error, SystemExit) and isinstance(error.code, str) and task is self.main:
-            print(error.code, file=self.stderr)
+            self.around.observer.printed(self, error.code, is_error=True)
         if not task.is_daemon and all(other.is_daemon for other in self.tasks):
             self.exit(self.program.trace(error.__traceback__) if error else [])
 
@@ -240,23 +244,3 @@ class _Printing:
 
     def __exit__(self, *exception: object) -> None:
         running().printing -= 1
-
-
-class _Output(io.TextIOBase):
-    """The stdout or the stderr of a process."""
-
-    encoding = "utf-8"
-
-    def __init__(self, process: Process, is_error: bool) -> None:
-        self._process = process
-        self._is_error = is_error
-        self._begun = ""
-
-    def write(self, text: str) -> int:
-        *lines, self._begun = (self._begun + text).split("\n")
-        for line in lines:
-            self._process.around.observer.printed(self._process, line, self._is_error)
-        return len(text)
-
-    def reconfigure(self, **settings: Any) -> None:
-        """Each line is passed on at once anyway."""

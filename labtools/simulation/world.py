@@ -19,6 +19,7 @@ from labtools.simulation.process import Observer, Process, Surroundings
 from labtools.simulation.program import Program
 from labtools.simulation.replacing import replaced
 from labtools.simulation.scheduler import Scheduler, running_or_none
+from labtools.simulation.streams import Terminal
 
 # Python's audit events for what would leave the simulation, by whichever module it is done.
 _ESCAPES = {
@@ -80,6 +81,7 @@ class World(Surroundings):
             undo.callback(self._restore_modules, dict(sys.modules))
             undo.enter_context(contextlib.redirect_stdout(_SharedOutput("stdout")))
             undo.enter_context(contextlib.redirect_stderr(_SharedOutput("stderr")))
+            undo.callback(sys.setrecursionlimit, sys.getrecursionlimit())
             undo.enter_context(replaced(sys, "argv", sys.argv))
             undo.enter_context(replaced(sys, "dont_write_bytecode", True))
             if gc.isenabled():  # When it calls finalizers depends on earlier runs.
@@ -138,10 +140,22 @@ class _SharedOutput(io.TextIOBase):
         self._real = getattr(sys, name)
 
     def write(self, text: str) -> int:
+        stream = self._stream()
+        if stream is not None:
+            stream.write(text)
+        if isinstance(stream, io.TextIOWrapper) and isinstance(stream.buffer, Terminal):
+            stream.flush()  # A print is shown at its time, even if the program buffers it.
+        return len(text)
+
+    def flush(self) -> None:
+        if running_or_none() and (stream := self._stream()):
+            stream.flush()
+
+    def _stream(self) -> Any:
         task = running_or_none()
         if task and task.process.around.is_guarded:
-            return getattr(task.process, self._name).write(text)
-        return self._real.write(text)
+            return getattr(task.process.import_module("sys"), self._name)
+        return self._real
 
 
 @functools.cache  # An audit hook stays for good.
@@ -165,6 +179,8 @@ def _guard(event: str, arguments: tuple[Any, ...]) -> None:
 
 def _guard_files(process: Any, event: str, arguments: tuple[Any, ...]) -> None:
     flags = arguments[2] if event == "open" else 0
+    if event == "open" and arguments[0] in range(len(process.terminals)):
+        process.refuse("opens the descriptor of a standard stream")
     if event == "open" and not flags & (os.O_WRONLY | os.O_RDWR):
         return
     names = [name for name in arguments[: _FILE_EVENTS[event]] if not isinstance(name, int)]

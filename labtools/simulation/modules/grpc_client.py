@@ -20,11 +20,13 @@ _POLL = 0.05  # s between two looks at whether a server is there
 Options = Sequence[tuple[str, Any]] | None
 
 
-def port_of(address: str) -> int:
+def port_of(address: str | bytes) -> int:
     """Return the port at the end of an address; -1, where nothing listens, if it has none."""
+    if isinstance(address, bytes):
+        address = address.decode()
     if address.startswith("unix"):
         running().process.refuse("uses a Unix socket")
-    found = re.search(r":(\d+)\s*$", address)
+    found = re.search(r":\s*\+?(\d+)\s*(\?.*)?$", address)  # gRPC accepts all of these.
     return int(found[1]) if found else -1
 
 

@@ -4,11 +4,12 @@ import builtins
 import concurrent
 import importlib
 import importlib.util
+import math
 import os
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from types import CodeType, ModuleType
+from types import ModuleType
 from typing import Any
 
 import grpc
@@ -17,6 +18,7 @@ from labtools.simulation.modules import clocks, grpc_client, libraries, randomne
 from labtools.simulation.modules.grpc_server import Server
 from labtools.simulation.modules.overlays import changed, guarded, identity, picked
 from labtools.simulation.process import Process
+from labtools.simulation.scheduler import Task, Waiters, running
 
 # Modules of the standard library whose own source runs in each process, on the simulated ones.
 _RUN_AGAIN = {"logging", "logging.config", "logging.handlers", "secrets", "tempfile", "timeit"}
@@ -35,6 +37,34 @@ _PLAIN_GRPC = """
 """
 
 
+class _Import:
+    """Python's import lock: other threads wait until a module is complete."""
+
+    wanted = "the end of an import"
+    is_certain = True
+    taken = math.inf
+
+    def __init__(self, task: Task) -> None:
+        self._task = task
+        self._waiters = Waiters()
+
+    def holders(self) -> list[Task]:
+        return [self._task]
+
+    def can_be_awaited(self) -> bool:
+        """Return False for a circular import, which gets the module as it is so far."""
+        task = self._task
+        while isinstance(task.obstacle, _Import):
+            task = task.obstacle._task
+        return task is not running()
+
+    def wait(self) -> None:
+        self._waiters.wait(obstacle=self)
+
+    def end(self) -> None:
+        self._waiters.wake_all()
+
+
 class Importer:
     """Loads the modules of one process, and runs its script."""
 
@@ -47,11 +77,14 @@ class Importer:
             "__build_class__": libraries.build_class,
             "id": identity,
             "input": system.wait_for_ever,
+            "open": system.open_file,
             "exit": sys.exit,  # The usual two close the real stdin.
             "quit": sys.exit,
         }
         self._sys = system.sys_module(process)
         self._loaded = {"builtins": changed(builtins, own), "sys": self._sys}
+        self._imports: dict[str, _Import] = {}  # that have begun and not ended
+        process.import_module = self.load
         self._builtins = vars(self._loaded["builtins"])
         self._builtins |= process.hooks()
         self._simulated: dict[str, Callable[[], ModuleType]] = {
@@ -66,6 +99,7 @@ class Importer:
             "grpc._channel": _grpc_errors,
             "grpc._utilities": lambda: self._real("grpc._utilities"),  # for generated code
             "importlib": self._importlib_module,
+            "io": system.io_module,
             "multiprocessing": lambda: system.multiprocessing_module(self.load),
             "os": lambda: system.os_module(process),
             "pdb": self._pdb_module,
@@ -111,10 +145,20 @@ class Importer:
     def load(self, name: str) -> ModuleType:
         package, _, last = name.rpartition(".")
         parent = self.load(package) if package and name not in self._loaded else None
-        if name not in self._loaded:  # Its package may just have loaded it.
+        while name in self._imports and self._imports[name].can_be_awaited():
+            self._imports[name].wait()
+        if name in self._loaded:  # Its package may just have loaded it.
+            return self._loaded[name]
+        self._imports[name] = _Import(running())
+        try:
             self._loaded[name] = self._make(name, parent)
-            if parent:
-                setattr(parent, last, self._loaded[name])
+        except BaseException:  # The program may catch it, and try again.
+            self._loaded.pop(name, None)
+            raise
+        finally:
+            self._imports.pop(name).end()
+        if parent:
+            setattr(parent, last, self._loaded[name])
         return self._loaded[name]
 
     def _make(self, name: str, parent: ModuleType | None) -> ModuleType:
@@ -157,7 +201,7 @@ class Importer:
         self._process.own_modules[name] = module
         sys.modules[name] = module
         if self._program.has(file) and file not in self._program.messages:
-            self._execute(self._program.code(file), module)
+            exec(self._program.code(file), vars(module))
         if file.endswith("_pb2.py"):
             vars(module).pop("__builtins__", None)  # It would keep this whole run alive.
             self._program.messages[file] = module
@@ -173,13 +217,6 @@ class Importer:
         vars(module)["__builtins__"] = self._builtins
         return module
 
-    def _execute(self, code: CodeType, module: ModuleType) -> None:
-        try:
-            exec(code, vars(module))
-        except ImportError:  # The program may catch it, and try again with another path.
-            self._loaded.pop(module.__name__, None)
-            raise
-
     # Libraries
 
     def _real(self, name: str) -> ModuleType:
@@ -190,7 +227,7 @@ class Importer:
         real = self._real(name)
         module = self._new_module(name, Path(str(real.__file__)))
         self._loaded[name] = module
-        self._execute(libraries.code_of(name), module)
+        exec(libraries.code_of(name), vars(module))
         return module
 
     def _shared(self, name: str) -> ModuleType:

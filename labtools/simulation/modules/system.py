@@ -12,6 +12,7 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any, NoReturn
 
+from labtools.simulation import streams
 from labtools.simulation.modules import locks
 from labtools.simulation.modules.overlays import changed, guarded, picked, refused
 from labtools.simulation.modules.randomness import urandom
@@ -31,17 +32,38 @@ def _ignore(*arguments: object, **options: object) -> None:
     pass
 
 
-class _Terminal(io.TextIOBase):
-    read = wait_for_ever
-    readline = wait_for_ever
-
-
 def sys_module(process: Process) -> ModuleType:
-    streams = dict.fromkeys(("stdout", "__stdout__"), process.stdout)
-    streams |= dict.fromkeys(("stderr", "__stderr__"), process.stderr)
-    own = {"argv": process.argv, "path": [process.directory], "stdin": _Terminal()}
-    settings = dict.fromkeys(("setswitchinterval", "setrecursionlimit"), _ignore)
-    return changed(sys, streams | own | settings)
+    own: dict[str, object] = {
+        "argv": process.argv,
+        "path": [process.directory],
+        "setswitchinterval": _ignore,
+        "setrecursionlimit": _set_recursion_limit,
+    }
+    for name, terminal in zip(streams.NAMES, process.terminals, strict=True):
+        own |= dict.fromkeys((name, f"__{name}__"), terminal.as_text())
+    return changed(sys, own)
+
+
+def _set_recursion_limit(limit: int) -> None:
+    """Raise it until the end of the run. A lower one would stop our own code, on the same stack."""
+    sys.setrecursionlimit(max(limit, sys.getrecursionlimit()))
+
+
+def open_file(file: Any, mode: str = "r", *arguments: Any, **options: Any) -> Any:
+    """The built-in `open`, with which programs also give a standard stream other settings."""
+    if terminal := _terminal_at(file):
+        return terminal if "b" in mode else terminal.as_text()
+    return open(file, mode, *arguments, **options)  # noqa: SIM115
+
+
+def _terminal_at(descriptor: object) -> streams.Terminal | None:
+    terminals = running().process.terminals
+    is_standard = isinstance(descriptor, int) and 0 <= descriptor < len(terminals)
+    return terminals[descriptor] if is_standard else None  # type: ignore[call-overload]
+
+
+def io_module() -> ModuleType:
+    return changed(io, {"open": open_file})
 
 
 def os_module(process: Process) -> ModuleType:
@@ -57,6 +79,10 @@ def os_module(process: Process) -> ModuleType:
         "_exit": _exit,
         "abort": _exit,
         "open": _open,
+        "fdopen": open_file,
+        "read": _read,
+        "write": _write,
+        "dup2": refused("os.dup2"),
         "fsync": _fsync,
         "fdatasync": _fsync,
         "sync": _sync_all,
@@ -75,6 +101,16 @@ def _open(*arguments: Any, **options: Any) -> int:
     descriptor = os.open(*arguments, **options)
     running().process.around.descriptors.add(descriptor)
     return descriptor
+
+
+def _read(descriptor: int, size: int) -> bytes:
+    terminal = _terminal_at(descriptor)
+    return terminal.read(size) if terminal else os.read(descriptor, size)
+
+
+def _write(descriptor: int, data: bytes) -> int:
+    terminal = _terminal_at(descriptor)
+    return terminal.write(data) if terminal else os.write(descriptor, data)
 
 
 def _fsync(file: Any) -> None:

@@ -208,6 +208,7 @@ _NAMES = {
     "enumerate": _all_threads,
     "active_count": lambda: len(_all_threads()),
     "activeCount": lambda: len(_all_threads()),
+    "stack_size": lambda size=0: 0,
     "get_ident": lambda: _current_thread().ident,
     "get_native_id": lambda: _current_thread().ident,
 }

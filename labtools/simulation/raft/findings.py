@@ -1,6 +1,5 @@
 """What a run can find: a broken rule, an exception, or a server that ends. See also hangs.py."""
 
-import io
 import os
 import re
 from dataclasses import dataclass, field
@@ -66,8 +65,6 @@ def unsupported_cause(error: BaseException, program: Program) -> str:
         return f"{where} waits for another connection of sqlite3, which it does in real time"
     if _lacks_descriptors():
         return f"{where} opens a file, and the servers together have too many open"
-    if isinstance(error, io.UnsupportedOperation) and "fileno" in str(error):
-        return f"{where} uses the descriptor of a standard stream"
     if isinstance(error, AttributeError) and error.name and is_missing(error.obj, error.name):
         return f"{where} uses {type(error.obj).__name__}.{error.name}"
     return ""

@@ -222,6 +222,8 @@ class Run(Observer, Router):
     def route(self, network: Network, packet: Packet) -> None:
         try:
             self._route(network, packet)
+        except RecursionError:  # The program has used the stack up, and gRPC would raise this too.
+            raise
         except Exception as error:  # It is ours, so the program must not get it, or the blame.
             self.own_error = error
             self.scheduler.stop()
