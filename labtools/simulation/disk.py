@@ -7,7 +7,8 @@ was still in the program's buffers. A power cut also takes away what was not syn
 - Files have the names that they had at the last `fsync` of anything. POSIX promises less, but file
   systems with a journal do this.
 
-Only files that were written from Python lose anything: a library in C is not seen to sync.
+Only files that were written from Python lose anything: a library in C is not seen to sync. Files
+outside the data directory are followed too, since a program may move one into it.
 """
 
 import contextlib
@@ -38,7 +39,7 @@ class Disk:
         if flags & _SYNCS_EACH_WRITE:
             self.exempt(path)
         self._follow(path)
-        if path.startswith(self._prefix) and path not in self._exempt and not os.path.isdir(path):
+        if path not in self._exempt and not os.path.isdir(path):
             self._names.setdefault(path, _File(b""))
 
     def remove(self, path: str) -> None:
@@ -46,14 +47,31 @@ class Disk:
         self._names.pop(path, None)
 
     def rename(self, old: str, new: str) -> None:
-        if not os.path.exists(old) or old == new:
-            return
+        if os.path.isdir(old):
+            self._rename_folder(old, new)
+        elif old != new:
+            self.link(old, new)
+            self._names.pop(old, None)
+
+    def link(self, old: str, new: str) -> None:
+        """Give a file a further name. Its content is as durable as before."""
         self._follow(old)
         self._follow(new)
-        if old in self._names and new.startswith(self._prefix):
-            self._names[new] = self._names.pop(old)
-        else:  # a folder, or a file from elsewhere
-            self.sync_all()
+        if old in self._exempt:
+            self.exempt(new)
+        elif old in self._names and new not in self._exempt:
+            self._names[new] = self._names[old]
+
+    def _rename_folder(self, old: str, new: str) -> None:
+        """A power cut undoes nothing to a folder, so the new names of its files last too."""
+
+        def moved(path: str) -> str:
+            is_inside = path.startswith(f"{old}{os.sep}")
+            return new + path.removeprefix(old) if is_inside else path
+
+        self._exempt = set(map(moved, self._exempt))
+        self._names = {moved(path): file for path, file in self._names.items()}
+        self._synced_names = dict(self._names)
 
     def exempt(self, path: str) -> None:
         """Never take anything from this file."""
@@ -90,14 +108,14 @@ class Disk:
         damaged = []
         for path in sorted({*self._names, *lasting}):
             name = path.removeprefix(self._prefix)
-            if _put_back(copy / name, lasting.get(path)):
+            if name != path and _put_back(copy / name, lasting.get(path)):
                 damaged.append(name)
         return damaged
 
     def _follow(self, path: str) -> None:
         """Begin to follow a file that is there. What it has so far counts as synced."""
         is_new = path not in self._names and path not in self._exempt
-        if is_new and path.startswith(self._prefix) and os.path.isfile(path):
+        if is_new and os.path.isfile(path):
             self._names[path] = _File(Path(path).read_bytes())
             self._synced_names.setdefault(path, self._names[path])
 

@@ -5,7 +5,7 @@ import sys
 import zlib
 from collections import Counter
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -17,7 +17,7 @@ from labtools.simulation.disk import Descriptors, Disk
 from labtools.simulation.network import Network
 from labtools.simulation.program import Place, Program
 from labtools.simulation.replacing import replaced
-from labtools.simulation.scheduler import Killed, Scheduler, Task, running
+from labtools.simulation.scheduler import Killed, Scheduler, Task, running, running_or_none
 from labtools.simulation.statements import Statement
 from labtools.simulation.streams import NAMES, Terminal
 
@@ -125,9 +125,9 @@ class Process:
         """The running thread is about to start another, or to give a job to a pool."""
         allowed = _MOST_THREADS * (2 + self.now)
         if len(self.tasks) >= _MOST_THREADS:
-            self.refuse(f"starts a flood of threads: {_MOST_THREADS} are alive at once")
+            self.end_run(f"starts a flood of threads: {_MOST_THREADS} are alive at once")
         elif self.next_number("start") > allowed:
-            self.refuse(f"starts a flood of threads: more than {_MOST_THREADS} in a second")
+            self.end_run(f"starts a flood of threads: more than {_MOST_THREADS} in a second")
 
     def spawn(self, name: str, function: Callable[[], object]) -> Task:
         task = Task(self.around.scheduler, self, name, function)
@@ -176,7 +176,11 @@ class Process:
             task.wake()
 
     def refuse(self, action: str) -> NoReturn:
-        """End the run, because the running thread does what cannot be simulated."""
+        """End the run, because the running thread does what is not supported."""
+        self.end_run(f"{action}. Without that line, the rest can be simulated.")
+
+    def end_run(self, action: str) -> NoReturn:
+        """End the run without a verdict, and name the line at which the running thread is."""
         stack = self.program.stack(sys._getframe())
         where = stack[-1] if stack else self.program.script
         if not self.is_dead and not self.around.scheduler.is_stopped:
@@ -214,8 +218,8 @@ class Process:
         self._watchers[:] = [count + 1 for count in self._watchers]
 
     def _before_statement(self, number: int) -> None:
-        task = running()
-        if not self.is_dead and not task.printing:
+        task = running_or_none()  # See `text_of`.
+        if task and not self.is_dead and not task.printing:
             self.around.observer.statement(task, self.program.statements[number])
         if self.is_dead:
             raise Killed
@@ -223,7 +227,8 @@ class Process:
     def _before_round(self, weight: float) -> None:
         if self.is_dead:
             raise Killed
-        task = running()
+        if not (task := running_or_none()):
+            return
         before = task.busy
         task.busy += weight
         is_due = task.busy // _ROUNDS_AT_ONCE > before // _ROUNDS_AT_ONCE
@@ -231,6 +236,19 @@ class Process:
             # The longer it has gone on, the likelier it only waits, and the coarser it may be.
             spent = self.around.scheduler.now - task.since
             task.hold(min(spent / 2, _LONGEST_TURN))
+
+
+def text_of(error: BaseException) -> str:
+    """Return the text of an exception, or an empty one if it has none.
+
+    That may run the program's own `__str__` or `__repr__`. No fault hits such code, and it can also
+    run outside of any thread, unless it needs one, as for a lock or a clock.
+    """
+    task = running_or_none()
+    unpaused = replaced(task, "printing", task.printing + 1) if task else nullcontext()
+    with unpaused, suppress(Exception):
+        return str(error)
+    return ""
 
 
 class _Printing:

@@ -111,7 +111,7 @@ class World(Surroundings):
         """Take note of a change that a process is about to make."""
         for path in paths:
             if not f"{path}{os.sep}".startswith(f"{self.folder}{os.sep}"):
-                process.refuse(f"changes {path}; only a copy of its folder may be changed")
+                process.refuse(f"changes {path}, which is outside of its folder")
         self.has_changed_folder = True
         if process.disk:
             with self.unguarded():
@@ -127,7 +127,7 @@ def _tell_disk(disk: Disk, event: str, paths: list[str], flags: int) -> None:
         case "os.rename":
             disk.rename(*paths)
         case "os.link":
-            disk.sync_all()
+            disk.link(*paths)
         case "sqlite3.connect":
             disk.exempt(paths[0])
 

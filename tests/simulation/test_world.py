@@ -99,7 +99,7 @@ def test_a_loop_without_end_lets_other_threads_run(output):
     ("line", "action"),
     [
         ("asyncio.run(None)", "uses asyncio.run"),
-        ("socket.socket()", "uses socket.socket"),
+        ("socket.socket().sendall(b'')", "uses socket.sendall"),
         ("subprocess.run('true')", "uses subprocess.run"),
         ("multiprocessing.Process()", "uses multiprocessing.Process"),
         ("concurrent.futures.ProcessPoolExecutor()", "uses concurrent.futures.ProcessPool"),

@@ -7,7 +7,7 @@ from types import TracebackType
 from typing import Any
 
 import grpc
-from grpc import StatusCode
+from grpc import StatusCode, _channel, _utilities  # type: ignore[attr-defined]
 
 from labtools.simulation.modules.overlays import Identified, refused, stands_for
 from labtools.simulation.modules.pools import Pool, call_back
@@ -39,7 +39,7 @@ def size_error(data: bytes, options: dict[str, Any]) -> Outcome | None:
     return None
 
 
-@stands_for(grpc.Channel)
+@stands_for(_channel.Channel)
 class Channel(Identified):
     def __init__(self, target: str, options: Options = None, compression: object = None) -> None:
         self._port = port_of(target)
@@ -86,6 +86,7 @@ class _Stream:
     with_call = __call__
 
 
+@stands_for(_channel._UnaryUnaryMultiCallable)
 class _Method:
     def __init__(
         self,
@@ -135,6 +136,7 @@ class _Method:
         return call
 
 
+@stands_for(_channel._InactiveRpcError, _channel._MultiThreadedRendezvous)
 class Call(grpc.RpcError, grpc.Call, grpc.Future):
     """As in gRPC, one object is the future of a call, its status, and its exception."""
 
@@ -255,6 +257,7 @@ def time_remaining(rpc: Rpc) -> float | None:
     return max(rpc.deadline[0] - running().scheduler.now, 0) if rpc.deadline else None
 
 
+@stands_for(_utilities._ChannelReadyFuture)
 class ReadyFuture(Identified):
     """What `grpc.channel_ready_future` returns."""
 

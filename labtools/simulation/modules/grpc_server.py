@@ -8,13 +8,14 @@ from types import MethodType
 from typing import Any, NamedTuple, NoReturn
 
 import grpc
-from grpc import StatusCode
+from grpc import StatusCode, _server  # type: ignore[attr-defined]
 
 from labtools.simulation.modules.grpc_client import Options, port_of, size_error, time_remaining
 from labtools.simulation.modules.locks import Event
 from labtools.simulation.modules.overlays import Identified, stands_for
 from labtools.simulation.modules.pools import Pool
 from labtools.simulation.network import Outcome, Rpc
+from labtools.simulation.process import text_of
 from labtools.simulation.scheduler import Task, running
 
 _FIRST_FREE_PORT = 40000
@@ -36,7 +37,7 @@ def _metadata(pairs: Iterable[tuple[str, Any]]) -> tuple:
     return tuple(_Metadatum(*pair) for pair in pairs)
 
 
-@stands_for(grpc.Server)
+@stands_for(_server._Server)
 class Server(Identified):
     def __init__(
         self,
@@ -160,7 +161,7 @@ class Server(Identified):
         except (Exception, SystemExit) as error:
             if not context._is_aborted:
                 self.process.around.observer.raised(task, error, is_fatal=False)
-            details = f"Exception calling application: {type(error).__name__}: {error}"
+            details = f"Exception calling application: {type(error).__name__}: {text_of(error)}"
             outcome = context._failure(StatusCode.UNKNOWN, details)
         task.serves = None
         self._answer(rpc, outcome)
@@ -198,7 +199,7 @@ class Server(Identified):
         return None
 
 
-@stands_for(grpc.ServicerContext)
+@stands_for(_server._Context)
 class _Context:
     """The `context` of a handler. It is also what its caller waits for."""
 

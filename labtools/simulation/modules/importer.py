@@ -14,7 +14,15 @@ from typing import Any
 
 import grpc
 
-from labtools.simulation.modules import clocks, grpc_client, libraries, randomness, system, threads
+from labtools.simulation.modules import (
+    clocks,
+    grpc_client,
+    libraries,
+    randomness,
+    sockets,
+    system,
+    threads,
+)
 from labtools.simulation.modules.grpc_server import Server
 from labtools.simulation.modules.overlays import changed, guarded, identity, picked
 from labtools.simulation.process import Process
@@ -107,7 +115,7 @@ class Importer:
             "random": randomness.random_module,
             "sched": lambda: self._shared("sched"),
             "signal": system.signal_module,
-            "socket": system.socket_module,
+            "socket": sockets.socket_module,
             "threading": threads.threading_module,
             "time": clocks.time_module,
             "uuid": randomness.uuid_module,

@@ -1,10 +1,12 @@
 """The locks, conditions and events of `threading`. They serve their waiters in turn."""
 
+import sys
+import threading
 from collections.abc import Callable
 from threading import TIMEOUT_MAX, BrokenBarrierError
 from typing import Any, NoReturn, TypeVar
 
-from labtools.simulation.modules.overlays import Identified
+from labtools.simulation.modules.overlays import Identified, stands_for
 from labtools.simulation.scheduler import Task, Waiters, running
 
 _Result = TypeVar("_Result")
@@ -39,9 +41,6 @@ class _Mutex(Identified):
         task.locks += 1
         return True
 
-    def locked(self) -> bool:
-        return self._owner is not None
-
     def holders(self) -> list[Task]:
         return [self._owner] if self._owner else []
 
@@ -49,6 +48,7 @@ class _Mutex(Identified):
         raise TypeError("cannot pickle a lock")
 
 
+@stands_for(type(threading.Lock()))
 class Lock(_Mutex):
     # Any thread may release it, so if it was taken without `with`, it may be a signal.
     is_certain = False
@@ -72,7 +72,11 @@ class Lock(_Mutex):
 
     __exit__ = release
 
+    def locked(self) -> bool:
+        return self._owner is not None
 
+
+@stands_for(type(threading.RLock()))
 class RLock(_Mutex):
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         if timeout != -1:
@@ -98,7 +102,11 @@ class RLock(_Mutex):
     def _is_owned(self) -> bool:
         return self._owner is running()
 
+    if sys.version_info >= (3, 14):
+        locked = Lock.locked
 
+
+@stands_for(threading.Condition)
 class Condition(Identified):
     def __init__(self, lock: Any = None) -> None:
         self._lock = RLock() if lock is None else lock
@@ -112,8 +120,10 @@ class Condition(Identified):
     def __exit__(self, *exception: object) -> None:
         self._lock.__exit__(*exception)
 
-    def locked(self) -> bool:
-        return self._lock.locked()
+    if sys.version_info >= (3, 14):
+
+        def locked(self) -> bool:
+            return self._lock.locked()
 
     def wait(self, timeout: float | None = None) -> bool:
         self._require_lock("wait")
@@ -157,6 +167,7 @@ class Condition(Identified):
             raise RuntimeError(f"cannot {action} on un-acquired lock")
 
 
+@stands_for(threading.Semaphore)
 class Semaphore(Identified):
     def __init__(self, value: int = 1) -> None:
         if value < 0:
@@ -186,6 +197,7 @@ class Semaphore(Identified):
         self.release()
 
 
+@stands_for(threading.BoundedSemaphore)
 class BoundedSemaphore(Semaphore):
     def __init__(self, value: int = 1) -> None:
         super().__init__(value)
@@ -197,6 +209,7 @@ class BoundedSemaphore(Semaphore):
         super().release(n)
 
 
+@stands_for(threading.Event)
 class Event(Identified):
     def __init__(self) -> None:
         self._flag = False
@@ -227,6 +240,7 @@ class _Round:
         self.over = Event()
 
 
+@stands_for(threading.Barrier)
 class Barrier(Identified):
     def __init__(
         self, parties: int, action: Callable[[], object] | None = None, timeout: float | None = None

@@ -1,5 +1,7 @@
 """Make the modules of a process out of real ones."""
 
+import dis
+import functools
 from collections.abc import Callable, Mapping
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any, TypeVar
@@ -64,37 +66,45 @@ def refused(name: str) -> type:
     return _Refused(name, (), {})
 
 
-def stands_for(real: type) -> Callable[[_Class], _Class]:
-    """Let a class end the run at the use of an attribute that only the real one has.
+def stands_for(*reals: type) -> Callable[[_Class], _Class]:
+    """Let a class end the run at the use of an attribute that only these real ones have.
 
-    An AttributeError would not do, because the program might catch it and go wrong.
+    An AttributeError would not do, because the program might catch it and go wrong. If they lack
+    the name too, the mistake is the program's, and it gets the error that it would really get.
     """
-    code = getattr(real.__init__, "__code__", None)  # type: ignore[misc]
-    assigned = getattr(code, "co_names", ())
-    known = {name for name in (*dir(real), *assigned) if not name.startswith("__")}
-
-    def look_up(thing: object, name: str) -> None:
-        if name in known:
-            running().process.refuse(f"uses {real.__name__}.{name}")
-        raise AttributeError(f"{type(thing).__name__!r} object has no attribute {name!r}")
 
     def decorate(kind: _Class) -> _Class:
+        def look_up(thing: object, name: str) -> None:
+            title = reals[0].__name__ if type(thing) is kind else type(thing).__name__
+            if any(name in _attributes_of(real) for real in reals):
+                running().process.refuse(f"uses {title.lstrip('_')}.{name}")
+            raise AttributeError(f"{title!r} object has no attribute {name!r}")
+
         kind.__getattr__ = look_up  # type: ignore[attr-defined]
         return kind
 
     return decorate
 
 
+@functools.cache
+def _attributes_of(kind: type) -> set[str]:
+    """Return the names that the instances of a class have, except those of Python's protocols."""
+    names = set(dir(kind))
+    for base in kind.__mro__:
+        constructor = vars(base).get("__init__")
+        if isinstance(constructor, FunctionType):
+            steps = dis.get_instructions(constructor)
+            names.update(step.argval for step in steps if step.opname == "STORE_ATTR")
+    return {name for name in names if not name.startswith("__")}
+
+
+def ignore(*arguments: object, **options: object) -> None:
+    """Stand for a function whose effect does not matter to a run."""
+
+
 def picked(real: ModuleType, names: str) -> dict[str, object]:
     """Return those of these names that a module has, with their values."""
     return {name: getattr(real, name) for name in names.split() if hasattr(real, name)}
-
-
-def is_missing(thing: object, name: str) -> bool:
-    """Tell whether an object may lack an attribute only because its class is simulated."""
-    kinds = [kind for kind in type(thing).__mro__ if kind is not Identified]
-    are_ours = [kind.__module__.startswith("labtools.simulation.") for kind in kinds]
-    return are_ours[0] or (any(are_ours) and name.startswith("_"))
 
 
 def identity(thing: object) -> int:

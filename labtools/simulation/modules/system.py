@@ -6,7 +6,6 @@ import multiprocessing
 import os
 import pickle
 import signal
-import socket
 import sys
 from collections.abc import Callable
 from types import ModuleType
@@ -14,7 +13,7 @@ from typing import Any, NoReturn
 
 from labtools.simulation import streams
 from labtools.simulation.modules import locks
-from labtools.simulation.modules.overlays import changed, guarded, picked, refused
+from labtools.simulation.modules.overlays import changed, guarded, ignore, picked, refused
 from labtools.simulation.modules.randomness import urandom
 from labtools.simulation.process import Process
 from labtools.simulation.scheduler import Killed, running
@@ -28,15 +27,11 @@ def wait_for_ever(*arguments: object) -> Any:
     running().wait(None)
 
 
-def _ignore(*arguments: object, **options: object) -> None:
-    pass
-
-
 def sys_module(process: Process) -> ModuleType:
     own: dict[str, object] = {
         "argv": process.argv,
         "path": [process.directory],
-        "setswitchinterval": _ignore,
+        "setswitchinterval": ignore,
         "setrecursionlimit": _set_recursion_limit,
     }
     for name, terminal in zip(streams.NAMES, process.terminals, strict=True):
@@ -75,7 +70,7 @@ def os_module(process: Process) -> ModuleType:
         "getpid": lambda: pid,
         "cpu_count": lambda: _CORES,
         "urandom": urandom,
-        "register_at_fork": _ignore,
+        "register_at_fork": ignore,
         "_exit": _exit,
         "abort": _exit,
         "open": _open,
@@ -139,14 +134,6 @@ def atexit_module() -> ModuleType:
     return changed(atexit, {"register": lambda function, *_, **__: function})
 
 
-def socket_module() -> ModuleType:
-    names = {
-        "gethostname": lambda: "localhost",
-        "gethostbyname": lambda host: "127.0.0.1",
-    }
-    return guarded(socket, picked(socket, "inet_aton inet_ntoa inet_pton") | names)
-
-
 def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:
     """Return the queues and locks of `multiprocessing`, for use among threads."""
     queue = load("queue")
@@ -162,8 +149,8 @@ def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:
         def close(self) -> None:
             self.is_closed = True
 
-        join_thread = _ignore
-        cancel_join_thread = _ignore
+        join_thread = ignore
+        cancel_join_thread = ignore
 
     queues = dict.fromkeys(("Queue", "SimpleQueue", "JoinableQueue"), Queue)
     others = picked(locks, "Condition Event Barrier") | {"cpu_count": lambda: _CORES}

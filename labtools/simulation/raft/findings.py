@@ -9,7 +9,7 @@ import grpc
 
 from labtools.common.words import counted
 from labtools.rules.violations import Requirement, Violation
-from labtools.simulation.modules.overlays import is_missing
+from labtools.simulation.process import text_of
 from labtools.simulation.program import Place, Program
 from labtools.simulation.races import title_of
 from labtools.simulation.raft.calls import Call
@@ -65,8 +65,6 @@ def unsupported_cause(error: BaseException, program: Program) -> str:
         return f"{where} waits for another connection of sqlite3, which it does in real time"
     if _lacks_descriptors():
         return f"{where} opens a file, and the servers together have too many open"
-    if isinstance(error, AttributeError) and error.name and is_missing(error.obj, error.name):
-        return f"{where} uses {type(error.obj).__name__}.{error.name}"
     return ""
 
 
@@ -108,7 +106,7 @@ def name_of(error: BaseException) -> str:
 
 def in_words(error: BaseException) -> str:
     """Return an exception in one line that is the same in every run."""
-    text = re.sub(r" at 0x[0-9a-fA-F]+", "", str(error)).strip().partition("\n")[0]
+    text = re.sub(r" at 0x[0-9a-fA-F]+", "", text_of(error)).strip().partition("\n")[0]
     return f"{name_of(error)}: {text}".removesuffix(": ")
 
 

@@ -38,6 +38,7 @@ class Framer:
         has_news |= bool(blocked) and not self._was_blocked
         self._was_blocked = bool(blocked)
 
+        refusal = run.world.refusal.removesuffix(".")
         timeouts = [] if move else self._timeouts(servers)
         story = timeouts + run.story.sentences() + new_roles
         self._last = Frame(
@@ -61,7 +62,7 @@ class Framer:
             reply=self._controls.reply,
             notes=self._notes(blocked, states),
             findings=run.verdicts.by_rule,
-            end=f"The simulation cannot go on: {run.world.refusal}." if run.world.refusal else "",
+            end=f"The simulation cannot go on: {refusal}." if refusal else "",
         )
         return self._last
 
