@@ -1,12 +1,16 @@
-"""Find threads that can never go on: they wait for each other, or for one that never lets go."""
+"""Find threads that can never go on: they wait for each other, or for one that never lets go.
 
-from collections.abc import Callable, Iterable
+What is said of threads here holds for the tasks of asyncio too.
+"""
 
-from labtools.simulation.process import FREE_ROUNDS
-from labtools.simulation.scheduler import Task
+from collections.abc import Callable, Iterable, Sequence
+
+from labtools.simulation.scheduler import Activity
 
 
-def find(tasks: Iterable[Task], seconds: float, must_end: Callable[[Task], bool]) -> list[Task]:
+def find(
+    tasks: Iterable[Activity], seconds: float, must_end: Callable[[Activity], bool]
+) -> list[Activity]:
     """Return a thread that is stuck, and then each one that the one before it waits for.
 
     The list ends with a thread that it has already, or that has ended, loops, or keeps a lock.
@@ -23,21 +27,21 @@ def find(tasks: Iterable[Task], seconds: float, must_end: Callable[[Task], bool]
     return min(proven, key=len, default=[])
 
 
-def is_looping(task: Task) -> bool:
-    return task.busy > FREE_ROUNDS and not task.is_waiting and not task.is_done
+def _now(task: Activity) -> float:
+    return task.process.around.scheduler.now
 
 
-def _holders(task: Task) -> list[Task]:
+def _holders(task: Activity) -> Sequence[Activity]:
     return task.obstacle.holders() if task.obstacle else []
 
 
-def _is_kept_out(task: Task, seconds: float) -> bool:
-    return task.obstacle is not None and task.scheduler.now - task.obstacle.taken >= seconds
+def _is_kept_out(task: Activity, seconds: float) -> bool:
+    return task.obstacle is not None and _now(task) - task.obstacle.taken >= seconds
 
 
-def _stuck(tasks: Iterable[Task], seconds: float) -> list[Task]:
-    old = [task for task in tasks if task.scheduler.now - task.since >= seconds]
-    stuck = [task for task in old if _holders(task) or is_looping(task)]
+def _stuck(tasks: Iterable[Activity], seconds: float) -> list[Activity]:
+    old = [task for task in tasks if _now(task) - task.since >= seconds]
+    stuck = [task for task in old if _holders(task) or task.is_looping]
     while True:
         known = set(stuck)
         # A thread is not stuck if any of those that it waits for can go on.
@@ -52,13 +56,13 @@ def _stuck(tasks: Iterable[Task], seconds: float) -> list[Task]:
         stuck = still
 
 
-def _chain(first: Task, stuck: set[Task]) -> list[Task]:
+def _chain(first: Activity, stuck: set[Activity]) -> list[Activity]:
     chain = [first]
     while chain[-1] in stuck and chain[-1] not in chain[:-1] and _holders(chain[-1]):
         chain.append(_holders(chain[-1])[0])
     return chain
 
 
-def _is_certain_circle(chain: list[Task]) -> bool:
+def _is_certain_circle(chain: list[Activity]) -> bool:
     is_circle = len(chain) > 1 and chain[0] is chain[-1]
     return is_circle and all(task.obstacle and task.obstacle.is_certain for task in chain)

@@ -1,14 +1,14 @@
 """Calls in flight. A router decides which of their packets are late, lost or repeated."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, NamedTuple, Protocol
 
 from grpc import StatusCode
 
-from labtools.simulation.scheduler import Alarm, Obstacle, Scheduler, Task, Waiters
+from labtools.simulation.scheduler import Activity, Alarm, Obstacle, Scheduler, Waiters
 
 _RECONNECT = 0.1  # s between the tries of a call that waits for its server
 
@@ -51,7 +51,7 @@ class Rpc:
     def wanted(self) -> str:
         return f"the reply to {self.method}, without a deadline"
 
-    def holders(self) -> list[Task]:
+    def holders(self) -> Sequence[Activity]:
         return self.handler.holders() if self.handler else []
 
     def end(self, outcome: Outcome) -> None:

@@ -69,8 +69,9 @@ class Pauses:
         if not (fault := self._faults.draw(probability, PAUSE, occasion)):
             return None
         seconds = round(fault.chance.between(0.2, 1) * self._pausing.longest, 3)
+        paused = "its event loop" if task.loop else "a thread"
         fault.text = (
-            f"{task.process.name} pauses a thread for {seconds * 1000:.0f} ms in"
+            f"{task.process.name} pauses {paused} for {seconds * 1000:.0f} ms in"
             f" {statement.function}, before {statement.file}:{statement.line}"
         )
         pause = Pause(task, statement, fault, seconds)

@@ -17,13 +17,19 @@ from labtools.simulation.disk import Descriptors, Disk
 from labtools.simulation.network import Network
 from labtools.simulation.program import Place, Program
 from labtools.simulation.replacing import replaced
-from labtools.simulation.scheduler import Killed, Scheduler, Task, running, running_or_none
+from labtools.simulation.scheduler import (
+    FREE_ROUNDS,
+    Activity,
+    Killed,
+    Scheduler,
+    Task,
+    running,
+    running_or_none,
+)
 from labtools.simulation.statements import Statement
 from labtools.simulation.streams import NAMES, Terminal
 
-# A loop that never waits would stop the clock. After so many rounds it takes virtual time.
-FREE_ROUNDS = 100
-_ROUNDS_AT_ONCE = 5
+_ROUNDS_AT_ONCE = 5  # of a loop that has used up its free ones
 _LONGEST_TURN = 0.005  # s for those rounds; it is also how often Python switches threads
 _MOST_THREADS = 1000  # at once, and also new ones for each second
 
@@ -37,7 +43,7 @@ class Observer:
     def printed(self, process: "Process", line: str, is_error: bool) -> None:
         """A process has printed a line, to stdout or to stderr."""
 
-    def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
+    def raised(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
         """Nothing has caught an exception. If it is not fatal, gRPC or a Future has taken it."""
 
     def exited(self, process: "Process", place: Place | None) -> None:
@@ -79,6 +85,8 @@ class Process:
         self.order = Random(f"{seed} order")
         self.entropy = Random(f"{seed} entropy")  # in place of the operating system's
         self.tasks: dict[Task, None] = {}  # a set that keeps its order
+        self.async_tasks: list[Activity] = []  # those of asyncio, among them some that have ended
+        self.made_errors: list[object] = []  # that it has put into a Future without raising them
         self._watchers = [0] * len(self.program.statements)  # of each statement
         self.own_modules: dict[str, ModuleType] = {}
         self.directory = str((around.folder / self.program.script).parent)  # its current one
@@ -100,7 +108,7 @@ class Process:
         return {
             "__watched__": self._watchers,
             "__statement__": self._before_statement,
-            "__loop__": self._before_round,
+            "__loop__": self.count_round,
             "__printing__": _Printing(),
         }
 
@@ -133,6 +141,11 @@ class Process:
         task = Task(self.around.scheduler, self, name, function)
         self.tasks[task] = None
         return task
+
+    def activities(self) -> list[Activity]:
+        """Return its threads, and its tasks of asyncio."""
+        self.async_tasks = [task for task in self.async_tasks if not task.is_done]
+        return [*self.tasks] if self.is_dead else [*self.tasks, *self.async_tasks]
 
     def enter(self) -> None:
         # argparse, pickle and dataclasses look there.
@@ -224,7 +237,8 @@ class Process:
         if self.is_dead:
             raise Killed
 
-    def _before_round(self, weight: float) -> None:
+    def count_round(self, weight: float) -> None:
+        """The running thread is about to go round a loop."""
         if self.is_dead:
             raise Killed
         if not (task := running_or_none()):

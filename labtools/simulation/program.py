@@ -85,20 +85,21 @@ class Program:
 
     def stack(self, frame: FrameType | None) -> list[Place]:
         """Return the program's own lines on a stack, the innermost last."""
-        return self._own_places(traceback.walk_stack(frame))[::-1] if frame else []
+        return self.own_places(traceback.walk_stack(frame))[::-1] if frame else []
 
     def trace(self, unwound: TracebackType | None) -> list[Place]:
         """Return the program's own lines in the stack trace of an exception, the innermost last."""
-        return self._own_places(traceback.walk_tb(unwound))
+        return self.own_places(traceback.walk_tb(unwound))
 
     def raises_itself(self, error: BaseException) -> bool:
         """Tell whether an exception comes from a `raise` that the program's author has written."""
-        innermost = self._own_places(deque(traceback.walk_tb(error.__traceback__), maxlen=1))
+        innermost = self.own_places(deque(traceback.walk_tb(error.__traceback__), maxlen=1))
         lines = {(place.file, place.line) for place in innermost}
         raises = (statement for statement in self.statements if statement.is_raise)
         return any((statement.file, statement.line) in lines for statement in raises)
 
-    def _own_places(self, frames: Iterable[tuple[FrameType, int]]) -> list[Place]:
+    def own_places(self, frames: Iterable[tuple[FrameType, int]]) -> list[Place]:
+        """Return the program's own lines among these frames, each with its line number."""
         return [
             Place(self._own[frame.f_code.co_filename], line, frame.f_code.co_name)
             for frame, line in frames

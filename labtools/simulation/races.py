@@ -10,23 +10,12 @@ from typing import NamedTuple
 
 from labtools.simulation.network import Rpc
 from labtools.simulation.pauses import Pause
-from labtools.simulation.program import Program
 from labtools.simulation.scheduler import Task
-from labtools.simulation.statements import Statement
+from labtools.simulation.steps import Step, Table, title_of
 
 _AROUND = 30  # statements of a thread before a pause, among which the race is looked for
 _AFTERMATH = 0.002  # s after a pause, in which the threads that it has held up take their turns
 _SHOWN = 8  # statements
-_INDENT = 24  # of the second thread's column
-
-
-class Step(NamedTuple):
-    """A thread has begun a statement."""
-
-    time: float
-    task: Task
-    serves: Rpc | None  # at that time
-    statement: Statement
 
 
 class Race(NamedTuple):
@@ -37,16 +26,9 @@ class Race(NamedTuple):
     suspicion: int
 
 
-def title_of(task: Task, serves: Rpc | None) -> str:
-    if serves:
-        article = "" if serves.sender.main else "a "
-        return f"{serves.method} from {article}{serves.sender.name}"
-    return "the main thread" if task is task.process.main else task.name
-
-
 def find(
     pauses: list[Pause], steps: list[Step], culprit: str, suspects: Collection[Rpc]
-) -> Race | None:
+) -> Table | None:
     """Return the most suspicious race around these pauses; of equal ones, the last.
 
     Args:
@@ -66,7 +48,7 @@ def find(
         for race in _races_around(pause, steps):
             if is_in_culprit or (race.suspicion and race.first is pause.task):
                 races.append(race)
-    return max(races, key=rank, default=None)
+    return _table(max(races, key=rank)) if races else None
 
 
 def _races_around(pause: Pause, steps: list[Step]) -> Iterator[Race]:
@@ -135,39 +117,14 @@ def _shown(race: Race) -> list[Step]:
     return [step for step in race.steps if step in kept[:_SHOWN]]
 
 
-def files_of(race: Race) -> set[str]:
-    return {step.statement.file for step in _shown(race)}
-
-
-def rows(race: Race, program: Program, width: int) -> list[str]:
-    """Return the statements of the two threads in their order, in a column for each."""
+def _table(race: Race) -> Table:
     pause = race.pause
     steps = _shown(race)
     titles = {step.task is race.first: title_of(step.task, step.serves) for step in race.steps}
-    indent = max(_INDENT, len(titles[True]) + 3)
-    files = files_of(race)
-
-    def row(step: Step) -> str:
-        statement = step.statement
-        margin = "" if step.task is race.first else " " * indent
-        line = f"{statement.file}:{statement.line}" if len(files) > 1 else f"{statement.line:>3}"
-        is_handler = step.serves and step.serves.method == statement.function
-        function = "" if is_handler else f"  (in {statement.function})"
-        room = width - len(f"{margin}{line}  {function}")
-        text = program.text(statement)
-        if len(text) > room:
-            text = f"{text[: max(room - 3, 0)]}..."
-        return f"{margin}{line}  {text}{function}"
-
     if race.first is pause.task:
         split = sum(step.time <= pause.fault.time for step in steps)
         gap = f"(paused for {pause.seconds * 1000:.0f} ms)"
     else:
         split = len(_turns(steps, race.variables)[0]) if steps[0].task is race.first else 0
         gap = "(has to wait)"
-    return [
-        f"{titles[True]:<{indent}}{titles[False]}",
-        *map(row, steps[:split]),
-        gap,
-        *map(row, steps[split:]),
-    ]
+    return Table(race.first, (titles[True], titles[False]), steps[:split], gap, steps[split:])

@@ -6,11 +6,15 @@ time. The clock then jumps to the next event.
 
 import heapq
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
 from greenlet import getcurrent, greenlet
 
+from labtools.simulation.program import Place
+
+# A loop that never waits would stop the clock. After so many rounds it takes virtual time.
+FREE_ROUNDS = 100
 LATENCY = 0.0001  # s that a thread needs at most to wake up; this decides the order of threads
 _SHORTEST_WAIT = 0.001  # s; a real timer may be late too, and polling in microseconds is costly
 _INSTANT = 1e-9  # s; too short to show, but it gives events an order
@@ -37,8 +41,33 @@ class Obstacle(Protocol):
     def taken(self) -> float:
         """The time since which the same thread has been in the way; infinite if it is not known."""
 
-    def holders(self) -> list["Task"]:
-        """Return the threads of which one must go on first; none if that is not known."""
+    def holders(self) -> Sequence["Activity"]:
+        """Return those of which one must go on first; none if that is not known."""
+
+
+class Activity(Protocol):
+    """What runs a program's code, and what a finding names: a thread, or a task of asyncio."""
+
+    noun: str  # "thread" or "task"
+    process: Any  # a Process
+    name: str
+    serves: Any  # the Rpc that it is the handler of
+    last_call: Any  # the last Rpc that it has made
+    obstacle: Obstacle | None  # of a wait without a timeout
+
+    @property
+    def is_done(self) -> bool: ...
+
+    @property
+    def is_looping(self) -> bool:
+        """Whether it has gone round a loop many times without waiting."""
+
+    @property
+    def since(self) -> float:
+        """The time at which it has last begun or ceased to wait."""
+
+    def stack(self) -> list[Place]:
+        """Return the program's lines at which it waits, the innermost last."""
 
 
 class Scheduler:
@@ -140,27 +169,30 @@ class _Carrier(greenlet):
 
 
 class Task:
-    """A simulated thread. It begins in a moment."""
+    """A simulated thread. It begins in a moment. See also `Activity`."""
+
+    noun = "thread"
 
     def __init__(
         self, scheduler: Scheduler, process: Any, name: str, function: Callable[[], object]
     ) -> None:
         self.scheduler = scheduler
-        self.process = process  # a Process
+        self.process = process
         self.name = name
         self.is_done = False
         self.is_daemon = True
         self.joiners = Waiters()
         self.thread: Any = None  # its threading.Thread, once the program has asked for one
-        self.serves: Any = None  # the Rpc that it is the handler of
-        self.last_call: Any = None  # the last Rpc that it has made
+        self.loop: Any = None  # the event loop of asyncio that it runs
+        self.serves: Any = None
+        self.last_call: Any = None
         self.locks = 0  # that it holds
         self.printing = 0  # the statements that only print, and that it is inside of
         self.locals: dict[int, tuple[object, dict[str, Any]]] = {}  # by id: each threading.local
         self.busy = 0.0  # rounds of loops since it last waited
-        self.since = scheduler.now  # when it last began or ceased to wait
+        self.since = scheduler.now
         self.is_waiting = False
-        self.obstacle: Obstacle | None = None  # of a wait without a timeout
+        self.obstacle: Obstacle | None = None
         self._function = function
         # Its latencies are its own, so that waking another thread, as a logger may, changes none.
         self._latency = LATENCY * process.order.random()
@@ -171,9 +203,22 @@ class Task:
         self.wake()
 
     @property
-    def frame(self) -> Any:
-        """The innermost frame of a thread that has begun and is not running."""
-        return self._carrier.gr_frame if self._carrier else None
+    def activity(self) -> Activity:
+        """The task of asyncio that it is running, or else the thread itself."""
+        return (self.loop and self.loop.activity()) or self
+
+    @property
+    def is_looping(self) -> bool:
+        return self.busy > FREE_ROUNDS and not self.is_waiting and not self.is_done
+
+    def stack(self) -> list[Place]:
+        return self.process.program.stack(self._carrier.gr_frame if self._carrier else None)
+
+    def serve(self, rpc: Any) -> None:
+        """Become the handler of a call."""
+        self.serves = rpc
+        self.since = self.scheduler.now
+        self.busy = 0.0
 
     def main(self) -> None:
         error = None
@@ -196,6 +241,8 @@ class Task:
         if scheduler._entered is not self.process:
             scheduler._entered = self.process
             self.process.enter()
+        if self.loop:
+            self.loop.enter()
         if self._carrier is None:
             idle = scheduler._idle
             self._carrier = idle.pop() if idle else _Carrier(parent=scheduler._home)

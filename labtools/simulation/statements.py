@@ -130,6 +130,8 @@ def _at(node: ast.stmt, source: str) -> ast.stmt:
 def _is_print(node: ast.stmt) -> bool:
     if not isinstance(node, ast.Expr) or not isinstance(node.value, ast.Call):
         return False
+    if any(isinstance(part, ast.Await) for part in ast.walk(node)):  # Other tasks run meanwhile.
+        return False
     return bool(_PRINTS.fullmatch(ast.unparse(node.value.func)))
 
 

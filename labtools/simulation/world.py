@@ -82,6 +82,7 @@ class World(Surroundings):
             undo.enter_context(contextlib.redirect_stdout(_SharedOutput("stdout")))
             undo.enter_context(contextlib.redirect_stderr(_SharedOutput("stderr")))
             undo.callback(sys.setrecursionlimit, sys.getrecursionlimit())
+            undo.callback(sys.set_asyncgen_hooks, *sys.get_asyncgen_hooks())
             undo.enter_context(replaced(sys, "argv", sys.argv))
             undo.enter_context(replaced(sys, "dont_write_bytecode", True))
             if gc.isenabled():  # When it calls finalizers depends on earlier runs.

@@ -23,7 +23,7 @@ class Terminal(Observer):
             self.lines.append(line)
 
     def raised(self, task, error, is_fatal):
-        if task is task.process.main:
+        if is_fatal and task is task.process.main:
             self.lines += "".join(traceback.format_exception(error)).splitlines()
 
     def exited(self, process, place):

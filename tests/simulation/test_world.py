@@ -98,12 +98,13 @@ def test_a_loop_without_end_lets_other_threads_run(output):
 @pytest.mark.parametrize(
     ("line", "action"),
     [
-        ("asyncio.run(None)", "uses asyncio.run"),
+        ("asyncio.open_connection()", "uses asyncio.streams.open_connection"),
+        ("asyncio.new_event_loop().add_reader(0, print)", "uses loop.add_reader"),
         ("socket.socket().sendall(b'')", "uses socket.sendall"),
         ("subprocess.run('true')", "uses subprocess.run"),
         ("multiprocessing.Process()", "uses multiprocessing.Process"),
         ("concurrent.futures.ProcessPoolExecutor()", "uses concurrent.futures.ProcessPool"),
-        ("grpc.aio.server()", "uses grpc.aio.server"),
+        ("grpc.aio.insecure_channel('a:1').unary_stream('/a/b')()", "uses a streaming RPC"),
         ("grpc.insecure_channel('a:1').stream_stream('/a/b')()", "uses a streaming RPC"),
         ("signal.raise_signal(2)", "uses signal.raise_signal"),
         ("zmq.Context()", "uses zmq.Context"),

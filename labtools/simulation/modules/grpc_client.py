@@ -15,7 +15,7 @@ from labtools.simulation.network import Outcome, Rpc
 from labtools.simulation.scheduler import Killed, running
 
 _LARGEST_MESSAGE = 4 * 1024 * 1024  # bytes, by default
-_POLL = 0.05  # s between two looks at whether a server is there
+POLL = 0.05  # s between two looks at whether a server is there
 
 Options = Sequence[tuple[str, Any]] | None
 
@@ -58,8 +58,8 @@ class Channel(Identified):
     ) -> "_Method":
         return _Method(self, method, request_serializer, response_deserializer)
 
-    def unary_stream(self, method: str, *arguments: object, **options: object) -> "_Stream":
-        return _Stream()
+    def unary_stream(self, method: str, *arguments: object, **options: object) -> "Stream":
+        return Stream()
 
     stream_unary = unary_stream
     stream_stream = unary_stream
@@ -78,7 +78,9 @@ class Channel(Identified):
         self.close()
 
 
-class _Stream:
+class Stream:
+    """A streaming RPC. A stub may have one, as long as it is not called."""
+
     def __call__(self, *arguments: object, **options: object) -> None:
         running().process.refuse("uses a streaming RPC")
 
@@ -131,7 +133,7 @@ class _Method:
         if self._channel._is_closed:
             raise ValueError("Cannot invoke RPC on closed channel!")
         self._channel._in_flight[call] = None
-        task.last_call = rpc
+        task.activity.last_call = rpc
         task.process.around.network.send(rpc)
         return call
 
@@ -286,8 +288,8 @@ class ReadyFuture(Identified):
         while not self.done():
             if left <= 0:
                 raise grpc.FutureTimeoutError()
-            task.wait(min(left, _POLL))
-            left -= _POLL
+            task.wait(min(left, POLL))
+            left -= POLL
         if self._is_cancelled:
             raise grpc.FutureCancelledError()
 

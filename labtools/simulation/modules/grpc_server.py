@@ -1,40 +1,20 @@
 """gRPC's server, for unary calls."""
 
-import itertools
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from types import MethodType
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NoReturn
 
-import grpc
 from grpc import StatusCode, _server  # type: ignore[attr-defined]
 
-from labtools.simulation.modules.grpc_client import Options, port_of, size_error, time_remaining
+from labtools.simulation.modules.grpc_client import Options, time_remaining
+from labtools.simulation.modules.grpc_listener import PEER, Listener, as_metadata, details_of
 from labtools.simulation.modules.locks import Event
 from labtools.simulation.modules.overlays import Identified, stands_for
 from labtools.simulation.modules.pools import Pool
 from labtools.simulation.network import Outcome, Rpc
 from labtools.simulation.process import text_of
 from labtools.simulation.scheduler import Task, running
-
-_FIRST_FREE_PORT = 40000
-
-
-class _Metadatum(NamedTuple):
-    key: str
-    value: Any
-
-
-class _Details(NamedTuple):
-    """What an interceptor is told of a call."""
-
-    method: str
-    invocation_metadata: tuple
-
-
-def _metadata(pairs: Iterable[tuple[str, Any]]) -> tuple:
-    return tuple(_Metadatum(*pair) for pair in pairs)
 
 
 @stands_for(_server._Server)
@@ -49,132 +29,75 @@ class Server(Identified):
         compression: object = None,
         xds: bool = False,
     ) -> None:
-        self.process = running().process
+        self._process = running().process
         if not hasattr(thread_pool, "simulated_pool"):
-            self.process.refuse("gives gRPC a pool that is no ThreadPoolExecutor")
-        self._network = self.process.around.network
+            self._process.refuse("gives gRPC a pool that is no ThreadPoolExecutor")
         self._pool: Pool = thread_pool.simulated_pool
-        self._handlers = list(handlers or ())
         self._interceptors = list(interceptors or ())
-        self._options = dict(options or ())
-        self._most_calls = maximum_concurrent_rpcs
-        self._ports: list[int] = []
-        self._calls: dict[Rpc, _Context] = {}
         self._is_started = False
-        self._is_stopping = False
         self._stopped = Event()
+        self._listener = Listener(
+            handlers, options, maximum_concurrent_rpcs, self._begin, self._stopped.set
+        )
 
     # What the program calls
 
     def add_generic_rpc_handlers(self, generic_rpc_handlers: Iterable[Any]) -> None:
-        self._handlers += generic_rpc_handlers
+        self._listener.add_handlers(generic_rpc_handlers)
 
     def add_registered_method_handlers(self, service: str, handlers: Mapping[str, Any]) -> None:
-        self._handlers.append(grpc.method_handlers_generic_handler(service, dict(handlers)))
+        self._listener.add_service(service, handlers)
 
     def add_insecure_port(self, address: str) -> int:
-        port = port_of(address)
-        if port == 0:
-            ports = itertools.count(_FIRST_FREE_PORT)
-            port = next(port for port in ports if port not in self._network.owners)
-        is_taken = port in self._network.listeners and not self._options.get("grpc.so_reuseport", 1)
-        if is_taken or not 0 < port < 65536:
-            raise RuntimeError(f"Failed to bind to address {address}")
-        self._network.owners[port] = self.process.name
-        self._ports.append(port)
-        return port
+        return self._listener.add_port(address)
 
     def start(self) -> None:
         if self._is_started:
             raise ValueError("Cannot start already-started server!")
         self._is_started = True
-        self._network.listen(self, self._ports)
+        self._listener.start()
 
     def stop(self, grace: float | None) -> Event:
-        self._is_stopping = True
-        if grace is None or not self._calls:
-            self.break_off()
-        else:
-            self.process.around.scheduler.after(grace, self.break_off, self.process)
+        self._listener.stop(grace)
         return self._stopped
 
     def wait_for_termination(self, timeout: float | None = None) -> bool:
         return not self._stopped.wait(timeout)
 
-    # What the network calls
+    # A call
 
-    def accept(self, rpc: Rpc) -> None:
-        refusal = size_error(rpc.data, self._options)
-        if self._is_stopping:
-            refusal = Outcome(StatusCode.UNAVAILABLE, "failed to connect to all addresses")
-        elif self._most_calls is not None and len(self._calls) >= self._most_calls:
-            refusal = Outcome(StatusCode.RESOURCE_EXHAUSTED, "Concurrent RPC limit exceeded!")
-        if refusal:
-            self._network.answer(rpc, refusal)
-            return
-        context = _Context(rpc, self._pool, self._calls)
-        self._calls[rpc] = context
-        rpc.handler = context
+    def _begin(self, rpc: Rpc) -> "_Context":
+        context = _Context(rpc, self._pool, self._listener.calls)
         self._pool.add(partial(self._serve, rpc, context))
-
-    def break_off(self) -> None:
-        for port in self._ports:
-            if self._network.listeners.get(port) is self:
-                del self._network.listeners[port]
-        for rpc in list(self._calls):
-            self._answer(rpc, Outcome(StatusCode.UNAVAILABLE, "Socket closed"))
-        self._stopped.set()
-
-    def _answer(self, rpc: Rpc, outcome: Outcome) -> None:
-        if not (context := self._calls.pop(rpc, None)):
-            return
-        self._network.answer(rpc, outcome)
-        context._call_back()
-        if self._is_stopping and not self._calls:
-            self.break_off()
-
-    def servicer_of(self, path: str) -> object:
-        """Return the object whose method handles an RPC, if there is one."""
-        details = _Details(path, ())
-        for generic in self._handlers:
-            if self.process.defines(type(generic)):
-                continue
-            if handler := generic.service(details):
-                is_method = type(handler.unary_unary) is MethodType
-                return handler.unary_unary.__self__ if is_method else None
-        return None
-
-    # In a thread of the pool
+        return context
 
     def _serve(self, rpc: Rpc, context: "_Context") -> None:
         task = running()
         # gRPC leaves out a call whose sender has given up while it waited for a thread.
-        if rpc not in self._calls or (rpc.outcome and not context._was_in_time):
-            self._answer(rpc, Outcome(StatusCode.CANCELLED, "CANCELLED"))
+        if rpc not in self._listener.calls or (rpc.outcome and not context._was_in_time):
+            self._listener.answer(rpc, Outcome(StatusCode.CANCELLED, "CANCELLED"))
             return
-        task.serves = rpc
-        task.since = task.scheduler.now
-        task.busy = 0.0
+        task.serve(rpc)
         context._task = task
         try:
             outcome = self._handle(rpc, context)
         except (Exception, SystemExit) as error:
             if not context._is_aborted:
-                self.process.around.observer.raised(task, error, is_fatal=False)
+                self._process.around.observer.raised(task, error, is_fatal=False)
             details = f"Exception calling application: {type(error).__name__}: {text_of(error)}"
             outcome = context._failure(StatusCode.UNKNOWN, details)
         task.serves = None
-        self._answer(rpc, outcome)
+        self._listener.answer(rpc, outcome)
 
     def _handle(self, rpc: Rpc, context: "_Context") -> Outcome:
-        find: Callable[[Any], Any] = self._find_handler
+        find: Callable[[Any], Any] = self._listener.find_handler
         for interceptor in reversed(self._interceptors):
             find = partial(interceptor.intercept_service, find)
-        handler = find(_Details(rpc.path, context.invocation_metadata()))
+        handler = find(details_of(rpc))
         if handler is None:
             return Outcome(StatusCode.UNIMPLEMENTED, "Method not found!")
         if not handler.unary_unary:
-            self.process.refuse(f"has the streaming RPC {rpc.method}")
+            self._process.refuse(f"has the streaming RPC {rpc.method}")
         deserialize = handler.request_deserializer
         try:
             request = deserialize(rpc.data) if deserialize else rpc.data
@@ -191,12 +114,6 @@ class Server(Identified):
         if context._code in (None, StatusCode.OK):
             return Outcome(StatusCode.OK, "", data, context._initial, context._trailing)
         return context._failure(StatusCode.UNKNOWN, "")
-
-    def _find_handler(self, details: Any) -> Any:
-        for generic in self._handlers:
-            if handler := generic.service(details):
-                return handler
-        return None
 
 
 @stands_for(_server._Context)
@@ -229,7 +146,7 @@ class _Context:
         details = details if self._details is None else self._details
         return Outcome(code, details, b"", self._initial, self._trailing)
 
-    def _call_back(self) -> None:
+    def _end(self) -> None:
         """Tell the handler that the call is over, by its reply or because its sender has gone."""
         while self._callbacks:
             pool = Pool(self._pool.process, 1, "gRPC callbacks")
@@ -272,20 +189,20 @@ class _Context:
     def add_callback(self, callback: Callable[[], object]) -> bool:
         if self.is_active():
             self._callbacks.append(callback)
-            self._rpc.on_end.append(self._call_back)
+            self._rpc.on_end.append(self._end)
         return self.is_active()
 
     def peer(self) -> str:
-        return f"ipv4:127.0.0.1:{_FIRST_FREE_PORT}"
+        return PEER
 
     def invocation_metadata(self) -> tuple:
-        return _metadata(self._rpc.metadata)
+        return as_metadata(self._rpc.metadata)
 
     def send_initial_metadata(self, initial_metadata: Iterable[tuple[str, Any]]) -> None:
-        self._initial = _metadata(initial_metadata)
+        self._initial = as_metadata(initial_metadata)
 
     def set_trailing_metadata(self, trailing_metadata: Iterable[tuple[str, Any]]) -> None:
-        self._trailing = _metadata(trailing_metadata)
+        self._trailing = as_metadata(trailing_metadata)
 
     def trailing_metadata(self) -> tuple:
         return self._trailing

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, NoReturn
 
 import grpc
 
@@ -23,6 +23,7 @@ from labtools.simulation.modules import (
     system,
     threads,
 )
+from labtools.simulation.modules.aio import package as aio
 from labtools.simulation.modules.grpc_server import Server
 from labtools.simulation.modules.overlays import changed, guarded, identity, picked
 from labtools.simulation.process import Process
@@ -30,7 +31,7 @@ from labtools.simulation.scheduler import Task, Waiters, running
 
 # Modules of the standard library whose own source runs in each process, on the simulated ones.
 _RUN_AGAIN = {"logging", "logging.config", "logging.handlers", "secrets", "tempfile", "timeit"}
-# Whatever a program calls in these would wait in real time, or reach outside.
+# Whatever else a program calls in these would wait in real time, or reach outside.
 _REFUSED = {
     *("asyncio", "concurrent", "ctypes", "fcntl", "mmap", "msvcrt"),
     *("multiprocessing", "nt", "posix", "runpy", "select", "selectors", "subprocess"),
@@ -97,6 +98,7 @@ class Importer:
         self._builtins |= process.hooks()
         self._simulated: dict[str, Callable[[], ModuleType]] = {
             "_thread": threads.low_level_module,
+            "_asyncio": _without_accelerator,
             "atexit": system.atexit_module,
             "concurrent": lambda: guarded(concurrent, {"futures": self._futures()}),
             "concurrent.futures": self._futures,
@@ -104,6 +106,8 @@ class Importer:
             "concurrent.futures.thread": self._futures,
             "datetime": clocks.datetime_module,
             "grpc": _grpc_module,
+            "grpc.aio": aio.grpc_module,
+            "grpc.experimental.aio": aio.grpc_module,
             "grpc._channel": _grpc_errors,
             "grpc._utilities": lambda: self._real("grpc._utilities"),  # for generated code
             "importlib": self._importlib_module,
@@ -175,13 +179,16 @@ class Importer:
             return self._run_own(name, file)
         if name in self._simulated:
             return self._simulated[name]()
-        if name in _RUN_AGAIN:
-            return self._run_again(name)
+        if name in _RUN_AGAIN or name in aio.RUN_AGAIN:
+            return self._run_again(name, parent)
+        if name in aio.OF_THE_PLATFORM:
+            return aio.platform_module(self._real(name), self.load)
         if top in self._process.own_modules:
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
         is_known = top in sys.stdlib_module_names or top in _HARMLESS_PACKAGES
         real = self._real(name)
-        return real if is_known and top not in _REFUSED else guarded(real, {})
+        is_harmless = (is_known and top not in _REFUSED) or name in aio.HARMLESS
+        return real if is_harmless else guarded(real, {})
 
     # The program's own modules
 
@@ -231,11 +238,14 @@ class Importer:
         with self._process.around.unguarded():
             return importlib.import_module(name)
 
-    def _run_again(self, name: str) -> ModuleType:
+    def _run_again(self, name: str, parent: ModuleType | None) -> ModuleType:
         real = self._real(name)
         module = self._new_module(name, Path(str(real.__file__)))
         self._loaded[name] = module
+        if parent:  # Otherwise a circular import would get the real module from `sys.modules`.
+            setattr(parent, name.rpartition(".")[2], module)
         exec(libraries.code_of(name), vars(module))
+        aio.complete(module)
         return module
 
     def _shared(self, name: str) -> ModuleType:
@@ -262,10 +272,16 @@ def _has(package: ModuleType, name: str) -> bool:
     return name in names or ("__getattr__" in names and hasattr(package, name))
 
 
+def _without_accelerator() -> NoReturn:
+    """Let asyncio use its Python source. Its part in C knows only the one real thread."""
+    raise ModuleNotFoundError("No module named '_asyncio'", name="_asyncio")
+
+
 def _grpc_module() -> ModuleType:
     simulated = {
         "Channel": grpc_client.Channel,
         "Server": Server,
+        "aio": aio.grpc_module(),
         "channel_ready_future": grpc_client.ReadyFuture,
         "insecure_channel": grpc_client.Channel,
         "server": Server,

@@ -13,7 +13,7 @@ from typing import Any
 
 from labtools.simulation.modules.clocks import time_module
 from labtools.simulation.modules.overlays import Identified, guarded, identity, picked
-from labtools.simulation.modules.pools import executor_class
+from labtools.simulation.modules.pools import future_classes
 from labtools.simulation.modules.threads import threading_module
 
 
@@ -43,7 +43,7 @@ def futures_names() -> dict[str, object]:
     """Return what `concurrent.futures` offers. Its real pool needs private parts of `threading`."""
     base = shared(concurrent.futures.Future.__module__)
     names = picked(base, " ".join(concurrent.futures.__all__))
-    return names | {"ThreadPoolExecutor": executor_class(base), "_base": base}
+    return names | future_classes(base) | {"_base": base}
 
 
 def futures_module() -> ModuleType:

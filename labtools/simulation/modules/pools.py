@@ -1,6 +1,7 @@
 """Pools of threads: `ThreadPoolExecutor`, and those for the handlers and callbacks of gRPC."""
 
 import math
+import sys
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +10,7 @@ from typing import Any
 
 from labtools.simulation.modules.overlays import stands_for
 from labtools.simulation.process import Process
-from labtools.simulation.scheduler import Killed, Task, Waiters, running
+from labtools.simulation.scheduler import Activity, Killed, Task, Waiters, running
 
 _DEFAULT_WORKERS = 12  # as on a machine with eight cores
 _RETRIEVAL_TIMEOUT = 1.0  # s after which an exception in a Future counts as never retrieved
@@ -73,19 +74,37 @@ class Pool:
                 self._drained.wake_all()
 
 
-class _Future:
-    """Goes before the library's class `Future`, to learn of exceptions that are never retrieved."""
+class WatchedFuture:
+    """Goes before a library's class `Future`, to learn of exceptions that are never retrieved."""
 
-    is_seen = False
+    _is_seen = False
 
-    def result(self, timeout: float | None = None) -> Any:
-        self.exception(timeout)
+    def result(self, *arguments: Any, **options: Any) -> Any:
+        self.exception(*arguments, **options)
         return super().result()  # type: ignore[misc]
 
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        error = super().exception(timeout)  # type: ignore[misc]
-        self.is_seen = True
+    def exception(self, *arguments: Any, **options: Any) -> BaseException | None:
+        error = super().exception(*arguments, **options)  # type: ignore[misc]
+        self._is_seen = True
         return error
+
+    def set_exception(self, exception: BaseException) -> None:
+        thread = running()
+        is_caught = thread.process.program.owns(sys._getframe(1))
+        if not isinstance(exception, BaseException) or not exception.__traceback__:
+            thread.process.made_errors.append(exception)
+        elif not is_caught and not isinstance(exception, SystemExit):
+            report = partial(self._report, thread.activity, exception)
+            thread.scheduler.after(_RETRIEVAL_TIMEOUT, report)
+        super().set_exception(exception)  # type: ignore[misc]
+
+    def _report(self, raiser: Activity, error: BaseException) -> None:
+        if not self._is_seen:
+            raiser.process.around.observer.raised(raiser, error, is_fatal=False)
+
+
+class _Future(WatchedFuture):
+    """Goes before the class `Future` of `concurrent.futures`."""
 
     def add_done_callback(self, fn: Callable[[Any], object]) -> None:
         super().add_done_callback(partial(call_back, fn))  # type: ignore[misc]
@@ -133,10 +152,11 @@ class _Executor:
             self.simulated_pool.drain()
 
 
-def executor_class(futures: Any) -> type:
-    """Return `ThreadPoolExecutor`, for a module whose `Future` waits in virtual time."""
-    members = {"future_class": type("Future", (_Future, futures.Future), {})}
-    return type("ThreadPoolExecutor", (_Executor, futures.Executor), members)
+def future_classes(futures: Any) -> dict[str, type]:
+    """Return `Future` and `ThreadPoolExecutor`, for a module that waits in virtual time."""
+    future = type("Future", (_Future, futures.Future), {})
+    executor = type("ThreadPoolExecutor", (_Executor, futures.Executor), {"future_class": future})
+    return {"Future": future, "ThreadPoolExecutor": executor}
 
 
 def call_back(callback: Callable[..., object], *arguments: object) -> None:
@@ -144,8 +164,8 @@ def call_back(callback: Callable[..., object], *arguments: object) -> None:
     try:
         callback(*arguments)
     except Exception as error:
-        task = running()
-        task.process.around.observer.raised(task, error, is_fatal=False)
+        raiser = running().activity
+        raiser.process.around.observer.raised(raiser, error, is_fatal=False)
 
 
 class _Job:
@@ -161,12 +181,6 @@ class _Job:
         except Killed:
             raise
         except BaseException as error:
-            task = running()
-            task.scheduler.after(_RETRIEVAL_TIMEOUT, partial(self._report, task, error))
             self.future.set_exception(error)
         else:
             self.future.set_result(result)
-
-    def _report(self, task: Task, error: BaseException) -> None:
-        if not self.future.is_seen and not isinstance(error, SystemExit):
-            task.process.around.observer.raised(task, error, is_fatal=False)

@@ -2,6 +2,8 @@
 
 import os
 import re
+import sys
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import cast
 
@@ -11,12 +13,12 @@ from labtools.common.words import counted
 from labtools.rules.violations import Requirement, Violation
 from labtools.simulation.process import text_of
 from labtools.simulation.program import Place, Program
-from labtools.simulation.races import title_of
 from labtools.simulation.raft.calls import Call
-from labtools.simulation.scheduler import Task
+from labtools.simulation.scheduler import Activity
+from labtools.simulation.steps import title_of
 
 _CALL_FAILURES = grpc.RpcError, grpc.FutureTimeoutError, grpc.FutureCancelledError
-_GIVING_UP = "TimeoutError", "CancelledError"  # by name, since several modules have their own
+_GIVING_UP = "AbortError", "CancelledError", "TimeoutError"  # by name, as modules have their own
 _FRAMES = 4  # the innermost ones of a stack trace
 
 
@@ -50,11 +52,21 @@ def of_violation(violation: Violation) -> Finding:
     )
 
 
-def is_harmless(task: Task, error: BaseException, is_fatal: bool, program: Program) -> bool:
+def ungrouped(error: BaseException) -> Iterator[BaseException]:
+    """Yield an exception, or those in it if it is a group, as from a TaskGroup."""
+    if sys.version_info >= (3, 11) and isinstance(error, BaseExceptionGroup):  # noqa: F821
+        for inner in error.exceptions:
+            yield from ungrouped(inner)
+    else:
+        yield error
+
+
+def is_harmless(task: Activity, error: BaseException, is_fatal: bool, program: Program) -> bool:
     """Tell whether an exception that nothing has caught is only an untidy way to give up a call."""
     if isinstance(error, _CALL_FAILURES) or type(error).__name__ in _GIVING_UP:
-        return task is not task.process.main
-    return not is_fatal and program.raises_itself(error) and not isinstance(error, AssertionError)
+        return not is_fatal or task is not task.process.main
+    is_own = program.raises_itself(error) or error in task.process.made_errors
+    return is_own and not is_fatal and not isinstance(error, AssertionError)
 
 
 def unsupported_cause(error: BaseException, program: Program) -> str:
@@ -76,7 +88,9 @@ def _lacks_descriptors() -> bool:
     return False
 
 
-def of_exception(task: Task, error: BaseException, program: Program, calls: list[Call]) -> Finding:
+def of_exception(
+    task: Activity, error: BaseException, program: Program, calls: list[Call]
+) -> Finding:
     trace = program.trace(error.__traceback__)
     where = f" in {trace[-1].function}" if trace else ""
     lane = task.process.name
@@ -86,7 +100,7 @@ def of_exception(task: Task, error: BaseException, program: Program, calls: list
         seen=in_words(error),
         calls=calls,
         lane=lane,
-        time=task.scheduler.now,
+        time=task.process.around.scheduler.now,
         event=f"{lane} raises {name_of(error)} in {title_of(task, task.serves)}",
         details=_short_trace(trace, program) if trace else [],
     )

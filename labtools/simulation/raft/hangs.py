@@ -2,20 +2,28 @@
 
 from collections import Counter
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from labtools.common.words import counted
 from labtools.rules.task import APPEND, VOTE
-from labtools.simulation import deadlocks
 from labtools.simulation.program import Place, Program
-from labtools.simulation.races import title_of
 from labtools.simulation.raft.calls import Call
 from labtools.simulation.raft.findings import Finding, lines
-from labtools.simulation.scheduler import Task
+from labtools.simulation.scheduler import Activity
+from labtools.simulation.steps import title_of
 
 _PILE_UP = 6  # threads at one place; each of five servers may well have one there
 
 
-def of_deadlock(chain: list[Task], program: Program) -> Finding:
+class Ending(NamedTuple):
+    """A harmless exception that has ended a thread or a task."""
+
+    name: str
+    noun: str
+    place: Place
+
+
+def of_deadlock(chain: list[Activity], program: Program) -> Finding:
     """Explain a result of `deadlocks.find`."""
     last = chain[-1]
     is_circle = last in chain[:-1]
@@ -26,32 +34,39 @@ def of_deadlock(chain: list[Task], program: Program) -> Finding:
         if details:
             subject = f"That needs {subject}, which"
         details.append(f"{subject[0].upper()}{subject[1:]} {_state_of(task)}")
-        details += lines(program.stack(task.frame)[-2:], program)
+        details += lines(task.stack()[-2:], program)
     rule = "No deadlock"
     if is_circle:
-        seen = "a thread waits for itself" if len(chain) == 2 else "threads wait for each other"
+        seen = f"{last.noun}s wait for each other"
+        if len(chain) == 2:
+            seen = f"a {last.noun} waits for itself"
         details.append(f"That needs {_name_of(last)}, which is waiting, as shown above.")
-    elif last.is_done:
-        seen = "a thread has ended without releasing a lock"
-    elif deadlocks.is_looping(last):
+    elif last.is_looping:
         rule = "Every loop ends"
-        seen = f"a loop in {program.stack(last.frame)[-1].function} does not end"
+        seen = f"a loop in {last.stack()[-1].function} does not end"
+    elif last.is_done:
+        seen = f"a {last.noun} has ended without releasing {_wanted_by(chain[-2])}"
     else:
-        seen = "a thread keeps a lock while it waits"
+        seen = f"a {last.noun} keeps {_wanted_by(chain[-2])} while it waits"
     lane = chain[0].process.name
     return Finding(rule, f"{lane} goes on", seen, event=f"{lane} still hangs", details=details)
 
 
-def _name_of(task: Task) -> str:
+def _name_of(task: Activity) -> str:
     return f"{title_of(task, task.serves)} in {task.process.name}"
 
 
-def _state_of(task: Task) -> str:
+def _wanted_by(task: Activity) -> str:
+    assert task.obstacle
+    return task.obstacle.wanted
+
+
+def _state_of(task: Activity) -> str:
     if task.is_done:
         return "has ended."
     if task.obstacle:
-        return f"waits for {task.obstacle.wanted}:"
-    return "loops:" if deadlocks.is_looping(task) else "waits here:"
+        return f"waits for {task.obstacle.wanted}{':' if task.stack() else '.'}"
+    return "loops:" if task.is_looping else "waits here:"
 
 
 def of_standstill(
@@ -85,22 +100,22 @@ def last_requests(lanes: list[str], calls: list[Call]) -> list[str]:
     return sentences
 
 
-def pile_ups(tasks: Iterable[Task], program: Program) -> list[str]:
-    """Say where many threads have piled up."""
-    states: Counter[tuple[str, Place]] = Counter()
+def pile_ups(tasks: Iterable[Activity], program: Program) -> list[str]:
+    """Say where many threads or tasks have piled up."""
+    states: Counter[tuple[str, str, Place]] = Counter()
     for task in tasks:
-        if stack := program.stack(task.frame):
-            states[_state_of(task), stack[-1]] += 1
+        if stack := task.stack():
+            states[task.noun, _state_of(task), stack[-1]] += 1
     rows = []
-    for (state, place), count in states.most_common(2):
+    for (noun, state, place), count in states.most_common(2):
         if count >= _PILE_UP:
-            rows += [f"Each of {count} threads {state}", *lines([place], program)]
+            rows += [f"Each of {count} {noun}s {state}", *lines([place], program)]
     return rows
 
 
-def ended(endings: list[tuple[str, Place]], program: Program) -> list[str]:
+def ended(endings: list[Ending], program: Program) -> list[str]:
     """Name the rarest exception that has ended a thread; a frequent one is likely harmless."""
     if not endings:
         return []
-    (name, place), count = Counter(endings).most_common()[-1]
-    return [f"{name} has ended {counted(count, 'thread')}:", *lines([place], program)]
+    (name, noun, place), count = Counter(endings).most_common()[-1]
+    return [f"{name} has ended {counted(count, noun)}:", *lines([place], program)]

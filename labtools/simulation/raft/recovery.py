@@ -6,13 +6,12 @@ from collections import defaultdict
 from labtools.rules.messages import agrees, stated_term
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation import deadlocks
-from labtools.simulation.program import Place
 from labtools.simulation.raft import hangs
 from labtools.simulation.raft.calls import Call, Calls
 from labtools.simulation.raft.clients import Clients
 from labtools.simulation.raft.cluster import Cluster
 from labtools.simulation.raft.findings import Finding
-from labtools.simulation.scheduler import Task
+from labtools.simulation.scheduler import Activity
 from labtools.simulation.world import World
 
 RECOVERY_TIMEOUT = 30.0  # s without a fault to recover in; that is 100 election timeouts
@@ -40,7 +39,7 @@ class Recovery:
     ) -> None:
         self.is_over = False
         self.faults_end = 0.0  # It stays 0 in a run that has had no election.
-        self.endings: list[tuple[str, Place]] = []  # harmless exceptions that have ended threads
+        self.endings: list[hangs.Ending] = []
         self._world = world
         self._cluster = cluster
         self._calls = calls
@@ -94,13 +93,13 @@ class Recovery:
         self.is_over = now >= self._end + (2 * HANG if is_suspect else 0)
         return None
 
-    def suspects(self) -> list[Task]:
+    def suspects(self) -> list[Activity]:
         """Return threads that have been stuck for a moment, as `deadlocks.find` does."""
         return deadlocks.find(self._tasks(), _SUSPECT, self._serves_a_peer)
 
-    def _tasks(self) -> list[Task]:
-        return [task for server in self._cluster.servers.values() for task in server.tasks]
+    def _tasks(self) -> list[Activity]:
+        return [task for server in self._cluster.servers.values() for task in server.activities()]
 
-    def _serves_a_peer(self, task: Task) -> bool:
+    def _serves_a_peer(self, task: Activity) -> bool:
         call = self._calls.of.get(task.serves)
         return call is not None and call.name in (VOTE, APPEND)

@@ -8,7 +8,7 @@ from labtools.simulation.program import Place
 from labtools.simulation.raft import findings
 from labtools.simulation.raft.lab import FIRST_PORT, SIZES, Habits
 from labtools.simulation.raft.run import Run
-from labtools.simulation.scheduler import Task
+from labtools.simulation.scheduler import Activity
 
 
 class Rehearsal(Run):
@@ -49,7 +49,7 @@ class Rehearsal(Run):
         if line.strip() and not self.scheduler.is_stopped:
             self._last_line = line.strip()
 
-    def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
+    def raised(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
         if not self._failure and task.process.name in self.cluster.lanes:
             trace = self.world.program.trace(error.__traceback__)
             self._failure = findings.in_words(error) + (f" at {trace[-1]}" if trace else "")
@@ -64,7 +64,8 @@ class Rehearsal(Run):
         for server in self.cluster.servers.values():
             if not server.main:
                 continue
-            if stack := self.world.program.stack(server.main.frame):
+            main = server.async_tasks[0] if server.async_tasks else server.main
+            if stack := main.stack() or server.main.stack():
                 self._where = f"{stack[-1]} `{self.world.program.text(stack[-1])}`"
         super()._look()
 

@@ -14,7 +14,7 @@ from labtools.simulation.network import Network, Packet, Router
 from labtools.simulation.pauses import Pauses
 from labtools.simulation.process import Observer, Process
 from labtools.simulation.program import Place, Program
-from labtools.simulation.raft import findings
+from labtools.simulation.raft import findings, hangs
 from labtools.simulation.raft.attacks import Attacks
 from labtools.simulation.raft.calls import Call, Calls, Method
 from labtools.simulation.raft.clients import Clients
@@ -24,7 +24,7 @@ from labtools.simulation.raft.lab import Habits
 from labtools.simulation.raft.links import Links
 from labtools.simulation.raft.mix import Mix
 from labtools.simulation.raft.recovery import HANG, Recovery
-from labtools.simulation.scheduler import Task
+from labtools.simulation.scheduler import Activity, Task
 from labtools.simulation.statements import Statement
 from labtools.simulation.world import World
 
@@ -147,7 +147,7 @@ class Run(Observer, Router):
 
     def _give_up(self) -> None:
         tasks = [task for server in self.cluster.servers.values() for task in server.tasks]
-        stacks = (self._program.stack(task.frame) for task in tasks)
+        stacks = (task.stack() for task in tasks)
         places = [stack[-1] for stack in stacks if stack]
         where = places[-1] if places else self._program.script
         self._refuse(f"{where} keeps so many threads busy that a run takes too long")
@@ -169,11 +169,15 @@ class Run(Observer, Router):
     def _violate(self, violation: Violation) -> None:
         self._find(findings.of_violation(violation))
 
-    def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
+    def raised(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
         if task.process.is_dead:
             return
         if task.process.name not in self.cluster.lanes:
             raise RuntimeError("a simulated client has failed") from error
+        for single in findings.ungrouped(error):
+            self._judge_exception(task, single, is_fatal)
+
+    def _judge_exception(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
         program = task.process.program
         if cause := findings.unsupported_cause(error, program):
             self._refuse(cause)
@@ -181,12 +185,13 @@ class Run(Observer, Router):
             self._unwritten.add(task.serves.method)
         elif not findings.is_harmless(task, error, is_fatal, program):
             self._blame(task, error)
-        elif is_fatal:
+        elif is_fatal or (task.is_done and task.noun == "task"):
             trace = program.trace(error.__traceback__)
             if trace:
-                self._recovery.endings.append((findings.name_of(error), trace[-1]))
+                ending = hangs.Ending(findings.name_of(error), task.noun, trace[-1])
+                self._recovery.endings.append(ending)
 
-    def _blame(self, task: Task, error: BaseException) -> None:
+    def _blame(self, task: Activity, error: BaseException) -> None:
         rpcs = task.serves, task.last_call
         calls = [self.calls.of[rpc] for rpc in rpcs if rpc in self.calls.of]
         finding = findings.of_exception(task, error, task.process.program, calls)

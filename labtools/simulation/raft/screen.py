@@ -8,7 +8,7 @@ from typing import NamedTuple
 from labtools.common.words import counted, listed, plain
 from labtools.records.batch import CLIENT
 from labtools.rules.messages import agrees
-from labtools.simulation import races
+from labtools.simulation import awaits, races
 from labtools.simulation.pauses import PAUSE
 from labtools.simulation.raft.calls import reply_in_words, request_in_words
 from labtools.simulation.raft.clients import REQUEST, SUSPENSION
@@ -16,6 +16,8 @@ from labtools.simulation.raft.cluster import CRASH
 from labtools.simulation.raft.findings import Finding
 from labtools.simulation.raft.links import NETWORK
 from labtools.simulation.raft.traced import TracedRun
+from labtools.simulation.scheduler import Activity
+from labtools.simulation.steps import Table
 
 WIDTH = 100
 _ROWS = 35  # The heading and the command take the rest of 40.
@@ -49,18 +51,28 @@ def rows(run: TracedRun) -> list[str]:
     finding = run.finding
     assert finding
     verdict = _wrapped("Expected: ", finding.expected, 2) + _wrapped("Seen:     ", finding.seen, 4)
-    suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
-    race = races.find(run.pauses.made, run.steps, finding.lane, suspects)
+    race = _race(run, finding)
     below = _details(finding)[: _DETAILS_WITH_RACE if race else _DETAILS]
     below += ["", *_paragraph(_needs(run, finding))]
     if race:
-        files = " and ".join(sorted(races.files_of(race)))
-        lane = race.pause.task.process.name
-        below += _paragraph(f"Two threads of {lane} run these lines of {files}, from the top down:")
-        below += [f"    {row}" for row in races.rows(race, run.world.program, WIDTH - 4)]
+        runners = f"Two {race.first.noun}s of {race.first.process.name}"
+        files = " and ".join(race.files)
+        below += _paragraph(f"{runners} run these lines of {files}, from the top down:")
+        below += [f"    {row}" for row in race.rows(run.world.program, WIDTH - 4)]
     story = _story(_events(run, finding), _ROWS - len(verdict) - len(below))
     copy = str(run.world.folder)
     return [_cut(plain(row.replace(copy, "."))) for row in story + verdict + below]
+
+
+def _race(run: TracedRun, finding: Finding) -> Table | None:
+    suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
+
+    def is_suspect(task: Activity) -> bool:
+        has_part = task.serves in suspects or task.last_call in suspects
+        return has_part and task.process.name == finding.lane
+
+    of_tasks = awaits.find(run.steps, is_suspect)
+    return of_tasks or races.find(run.pauses.made, run.steps, finding.lane, suspects)
 
 
 def _details(finding: Finding) -> list[str]:

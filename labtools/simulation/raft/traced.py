@@ -7,12 +7,12 @@ from typing import Any
 from labtools.common.words import plain
 from labtools.simulation.network import Network, Packet
 from labtools.simulation.process import Process
-from labtools.simulation.races import Step
 from labtools.simulation.raft.calls import Call, display_name, reply_in_words, request_in_words
 from labtools.simulation.raft.clients import REQUEST
 from labtools.simulation.raft.run import Run
 from labtools.simulation.scheduler import Task
 from labtools.simulation.statements import Statement
+from labtools.simulation.steps import Step
 
 _LATE = 0.002  # s after which the arrival of a packet is worth a line of its own
 
@@ -38,7 +38,8 @@ class TracedRun(Run):
         super().statement(task, statement)
         if not task.process.is_dead:
             task.process.last_statement = statement
-            self.steps.append(Step(self.scheduler.now, task, task.serves, statement))
+            activity = task.activity
+            self.steps.append(Step(self.scheduler.now, task, activity, activity.serves, statement))
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if not process.is_dead:
