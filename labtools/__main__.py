@@ -55,6 +55,8 @@ def main(argv: list[str] | None = None) -> int:
         tool = importlib.import_module(module)
     except ModuleNotFoundError as error:
         return refuse(f"{error}: run `python3 -m pip install -r requirements.txt`")
+    except KeyboardInterrupt:  # The tool cannot handle Ctrl-C yet.
+        return 130
     if module == LAUNCHER:  # It has several commands, so it needs the name too.
         return tool.main([name, *arguments])
     return tool.main(arguments)

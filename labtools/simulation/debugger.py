@@ -6,20 +6,24 @@ import pdb
 import signal
 import sys
 from collections.abc import Iterator
+from functools import partial
 from types import FrameType
 from typing import Any
 
 from labtools.simulation.replacing import replaced
 from labtools.simulation.scheduler import running
+from labtools.simulation.watchdog import Watchdog
 
 QUIT = "the run was ended in the debugger"
 
 
 class _Debugger(pdb.Pdb):
+    watchdog: Watchdog
+
     def interaction(self, *arguments: Any) -> None:
         before = signal.signal(signal.SIGINT, signal.default_int_handler)
         try:
-            with _at_the_terminal():
+            with self.watchdog.waiting_for_user(), _at_the_terminal():
                 super().interaction(*arguments)
         finally:
             signal.signal(signal.SIGINT, before)
@@ -36,25 +40,26 @@ class _Debugger(pdb.Pdb):
 
 
 @contextlib.contextmanager
-def allowed() -> Iterator[None]:
+def allowed(watchdog: Watchdog) -> Iterator[None]:
     """A context in which breakpoints stop, for a worker."""
     with (
         open(0, closefd=False) as keyboard,  # multiprocessing has replaced sys.stdin.
         replaced(sys, "stdin", keyboard),
-        replaced(sys, "breakpointhook", _stop),
+        replaced(sys, "breakpointhook", partial(_stop, watchdog)),
     ):
         yield
 
 
-def _stop(*arguments: object, **options: object) -> None:
+def _stop(watchdog: Watchdog, /, *arguments: object, **options: object) -> None:
     if os.getenv("PYTHONBREAKPOINT") == "0":
         return
     task = running()
-    with _at_the_terminal():
+    with watchdog.waiting_for_user(), _at_the_terminal():
         print(
             f"Breakpoint in {task.process.name} at {task.scheduler.now:.3f} s. Time stands still."
         )
         debugger = _Debugger(nosigint=True)
+    debugger.watchdog = watchdog
     debugger.set_trace(sys._getframe(1))
 
 

@@ -5,48 +5,34 @@ generated messages of one program. And a program that hangs or crashes it must n
 """
 
 import contextlib
-import faulthandler
 import gc
 import multiprocessing
 import os
 import signal
 import sys
-import time
 import traceback
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from multiprocessing import resource_tracker
 from multiprocessing.connection import wait
 from pathlib import Path
-from typing import Any, TextIO
+from typing import Any
 
-HANG = 10.0  # real seconds after which a worker ends itself, unless its virtual clock has moved
+from labtools.simulation.watchdog import Watchdog
+
 _FILES = 10240  # open at once; macOS allows no more
 
 
 class WorkerEnded(Exception):
-    """A worker has hung or crashed. The argument is the stack trace of where it was, if known."""
+    """A worker has hung or crashed in a job. Its stack trace is empty if it is not known."""
+
+    def __init__(self, job: object, stack: str) -> None:
+        self.job = job
+        self.stack = stack
 
 
 class JobFailed(Exception):
     """A job has raised an exception. The argument is its stack trace."""
-
-
-class Watchdog:
-    """Ends this process if it is not fed, even if it is stuck in code that is written in C."""
-
-    def __init__(self, report: TextIO) -> None:
-        self._report = report
-        self._fed = 0.0
-        self.is_on = True
-
-    def feed(self) -> None:
-        if self.is_on and time.monotonic() - self._fed > 1:  # Each call starts a thread.
-            faulthandler.dump_traceback_later(HANG, file=self._report, exit=True)
-            self._fed = time.monotonic()
-
-    def rest(self) -> None:
-        faulthandler.cancel_dump_traceback_later()
-        self._fed = 0.0
 
 
 class Workers:
@@ -61,7 +47,7 @@ class Workers:
         os.environ["PYTHONHASHSEED"] = "0"  # Only a Python that starts after this reads it.
         context = multiprocessing.get_context("spawn")
         self.idle: list[Any] = []  # their connections
-        self.busy: list[Any] = []
+        self.busy: dict[Any, object] = {}  # the job of each
         self._folders: dict[Any, Path] = {}
         self._processes = []
         for number in range(count):
@@ -69,9 +55,10 @@ class Workers:
             folder = spare / f"worker-{number}"
             folder.mkdir()
             process = context.Process(target=_serve, args=(theirs, folder, make), daemon=True)
-            process.start()
+            with _ctrl_c_blocked():
+                process.start()
+                self._processes.append(process)
             theirs.close()
-            self._processes.append(process)
             self._folders[ours] = folder
             self.idle.append(ours)
 
@@ -88,14 +75,14 @@ class Workers:
     def give(self, job: Callable[[Any], object]) -> Any:
         """Hand a job to an idle worker; return its connection."""
         connection = self.idle.pop()
-        self.busy.append(connection)
+        self.busy[connection] = job
         with contextlib.suppress(OSError):  # Taking the result tells how it has ended.
             connection.send(job)
         return connection
 
     def take(self, timeout: float | None = None) -> list[Any]:
         """Wait until a job is done, but no longer than this; return the results that are there."""
-        return [self._result_of(connection) for connection in wait(self.busy, timeout)]
+        return [self._result_of(connection) for connection in wait(list(self.busy), timeout)]
 
     def do(self, job: Callable[[Any], object]) -> Any:
         """Return the result of a job. Those of earlier jobs may be dropped."""
@@ -109,16 +96,32 @@ class Workers:
         except (EOFError, OSError):
             report = self._folders[connection] / "stack.txt"
             text = report.read_text("utf-8", "replace") if report.exists() else ""
-            raise WorkerEnded(text) from None
-        self.busy.remove(connection)
+            raise WorkerEnded(self.busy[connection], text) from None
+        del self.busy[connection]
         self.idle.append(connection)
         if error:
             raise JobFailed(error)
         return result
 
 
+@contextlib.contextmanager
+def _ctrl_c_blocked() -> Iterator[None]:
+    """A context in which Ctrl-C is put off, also for a new process until it is ready for that."""
+    if sys.platform == "win32":
+        yield
+        return
+    resource_tracker.ensure_running()  # The start of the first process would unblock it for this.
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
 def _serve(connection: Any, folder: Path, make: Callable[[Path, Watchdog], object]) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent ends its workers.
+    if sys.platform != "win32":
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # The debugger needs it.
     sys.breakpointhook = lambda *arguments, **options: None
     sys.unraisablehook = lambda unraisable: None  # The finalizers of killed programs fail.
     warnings.simplefilter("ignore")

@@ -98,9 +98,9 @@ def replay_time() -> float:
 @contextlib.contextmanager
 def searching(lab: str) -> Iterator[Search]:
     with folder() as spare:
-        make = functools.partial(Runner, prepare(plain_folder(lab), spare))
-        with Workers(1, spare, make) as workers:
-            yield Search(workers, lab)
+        prepared = prepare(plain_folder(lab), spare)
+        with Workers(1, spare, functools.partial(Runner, prepared)) as workers:
+            yield Search(workers, prepared)
 
 
 def run_seeds(search: Search, seeds: int) -> float:

@@ -8,7 +8,7 @@ from labtools.catalog import full_folder, plain_folder
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.common.files import digest
-from labtools.simulation.raft.cli import parse_args
+from labtools.simulation.raft.options import parse_args
 from tests.simulation.planted import (
     CASES,
     UNTIL_FOUND,

@@ -55,7 +55,7 @@ def searching(folder, spare):
     spare.mkdir()
     lab = prepare(folder, spare)
     with Workers(1, spare, functools.partial(Runner, lab)) as workers:
-        yield Search(workers, lab.name)
+        yield Search(workers, lab)
 
 
 def play(search, seeds):

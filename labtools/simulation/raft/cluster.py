@@ -7,7 +7,7 @@ from pathlib import Path
 
 from labtools.simulation.chance import Fault, Faults
 from labtools.simulation.process import Process
-from labtools.simulation.raft.lab import FIRST_PORT
+from labtools.simulation.raft.lab import FIRST_PORT, Habits
 from labtools.simulation.world import World
 
 CRASH = "crash"
@@ -19,7 +19,6 @@ class Cluster:
     """`servers` has the latest process of each lane, which may be dead.
 
     Args:
-        form: the arguments of a server, with {id}.
         on_start: is told of each process before it runs, and whether it is a restart.
     """
 
@@ -28,16 +27,14 @@ class Cluster:
         world: World,
         faults: Faults,
         size: int,
-        form: str,
-        has_disk: bool,
+        habits: Habits,
         on_start: Callable[[Process, bool], None],
     ) -> None:
         self.lanes = [f"server {number}" for number in range(size)]
         self.servers: dict[str, Process] = {}
         self._world = world
         self._chance = faults.chance
-        self._form = form
-        self._has_disk = has_disk
+        self._habits = habits
         self._on_start = on_start
         self._lives: Counter[str] = Counter()
         self._remains: dict[str, Path] = {}  # what a crash has left of each data directory
@@ -109,10 +106,8 @@ class Cluster:
         """Start a server, unless it runs."""
         if lane in self.servers and not self.servers[lane].is_dead:
             return
-        arguments = self._form.format(id=self.lanes.index(lane)).split()
-        data = self._prepare_data(lane) if self._has_disk else None
-        if data:
-            arguments += ["--data-dir", str(data)]
+        data = self._prepare_data(lane) if self._habits.lab == "6c" else None
+        arguments = self._habits.arguments(self.lanes.index(lane), data)
         seed = self._chance.digest(lane, self._lives[lane]).hex()
         is_restart = lane in self.servers
         self.servers[lane] = self._world.add(lane, seed, arguments, data)

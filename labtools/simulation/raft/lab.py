@@ -9,7 +9,7 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from labtools.records.methods import load_methods
 from labtools.rules.task import Task
-from labtools.simulation.workers import HANG
+from labtools.simulation.watchdog import HANG
 
 SIZES = 3, 5
 FIRST_PORT = 21600  # of server 0; no program is likely to have it built in
@@ -19,22 +19,33 @@ FIRST_PORT = 21600  # of server 0; no program is likely to have it built in
 class Lab:
     """All that a worker needs to know of a lab."""
 
-    name: str  # "6", "6b" or "6c"
+    names: list[str]  # "6", "6b" or "6c"; or "6c" and "6b", if only a run can tell which it is
     home: Path  # the student's folder
     script: str
     copies: dict[int, Path]  # by the size of the cluster, with its config.conf and the stubs
     protos: list[str]  # the compiled .proto files, for `load_methods`
     rpcs: dict[str, str]  # the task's name for each RPC, by its full name
     forms: list[str]  # the arguments that the server may take, the task's first
+    lack: str  # of a .proto that is nearly one of lab 6c
 
     @property
     def methods(self) -> list[MethodDescriptor]:
         return load_methods(self.protos)
 
-    @property
-    def task(self) -> Task:
+    def task(self, name: str) -> Task:
         named = [method for method in self.methods if method.full_name in self.rpcs]
-        return Task(self.name, {method: self.rpcs[method.full_name] for method in named})
+        return Task(name, {method: self.rpcs[method.full_name] for method in named})
+
+    def why_not_6c(self, name: str) -> str:
+        """Return why a program that looks like lab 6c was simulated as this lab, if it was."""
+        if self.lack:
+            return f"This is not lab 6c, so no server has crashed: {self.lack}."
+        if name == self.names[0]:
+            return ""
+        return (
+            "The .proto file is that of lab 6c, but the server does not use its --data-dir, so no"
+            " server has crashed. To simulate lab 6c all the same, add --lab 6c."
+        )
 
     def why_ended(self, stack: str) -> str:
         """Return a line about a worker that has ended, from the stack trace that it has left."""
@@ -53,6 +64,18 @@ class Lab:
 class Habits:
     """What a run without faults has shown of a program."""
 
-    form: str
-    sizes: tuple[int, ...] = SIZES[:1]  # Addresses that are built in are those of three servers.
+    lab: str  # one of the lab's `names`
+    form: str  # one of its `forms`
+    reads_config: bool = False
     asks_itself: bool = False  # A candidate gets its own vote by a call.
+    seconds: float = 0.0  # that the run has taken
+
+    @property
+    def sizes(self) -> tuple[int, ...]:
+        """Of its clusters. Addresses that are built in are those of three servers."""
+        return SIZES if self.reads_config else SIZES[:1]
+
+    def arguments(self, number: int, data: Path | None) -> list[str]:
+        """Return those of the server with this id, and in lab 6c with this data directory."""
+        words = self.form.format(id=number).split()
+        return [*words, "--data-dir", str(data)] if data else words

@@ -6,6 +6,7 @@ the same folders. The runs themselves need nothing of the grader.
 
 from pathlib import Path
 
+from labtools.catalog import parse_lab
 from labtools.common.named_options import named_form, options_in
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import Findings
@@ -14,37 +15,50 @@ from labtools.grading.runner import stray_imports
 from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher import lab_folder
 from labtools.rules import startup
-from labtools.rules.task import APPEND, VOTE, task_of
+from labtools.rules.task import APPEND, VOTE, lack_of_6c, task_of
 from labtools.simulation.raft.lab import FIRST_PORT, SIZES, Lab
 
 
-def prepare(folder: Path, spare: Path) -> Lab:
-    """Copy a lab below `spare`; raise NotRunnable if it has no Raft server."""
-    found = lab_folder.find(folder, 6, "server")
+def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
+    """Copy a lab below `spare`; raise NotRunnable if it has no Raft server.
+
+    Args:
+        name: of the lab, such as "6b", if the user has given it.
+    """
+    found = lab_folder.find(folder, parse_lab(name or "6"), "server")
     scene = lab_folder.scene_of(found.folder, found.scripts, spare)
     stray_imports.remove(sources(scene.folder))
     compiled = Findings()
     compile_protos(scene, compiled)
     task = task_of(scene.services.methods, sources(scene.folder))
-    lacking = [rpc for rpc in (VOTE, APPEND) if rpc not in task.names.values()]
+    needed = [VOTE, APPEND, "SetVal"] if name == "6b" else [VOTE, APPEND]
+    lacking = [rpc for rpc in needed if rpc not in task.names.values()]
     if lacking:
         said = scene.services.complaint.replace(str(scene.folder), str(found.folder)).strip()
         if said:
             raise lab_folder.NotRunnable(f"protoc cannot compile the .proto file:\n{said}")
         raise lab_folder.NotRunnable(f"{folder} has no .proto file with the RPC {lacking[0]}")
+    lack = lack_of_6c(scene.services.methods)
+    if lack and name == "6c":
+        raise lab_folder.NotRunnable(f"the .proto file in {folder} is not of lab 6c: {lack}")
+    is_nearly_6c = any(method.name == "CompareAndSet" for method in scene.services.methods)
+    names = [name or task.lab]
+    if not name and not lack and task.lab != "6c":  # It may take its directory from sys.argv[3].
+        names.insert(0, "6c")
     copies = {size: scene.copy_folder() for size in SIZES}
     for size, copy in copies.items():
         ports = range(FIRST_PORT, FIRST_PORT + size)
         config = Cluster.config_text(startup.CONFIG_LINE, ports)
         startup.write_config(copy, found.scripts.values(), config)
     return Lab(
-        name=task.lab,
+        names=names,
         home=found.folder.resolve(),
         script=Path(found.scripts["server"]).as_posix(),
         copies=copies,
         protos=compiled.protos["described"],
         rpcs={method.full_name: name for method, name in task.names.items()},
         forms=_forms(scene.folder / found.scripts["server"]),
+        lack=lack if is_nearly_6c and not name else "",
     )
 
 

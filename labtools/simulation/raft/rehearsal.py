@@ -6,7 +6,7 @@ from labtools.rules.task import VOTE
 from labtools.simulation.process import Process
 from labtools.simulation.program import Place
 from labtools.simulation.raft import findings
-from labtools.simulation.raft.lab import FIRST_PORT, SIZES, Habits
+from labtools.simulation.raft.lab import FIRST_PORT, Habits
 from labtools.simulation.raft.run import Run
 from labtools.simulation.scheduler import Activity
 
@@ -43,7 +43,13 @@ class Rehearsal(Run):
         reads_config = all(port in given for port in self._listening.values())
         votes = (call for call in self.calls.of.values() if call.name == VOTE)
         asks_itself = any(call.sender == call.receiver for call in votes)
-        return Habits(self.plan.habits.form, SIZES if reads_config else SIZES[:1], asks_itself)
+        tried = self.plan.habits
+        return Habits(tried.lab, tried.form, reads_config, asks_itself, self.scheduler.now)
+
+    @property
+    def uses_data_directory(self) -> bool:
+        disks = [server.disk for server in self.cluster.servers.values()]
+        return any(disk and disk.folder.exists() for disk in disks)
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if line.strip() and not self.scheduler.is_stopped:

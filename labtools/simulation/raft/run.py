@@ -67,9 +67,7 @@ class Run(Observer, Router):
         self.calls = Calls(self.world, methods, self.judge, self._violate)
         self.leaders: list[tuple[float, str, int]] = []  # each with its first heartbeat and term
         has_disk = task.lab == "6c"
-        self.cluster = Cluster(
-            self.world, self.faults, plan.mix.size, plan.habits.form, has_disk, self._prepare
-        )
+        self.cluster = Cluster(self.world, self.faults, plan.mix.size, plan.habits, self._prepare)
         self._program = program
         self.links = Links(self.world, self.faults, plan.mix)
         self._clients = Clients(self.world, self.cluster, methods, has_disk, self._see_write)

@@ -2,7 +2,9 @@
 
 import contextlib
 import gc
+import itertools
 import shutil
+import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -20,7 +22,7 @@ from labtools.simulation.raft.mix import Mix
 from labtools.simulation.raft.rehearsal import Rehearsal
 from labtools.simulation.raft.run import Plan, Run
 from labtools.simulation.raft.traced import TracedRun
-from labtools.simulation.workers import Watchdog
+from labtools.simulation.watchdog import Watchdog
 
 _Run = TypeVar("_Run", bound=Run)
 
@@ -49,19 +51,20 @@ class Runner:
         self._descriptors = Descriptors()  # of the last run
         self._changed: set[Path] = set()  # copies that a run has written into
         self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
-        self._task = lab.task
-        self._methods = methods_of(lab.methods, self._task)
+        self._tasks = {name: lab.task(name) for name in lab.names}
+        self._methods = methods_of(lab.methods, self._tasks[lab.names[0]])
 
     def rehearse(self) -> Habits | str:
         """Return the program's habits, or why it cannot be simulated."""
         problems = []
-        for form in self._lab.forms:
-            with self._played(Rehearsal, Plan(Seed(0), Mix(), Habits(form))) as run:
+        for name, form in itertools.product(self._lab.names, self._lab.forms):
+            with self._played(Rehearsal, Plan(Seed(0), Mix(), Habits(name, form))) as run:
                 if run.world.refusal:
                     return run.world.refusal
-                if not run.problem:
+                if run.problem:
+                    problems.append(run.problem)
+                elif name == self._lab.names[-1] or run.uses_data_directory:
                     return run.habits
-                problems.append(run.problem)
         return problems[0]
 
     def play(self, plan: Plan, until: float = float("inf")) -> Result:
@@ -70,12 +73,15 @@ class Runner:
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""
-        self._watchdog.is_on = not is_repeat
-        kind = partial(TracedRun, is_verbose=is_verbose)
-        breakpoints = debugger.allowed() if is_repeat else contextlib.nullcontext()
+        kind = partial(TracedRun, on_line=self._print if is_verbose else None)
+        breakpoints = debugger.allowed(self._watchdog) if is_repeat else contextlib.nullcontext()
         with breakpoints, self._played(kind, plan) as run:
             rows = screen.rows(run) if run.finding else []
             return replace(_result_of(run, plan), rows=rows)
+
+    def _print(self, line: str) -> None:
+        with self._watchdog.waiting_for_user(), contextlib.suppress(BrokenPipeError):
+            print(line, file=sys.__stdout__, flush=True)
 
     @contextlib.contextmanager
     def _played(
@@ -96,7 +102,7 @@ class Runner:
         if not folder.exists():
             shutil.copytree(self._lab.copies[plan.mix.size], folder, copy_function=shutil.copyfile)
         self._changed.discard(folder)
-        run = kind(self._program, folder, self._task, self._methods, plan)
+        run = kind(self._program, folder, self._tasks[plan.habits.lab], self._methods, plan)
         self._descriptors = run.world.descriptors
         yield run
         if run.world.has_changed_folder:

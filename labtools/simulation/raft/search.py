@@ -1,7 +1,7 @@
 """Play many seeds, and shrink what they find."""
 
+import contextlib
 import itertools
-import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
@@ -9,11 +9,12 @@ from operator import methodcaller
 
 from labtools.simulation import shrinking
 from labtools.simulation.chance import Seed
-from labtools.simulation.raft.lab import Habits
+from labtools.simulation.raft.lab import Habits, Lab
 from labtools.simulation.raft.mix import Mix, mix_of
 from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
-from labtools.simulation.workers import Workers
+from labtools.simulation.stopwatch import Stopwatch
+from labtools.simulation.workers import WorkerEnded, Workers
 
 _VARYING = 6.0  # s at most, in which variants of a seed are searched for a simpler finding
 _FRUITLESS = 120  # variants in a row after which that ends sooner
@@ -25,7 +26,11 @@ _SLACK = 1.0  # virtual s by which a finding may come later with fewer faults
 
 
 class CannotSimulate(Exception):
-    """The text says why."""
+    """The text says why. `plan` is the run that has shown it, unless that was the first."""
+
+    def __init__(self, why: str, plan: Plan | None = None) -> None:
+        super().__init__(why)
+        self.plan = plan
 
 
 @dataclass
@@ -35,36 +40,55 @@ class Tally:
     runs: int = 0
     seconds: float = 0.0  # virtual ones
     remarks: set[str] = field(default_factory=set)
+    next_seed: int = 1  # the lowest that it has not played to the end
+
+
+@dataclass
+class _Job:
+    """A method of the runner that plays a run."""
+
+    method: str
+    plan: Plan
+    options: tuple = ()
+
+    def __call__(self, runner: Runner) -> Result:
+        return getattr(runner, self.method)(self.plan, *self.options)
 
 
 class Search:
-    def __init__(self, workers: Workers, lab: str) -> None:
+    def __init__(self, workers: Workers, lab: Lab) -> None:
         self.tally = Tally()
         self._workers = workers
         self._lab = lab
-        habits = workers.do(methodcaller("rehearse"))
+        try:
+            habits = workers.do(methodcaller("rehearse"))
+        except WorkerEnded as ended:
+            habits = f"{lab.why_ended(ended.stack)}, even without any fault"
         if not isinstance(habits, Habits):
             raise CannotSimulate(habits)
-        self._habits = habits
+        self.habits = habits
 
     def plan(self, seed: Seed, allowed: list[str] | None = None) -> Plan:
-        return Plan(seed, mix_of(seed, self._lab, self._habits.sizes), self._habits, allowed)
+        return Plan(seed, mix_of(seed, self.habits.lab, self.habits.sizes), self.habits, allowed)
 
     def plan_without_faults(self) -> Plan:
         """Return the plan of three servers without any fault."""
-        return Plan(Seed(0), Mix(), self._habits)
+        return Plan(Seed(0), Mix(), self.habits)
 
-    def find(self, seconds: float, on_progress: Callable[[], None]) -> Result | None:
-        """Play the seeds from 1 on, until one has a finding or the time is over."""
-        plans = (self.plan(Seed(number)) for number in itertools.count(1))
-        for result in self._results(lambda: methodcaller("play", next(plans)), seconds):
-            if result:
-                self.tally.runs += 1
-                self.tally.seconds += result.seconds
-                self.tally.remarks.update(result.remarks)
-            if result and result.rule:
+    def find(self, first: int, goes_on: Callable[[], bool]) -> Result | None:
+        """Play the seeds from this one on, until one has a finding or `goes_on` returns False."""
+        jobs = (_Job("play", self.plan(Seed(number))) for number in itertools.count(first))
+        played = set()
+        self.tally.next_seed = first
+        for result in self._results(lambda: next(jobs), goes_on):
+            self.tally.runs += 1
+            self.tally.seconds += result.seconds
+            self.tally.remarks.update(result.remarks)
+            if result.rule:
                 return result
-            on_progress()
+            played.add(str(result.plan.seed))
+            while str(self.tally.next_seed) in played:
+                self.tally.next_seed += 1
         return None
 
     def simplify(self, found: Result) -> Result:
@@ -79,13 +103,14 @@ class Search:
         numbers: dict[str, Iterator[int]] = defaultdict(lambda: itertools.count(1))  # by parent
         fruitless = 0
 
-        def next_job() -> Callable[[Runner], Result]:
+        def next_job() -> _Job:
             parent = best.plan.seed
             number = next(numbers[str(parent)])
             plan = self.plan(parent.variant(number))
-            return methodcaller("play", plan, best.seconds + _SLACK / 2)
+            return _Job("play", plan, (best.seconds + _SLACK / 2,))
 
-        for result in filter(None, self._results(next_job, _VARYING)):
+        stopwatch = Stopwatch()
+        for result in self._results(next_job, lambda: stopwatch.read() < _VARYING):
             fruitless += 1
             if result.rule and _complexity(result) < _complexity(best):
                 best = result
@@ -95,20 +120,20 @@ class Search:
         return best
 
     def _results(
-        self, next_job: Callable[[], Callable[[Runner], Result]], seconds: float
-    ) -> Iterator[Result | None]:
-        """Keep all workers busy for a time; yield their results, and None while there are none."""
-        deadline = time.monotonic() + seconds
+        self, next_job: Callable[[], _Job], goes_on: Callable[[], bool]
+    ) -> Iterator[Result]:
+        """Keep all workers busy, and yield their results; at least one."""
         has_result = False
-        while time.monotonic() < deadline or not has_result:
+        while goes_on() or not has_result:
             while self._workers.idle:
                 self._workers.give(next_job())
-            results = self._workers.take(_UPDATE)
+            with self._explaining_ends():
+                results = self._workers.take(_UPDATE)
             has_result |= bool(results)
-            yield from map(_checked, results) if results else [None]
+            yield from map(_checked, results)
 
     def play(self, plan: Plan, until: float = float("inf")) -> Result:
-        return _checked(self._workers.do(methodcaller("play", plan, until)))
+        return self._do(_Job("play", plan, (until,)))
 
     def shrink(self, found: Result) -> Plan:
         """Return a plan with few faults that breaks the same rule."""
@@ -121,12 +146,24 @@ class Search:
         return replace(found.plan, allowed=shrinking.shrink(found.faults, attempt, _SHRINKING))
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
-        return _checked(self._workers.do(methodcaller("show", plan, is_repeat, is_verbose)))
+        return self._do(_Job("show", plan, (is_repeat, is_verbose)))
+
+    def _do(self, job: _Job) -> Result:
+        with self._explaining_ends():
+            return _checked(self._workers.do(job))
+
+    @contextlib.contextmanager
+    def _explaining_ends(self) -> Iterator[None]:
+        try:
+            yield
+        except WorkerEnded as ended:
+            assert isinstance(ended.job, _Job)
+            raise CannotSimulate(self._lab.why_ended(ended.stack), ended.job.plan) from None
 
 
 def _checked(result: Result) -> Result:
     if result.refusal:
-        raise CannotSimulate(result.refusal)
+        raise CannotSimulate(result.refusal, result.plan)
     return result
 
 

@@ -1,7 +1,6 @@
 """A run that notes every statement and can tell all that happens, for the screen of a finding."""
 
-import contextlib
-import sys
+from collections.abc import Callable
 from typing import Any
 
 from labtools.common.words import plain
@@ -21,13 +20,13 @@ class TracedRun(Run):
     """It goes the same way as a `Run` of its plan, only slower.
 
     Args:
-        is_verbose: print each call, print and fault at once.
+        on_line: if given, gets each call, print and fault at once.
     """
 
-    def __init__(self, *arguments: Any, is_verbose: bool = False) -> None:
+    def __init__(self, *arguments: Any, on_line: Callable[[str], None] | None = None) -> None:
         super().__init__(*arguments)
         self.steps: list[Step] = []
-        self._is_verbose = is_verbose
+        self._on_line = on_line
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
         super()._prepare(process, is_restart)
@@ -47,7 +46,7 @@ class TracedRun(Run):
 
     def record(self, packet: Packet) -> Call | None:
         call = super().record(packet)
-        if call and self._is_verbose:
+        if call and self._on_line:
             self._print(reply_in_words(call) if packet.outcome else request_in_words(call))
         return call
 
@@ -70,11 +69,11 @@ class TracedRun(Run):
             self._tell(f"{receiver} gets the {what} that {sender} sent at {sent:.3f} s")
 
     def _tell(self, text: str) -> None:
-        if self._is_verbose and not self.scheduler.is_stopped:
+        if self._on_line and not self.scheduler.is_stopped:
             self._print(text)
 
     def _tell_faults(self) -> None:
-        if not self._is_verbose:
+        if not self._on_line:
             return
         for fault in self.faults.take_new():
             if fault.text and fault.kind != REQUEST:
@@ -86,5 +85,6 @@ class TracedRun(Run):
 
     def _write(self, time: float, text: str) -> None:
         text = text.replace(str(self.world.folder), ".")  # That copy has a new name each time.
-        with self.world.unguarded(), contextlib.suppress(BrokenPipeError):
-            print(f"{time:7.3f} s  {plain(text)}", file=sys.__stdout__, flush=True)
+        assert self._on_line
+        with self.world.unguarded():
+            self._on_line(f"{time:7.3f} s  {plain(text)}")

@@ -29,8 +29,9 @@ class Session:
     """Its public methods are what the page asks for."""
 
     def __init__(self, history: History, lab: Lab, spare: Path) -> None:
-        form = RequestForm(requests_of(lab.task, lab.methods))
-        self._setting = pages.Setting(lab.home.name, judged_in(lab.name), form)
+        task = lab.task(history.plan.habits.lab)
+        form = RequestForm(requests_of(task, lab.methods))
+        self._setting = pages.Setting(lab.home.name, judged_in(task.lab), form)
         self._history = history
         self._lab = lab
         self._spare = spare
@@ -67,7 +68,7 @@ class Session:
             try:
                 return action(request)
             except WorkerEnded as ended:
-                why = self._lab.why_ended(str(ended))
+                why = self._lab.why_ended(ended.stack)
             except JobFailed as error:
                 print(error, file=sys.stderr, flush=True)
                 why = "there is a bug in labs itself, and the terminal has its stack trace"

@@ -13,7 +13,7 @@ from labtools.simulation.raft.stepping.controls import Controls
 from labtools.simulation.raft.stepping.frames import Action, Frame, Impossible, Move, Position
 from labtools.simulation.raft.stepping.framing import Framer
 from labtools.simulation.raft.stepping.run import SteppedRun
-from labtools.simulation.workers import Watchdog
+from labtools.simulation.watchdog import Watchdog
 
 _LONGEST_START = 10.0  # s until all servers listen
 

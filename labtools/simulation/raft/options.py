@@ -1,0 +1,127 @@
+"""The command line of `labs simulate`, and the commands that it prints."""
+
+import argparse
+import math
+import re
+from pathlib import Path
+
+from labtools.catalog import HAS_SOLUTIONS
+from labtools.common.arguments import Parser
+from labtools.common.words import typed
+from labtools.launcher.cli import PAGES
+from labtools.simulation.chance import NAME_LENGTH, Seed
+from labtools.simulation.raft.run import Plan
+
+SECONDS = 20  # of a search, by default
+_NO_FAULTS = "none"
+_ALL_FAULTS = "all"
+_LONGEST_OPTIONS = 80  # characters, so that a command fits into a row
+_LAST_PORT = 65535
+
+
+def _seed(text: str) -> Seed:
+    if not re.fullmatch(r"[0-9]+(\.[0-9]+)*", text):
+        raise argparse.ArgumentTypeError(f"expected a seed such as 14 or 14.3, not {text!r}")
+    return Seed(text)
+
+
+def _first_seed(text: str) -> int:
+    if not re.fullmatch(r"[0-9]+", text):
+        raise argparse.ArgumentTypeError(f"expected a whole number such as 200, not {text!r}")
+    return int(text)
+
+
+def _fault_names(text: str) -> list[str]:
+    if text == _ALL_FAULTS:
+        return [text]
+    names = [] if text == _NO_FAULTS else text.split(",")
+    if not all(re.fullmatch(rf"[a-z2-7]{{{NAME_LENGTH}}}", name) for name in names):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a list that a finding has printed")
+    return names
+
+
+def _port(text: str) -> int:
+    if not text.isdecimal() or int(text) > _LAST_PORT:
+        raise argparse.ArgumentTypeError(f"expected a port from 0 to {_LAST_PORT}, not {text!r}")
+    return int(text)
+
+
+def _parser() -> Parser:
+    parser = Parser(
+        "simulate",
+        "Run your own lab 6, 6b or 6c in virtual time, with many faults, to find bugs of timing.",
+        "lab6 --seconds 60",
+    )
+    add = parser.add_argument
+    default = " (default: our plain solution of lab 6)" if HAS_SOLUTIONS else ""
+    add("folder", nargs="?", type=Path, help=f"the folder with your server.py{default}")
+    add(
+        "--lab",
+        type=str.lower,
+        choices=("6", "6b", "6c"),
+        help="which lab it is (default: what its .proto file and its first run show)",
+    )
+    add("--seconds", type=float, default=SECONDS, help="how long to search (default: %(default)s)")
+    add("--start", type=_first_seed, metavar="SEED", help="begin the search there (default: 1)")
+    add("--seed", type=_seed, help="play only this run; a breakpoint() stops in it")
+    add(
+        "--faults", type=_fault_names, help="with --seed: allow only these, as a finding lists them"
+    )
+    add("--verbose", "-v", action="store_true", help="list all calls and prints of the run")
+    add(
+        "--watch",
+        action="store_true",
+        help="step through a cluster in a browser; with --seed, through that run",
+    )
+    add(
+        "--port",
+        type=_port,
+        default=PAGES + 1,
+        help="of that page, if it is free (default: %(default)s)",
+    )
+    add("others", nargs="*", help=argparse.SUPPRESS)  # as in `labs check 6 lab6`
+    return parser
+
+
+def parse_args(argv: list[str] | None) -> argparse.Namespace:
+    """`shrinks` tells that the faults of a finding are not listed yet. `faults` is None for all."""
+    parser = _parser()
+    args = parser.parse_intermixed_args(argv)
+    if args.others:
+        parser.error("name only the folder; to name the lab too, add an option such as --lab 6c")
+    if args.folder and args.folder.is_file():
+        parser.error(f"{args.folder} is a file; name its folder")
+    if not args.folder and not HAS_SOLUTIONS:
+        parser.error("name the folder with your programs, such as lab6")
+    if not 0 < args.seconds < math.inf:
+        parser.error(f"--seconds: expected a number above 0, not {args.seconds:g}")
+    if args.faults is not None and args.seed is None:
+        parser.error("--faults needs the --seed of its run")
+    if args.watch and args.verbose:
+        parser.error("--watch shows all calls and prints, so leave --verbose out")
+    if args.start is not None and (args.seed or args.watch):
+        parser.error("--start is for a search, so leave it out with --seed or --watch")
+    args.shrinks = args.faults is None
+    if args.faults == [_ALL_FAULTS]:
+        args.faults = None
+    return args
+
+
+def command(args: argparse.Namespace, *options: str) -> str:
+    """Return a command for the same lab."""
+    folder = [args.folder] if args.folder else []
+    lab = ["--lab", args.lab] if args.lab else []
+    return typed(["simulate", *folder, *lab, *options])
+
+
+def command_to_repeat(plan: Plan, args: argparse.Namespace) -> str:
+    faults = _ALL_FAULTS if plan.allowed is None else ",".join(plan.allowed) or _NO_FAULTS
+    options = ["--seed", str(plan.seed), "--faults", faults]
+    if len(" ".join(options)) > _LONGEST_OPTIONS and args.shrinks:
+        del options[2:]  # The seed alone gives the same, after the run has been shrunk again.
+    return command(args, *options)
+
+
+def command_to_go_on(next_seed: int, args: argparse.Namespace) -> str:
+    seconds = [] if args.seconds == SECONDS else ["--seconds", f"{args.seconds:g}"]
+    return command(args, *seconds, "--start", str(next_seed))
