@@ -43,8 +43,11 @@ class Observer:
     def printed(self, process: "Process", line: str, is_error: bool) -> None:
         """A process has printed a line, to stdout or to stderr."""
 
-    def raised(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
-        """Nothing has caught an exception. If it is not fatal, gRPC or a Future has taken it."""
+    def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
+        """Nothing has caught an exception that was raised so many seconds ago.
+
+        If it is not fatal, gRPC, a Future or an event loop has taken it.
+        """
 
     def exited(self, process: "Process", place: Place | None) -> None:
         """A process has ended by itself."""

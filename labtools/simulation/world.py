@@ -144,7 +144,8 @@ class _SharedOutput(io.TextIOBase):
         stream = self._stream()
         if stream is not None:
             stream.write(text)
-        if isinstance(stream, io.TextIOWrapper) and isinstance(stream.buffer, Terminal):
+        is_buffered = isinstance(stream, io.TextIOWrapper) and not stream.write_through
+        if is_buffered and isinstance(stream.buffer, Terminal):
             stream.flush()  # A print is shown at its time, even if the program buffers it.
         return len(text)
 

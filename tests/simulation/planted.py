@@ -15,6 +15,10 @@ from tests.support.releases import plain_of
 _FILE = json.loads(Path(__file__).with_name("cases.json").read_bytes())
 CASES = {case["id"]: case for case in _FILE["cases"]}
 UNTIL_FOUND = "--seconds", "250"
+ASYNCIO_SERVERS = {
+    lab: Path(__file__).with_name("asyncio_servers") / file
+    for lab, file in {"6": "election.py", "6b": "replication.py", "6c": "storage.py"}.items()
+}
 
 
 def edited(parent, lab, *edits, source=None):
@@ -55,3 +59,14 @@ def add_prints(path):
         if isinstance(node, ast.FunctionDef):
             node.body.insert(0, ast.parse(f"print('in {node.name}')").body[0])
     path.write_text(ast.unparse(tree))
+
+
+def with_asyncio(parent, lab, *edits):
+    """Return a folder "lab" with the asyncio server of a lab; an edit is as for `edited`."""
+    folder = edited(parent, lab)
+    for source in ASYNCIO_SERVERS.values():
+        shutil.copy(source, folder)
+    for file, old, new in edits:
+        change(folder / file, old, new)
+    (folder / ASYNCIO_SERVERS[lab].name).replace(folder / "server.py")
+    return folder

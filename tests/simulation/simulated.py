@@ -22,7 +22,7 @@ class Terminal(Observer):
         if not is_error:
             self.lines.append(line)
 
-    def raised(self, task, error, is_fatal):
+    def raised(self, task, error, is_fatal, ago=0):
         if is_fatal and task is task.process.main:
             self.lines += "".join(traceback.format_exception(error)).splitlines()
 

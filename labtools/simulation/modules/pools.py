@@ -100,7 +100,7 @@ class WatchedFuture:
 
     def _report(self, raiser: Activity, error: BaseException) -> None:
         if not self._is_seen:
-            raiser.process.around.observer.raised(raiser, error, is_fatal=False)
+            raiser.process.around.observer.raised(raiser, error, False, _RETRIEVAL_TIMEOUT)
 
 
 class _Future(WatchedFuture):

@@ -31,6 +31,7 @@ def sys_module(process: Process) -> ModuleType:
     own: dict[str, object] = {
         "argv": process.argv,
         "path": [process.directory],
+        "get_asyncgen_hooks": lambda: (None, None),  # The real ones may be another process's.
         "set_coroutine_origin_tracking_depth": ignore,
         "setswitchinterval": ignore,
         "setrecursionlimit": _set_recursion_limit,

@@ -101,7 +101,7 @@ def _conclude(search: Search, trial: Trial, lab: Lab, args: argparse.Namespace) 
         subject = f"{_path_of_script(lab, args.folder)} (lab {name})"
     print(plain(f"Nothing found in {subject}: {_tried(search.tally)}."))
     print("That proves nothing: a rarer bug needs more runs. --seconds makes the search longer.")
-    for remark in filter(None, [lab.why_not_6c(name), trial.remark, *sorted(search.tally.remarks)]):
+    for remark in filter(None, [lab.why_only(name), trial.remark, *sorted(search.tally.remarks)]):
         print(textwrap.fill(f"Remark: {remark}", WIDTH))
     if not args.folder:
         print(f"To search your own lab, name its folder: {typed(['simulate', 'lab6'])}")

@@ -88,9 +88,8 @@ def _lacks_descriptors() -> bool:
     return False
 
 
-def of_exception(
-    task: Activity, error: BaseException, program: Program, calls: list[Call]
-) -> Finding:
+def of_exception(task: Activity, error: BaseException, time: float, calls: list[Call]) -> Finding:
+    program = task.process.program
     trace = program.trace(error.__traceback__)
     where = f" in {trace[-1].function}" if trace else ""
     lane = task.process.name
@@ -100,7 +99,7 @@ def of_exception(
         seen=in_words(error),
         calls=calls,
         lane=lane,
-        time=task.process.around.scheduler.now,
+        time=time,
         event=f"{lane} raises {name_of(error)} in {title_of(task, task.serves)}",
         details=_short_trace(trace, program) if trace else [],
     )

@@ -19,7 +19,7 @@ FIRST_PORT = 21600  # of server 0; no program is likely to have it built in
 class Lab:
     """All that a worker needs to know of a lab."""
 
-    names: list[str]  # "6", "6b" or "6c"; or "6c" and "6b", if only a run can tell which it is
+    names: list[str]  # those of "6c", "6b" and "6" that it may be; a run tells which it is
     home: Path  # the student's folder
     script: str
     copies: dict[int, Path]  # by the size of the cluster, with its config.conf and the stubs
@@ -36,16 +36,16 @@ class Lab:
         named = [method for method in self.methods if method.full_name in self.rpcs]
         return Task(name, {method: self.rpcs[method.full_name] for method in named})
 
-    def why_not_6c(self, name: str) -> str:
-        """Return why a program that looks like lab 6c was simulated as this lab, if it was."""
-        if self.lack:
-            return f"This is not lab 6c, so no server has crashed: {self.lack}."
-        if name == self.names[0]:
-            return ""
-        return (
-            "The .proto file is that of lab 6c, but the server does not use its --data-dir, so no"
-            " server has crashed. To simulate lab 6c all the same, add --lab 6c."
-        )
+    def why_only(self, name: str) -> str:
+        """Return why a program that looks like a later lab was simulated as this one, if it was."""
+        if name == "6" and "6b" in self.names:
+            return "The server has no method SetVal, so no log was tested. --lab 6b asks for one."
+        if name == "6b" and "6c" in self.names:
+            return (
+                "The .proto file is that of lab 6c, but the server does not use its --data-dir, so"
+                " no server has crashed. To simulate lab 6c all the same, add --lab 6c."
+            )
+        return f"This is not lab 6c, so no server has crashed: {self.lack}." if self.lack else ""
 
     def why_ended(self, stack: str) -> str:
         """Return a line about a worker that has ended, from the stack trace that it has left."""

@@ -15,7 +15,7 @@ from labtools.grading.runner import stray_imports
 from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher import lab_folder
 from labtools.rules import startup
-from labtools.rules.task import APPEND, VOTE, lack_of_6c, task_of
+from labtools.rules.task import APPEND, VOTE, Task, lack_of_6c, task_of
 from labtools.simulation.raft.lab import FIRST_PORT, SIZES, Lab
 
 
@@ -42,16 +42,13 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
     if lack and name == "6c":
         raise lab_folder.NotRunnable(f"the .proto file in {folder} is not of lab 6c: {lack}")
     is_nearly_6c = any(method.name == "CompareAndSet" for method in scene.services.methods)
-    names = [name or task.lab]
-    if not name and not lack and task.lab != "6c":  # It may take its directory from sys.argv[3].
-        names.insert(0, "6c")
     copies = {size: scene.copy_folder() for size in SIZES}
     for size, copy in copies.items():
         ports = range(FIRST_PORT, FIRST_PORT + size)
         config = Cluster.config_text(startup.CONFIG_LINE, ports)
         startup.write_config(copy, found.scripts.values(), config)
     return Lab(
-        names=names,
+        names=[name] if name else _possible_labs(task, lack),
         home=found.folder.resolve(),
         script=Path(found.scripts["server"]).as_posix(),
         copies=copies,
@@ -60,6 +57,16 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
         forms=_forms(scene.folder / found.scripts["server"]),
         lack=lack if is_nearly_6c and not name else "",
     )
+
+
+def _possible_labs(task: Task, lack: str) -> list[str]:
+    """Return the labs that the .proto file allows, the last one first.
+
+    A source that names --data-dir is lab 6c for certain. Another may take that from sys.argv[3].
+    """
+    if task.lab != "6b":
+        return [task.lab]
+    return ["6b", "6"] if lack else ["6c", "6b", "6"]
 
 
 def _forms(script: Path) -> list[str]:

@@ -47,19 +47,23 @@ class Rehearsal(Run):
         return Habits(tried.lab, tried.form, reads_config, asks_itself, self.scheduler.now)
 
     @property
-    def uses_data_directory(self) -> bool:
-        disks = [server.disk for server in self.cluster.servers.values()]
-        return any(disk and disk.folder.exists() for disk in disks)
+    def does_its_lab(self) -> bool:
+        """Whether the program does what sets the lab of this run apart from the one before it."""
+        if self.plan.habits.lab == "6c":
+            disks = [server.disk for server in self.cluster.servers.values()]
+            return any(disk and disk.folder.exists() for disk in disks)
+        writes = [call for call in self.calls.of.values() if call.name == "SetVal"]
+        return not writes or any(call.error != "UNIMPLEMENTED" for call in writes)
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if line.strip() and not self.scheduler.is_stopped:
             self._last_line = line.strip()
 
-    def raised(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
+    def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
         if not self._failure and task.process.name in self.cluster.lanes:
             trace = self.world.program.trace(error.__traceback__)
             self._failure = findings.in_words(error) + (f" at {trace[-1]}" if trace else "")
-        super().raised(task, error, is_fatal)
+        super().raised(task, error, is_fatal, ago)
 
     def exited(self, process: Process, place: Place | None) -> None:
         self._exit = place

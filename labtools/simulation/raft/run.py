@@ -167,32 +167,34 @@ class Run(Observer, Router):
     def _violate(self, violation: Violation) -> None:
         self._find(findings.of_violation(violation))
 
-    def raised(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
+    def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
         if task.process.is_dead:
             return
         if task.process.name not in self.cluster.lanes:
             raise RuntimeError("a simulated client has failed") from error
         for single in findings.ungrouped(error):
-            self._judge_exception(task, single, is_fatal)
+            self._judge_exception(task, single, is_fatal, self.scheduler.now - ago)
 
-    def _judge_exception(self, task: Activity, error: BaseException, is_fatal: bool) -> None:
+    def _judge_exception(
+        self, task: Activity, error: BaseException, is_fatal: bool, time: float
+    ) -> None:
         program = task.process.program
         if cause := findings.unsupported_cause(error, program):
             self._refuse(cause)
         elif task.serves and isinstance(error, NotImplementedError):
             self._unwritten.add(task.serves.method)
         elif not findings.is_harmless(task, error, is_fatal, program):
-            self._blame(task, error)
+            self._blame(task, error, time)
         elif is_fatal or (task.is_done and task.noun == "task"):
             trace = program.trace(error.__traceback__)
             if trace:
                 ending = hangs.Ending(findings.name_of(error), task.noun, trace[-1])
                 self._recovery.endings.append(ending)
 
-    def _blame(self, task: Activity, error: BaseException) -> None:
+    def _blame(self, task: Activity, error: BaseException, time: float) -> None:
         rpcs = task.serves, task.last_call
         calls = [self.calls.of[rpc] for rpc in rpcs if rpc in self.calls.of]
-        finding = findings.of_exception(task, error, task.process.program, calls)
+        finding = findings.of_exception(task, error, time, calls)
         if task.serves and task.process not in self._ready and isinstance(error, _NOT_READY):
             # Some servers listen before they are ready, and until then their calls fail.
             self._early_exceptions.setdefault(task.process, finding)

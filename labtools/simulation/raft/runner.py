@@ -63,7 +63,7 @@ class Runner:
                     return run.world.refusal
                 if run.problem:
                     problems.append(run.problem)
-                elif name == self._lab.names[-1] or run.uses_data_directory:
+                elif name == self._lab.names[-1] or run.does_its_lab:
                     return run.habits
         return problems[0]
 

@@ -80,7 +80,9 @@ def _is_busy() -> bool:
 
 def rows(failure: Failure) -> list[str]:
     """Return the rows that explain a failure."""
-    shown = _paragraph("The search has found nothing, but three real servers fail without any fault.")
+    shown = _paragraph(
+        "The search has found nothing, but three real servers fail without any fault."
+    )
     shown += _paragraph(f"they {failure.goal.value} within {failure.seconds:g} s", "Expected: ")
     causes = failure.causes or ["they do not"]
     for number, cause in enumerate(causes):

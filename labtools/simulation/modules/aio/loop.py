@@ -14,6 +14,7 @@ from labtools.simulation.modules.overlays import ignore, refused
 from labtools.simulation.scheduler import Activity, Task, Waiters, running, running_or_none
 
 _Event = Callable[[], object]
+_STEPS_OF_A_TURN = 4  # A turn of a loop is about as much work as so many steps of the scheduler.
 _NEEDS_THE_SYSTEM = re.compile(  # the methods of a loop for sockets, pipes and processes
     r"sock_|connect_|subprocess_|create_(?!task|future)|\w+_(reader|writer)|sendfile|start_tls"
 )
@@ -44,6 +45,7 @@ class Selector:
 
     def select(self, timeout: float | None) -> list[_Event]:
         self._thread = running()
+        self._thread.scheduler.steps += _STEPS_OF_A_TURN
         if timeout == 0 or self._events:
             self._thread.process.count_round(1.0)  # A loop that never waits would stop the clock.
         else:

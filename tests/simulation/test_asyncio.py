@@ -1,0 +1,126 @@
+"""Raft servers with asyncio: their bugs are found, shown and repeated, as those of threads are."""
+
+import re
+
+import pytest
+
+from tests.simulation.planted import (
+    UNTIL_FOUND,
+    add_prints,
+    options_in,
+    simulate,
+    story,
+    with_asyncio,
+)
+
+VOTE = "        if is_granted:\n"
+OBSERVE = "        if term <= self.current_term:\n"
+ELECT = "            self.start_election()\n"
+LOCK = (
+    "election.py",
+    "        self.tasks = set()\n",
+    "        self.tasks = set()\n        self.lock = asyncio.Lock()\n",
+)
+
+
+def before(line, new):
+    return "election.py", line, f"{new}\n{line}"
+
+
+def test_a_check_before_an_await_is_found_and_shown_and_repeats_with_prints(tmp_path):
+    folder = with_asyncio(tmp_path, "6", before(VOTE, "        await asyncio.sleep(0)"))
+    found = simulate(folder, *UNTIL_FOUND)
+    assert found.stdout.startswith("FAIL  A server votes once in a term (R4 of lab 6), after ")
+    table = r"Two tasks of .*self.voted_for in .*await asyncio.sleep\(0\)\n +\(awaits\)\n"
+    assert re.search(rf"{table}( +\d+  self.voted_for = candidate .*\n){{2}}", found.stdout, re.S)
+
+    add_prints(folder / "server.py")
+    again = simulate(folder, *options_in(found.stdout))
+    assert again.returncode == 1
+    assert story(again.stdout)[-3:] == story(found.stdout)[-3:]
+
+
+BUGS = {
+    "late vote": (
+        "6",
+        [("election.py", "reply if request.term == self.current_term else None", "reply")],
+        "A leader has a majority",
+    ),
+    "check before to_thread": (
+        "6",
+        [before(VOTE, "        await asyncio.to_thread(str, self.current_term)")],
+        r"A server votes once.*Two tasks.*\(awaits\)",
+    ),
+    "exception in a task that is then cancelled": (
+        "6",
+        [before(ELECT, "            self.addresses[self.current_term]")],
+        r"KeyError in run_timer.*raises KeyError in the task run_timer",
+    ),
+    "exception in a handler": (
+        "6",
+        [before(VOTE, "        self.addresses[request.term]")],
+        r"raises KeyError in RequestVote from server \d.*self.addresses\[request.term\]",
+    ),
+    "exception in a callback": (
+        "6",
+        [("election.py", "(self.tasks.discard)", "(lambda task: self.tasks.remove(self.timer))")],
+        r"raises KeyError in the event loop",
+    ),
+    "task that waits for its own lock": (
+        "6",
+        [
+            LOCK,
+            before(ELECT, "            async with self.lock, self.lock:\n                pass"),
+        ],
+        r"No deadlock.*a task waits for itself.*The task run_timer in server \d waits for a lock",
+    ),
+    "lock that is kept": (
+        "6",
+        [
+            LOCK,
+            before(VOTE, "        async with self.lock:\n            pass"),
+            before(ELECT, "            await self.lock.acquire()"),
+        ],
+        r"No deadlock.*a task has ended without releasing a lock.*RequestVote from server",
+    ),
+    "loop without an await": (
+        "6",
+        [before(OBSERVE, "        while term == 2:\n            pass")],
+        r"Every loop ends.*waits for the event loop.*while term == 2",
+    ),
+    "blocking call": (
+        "6",
+        [before(OBSERVE, "        if term == 2:\n            input()")],
+        r"No deadlock.*keeps the event loop while it waits.*input\(\)",
+    ),
+    "write that a later leader has replaced": (
+        "6b",
+        [("replication.py", " and self.log[index].term == entry.term", "")],
+        "SetVal",
+    ),
+    "reply before the save": (
+        "6c",
+        [
+            (
+                "storage.py",
+                "            await self.save()\n",
+                "            self.spawn(self.save())\n",
+            )
+        ],
+        "is killed|are killed|loses? (its|their) power",
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("bug", BUGS)
+def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, bug):
+    lab, edits, shown = BUGS[bug]
+    with_asyncio(tmp_path, lab, *edits)
+    found = simulate("lab", *UNTIL_FOUND, cwd=tmp_path)
+    rows = found.stdout.splitlines()
+    assert found.returncode == 1, found.stderr
+    assert re.search(shown, found.stdout, re.DOTALL), found.stdout
+    assert len(rows) <= 40 and max(map(len, rows)) <= 100
+    again = simulate("lab", *options_in(found.stdout), cwd=tmp_path)
+    assert story(again.stdout) == story(found.stdout)
