@@ -7,18 +7,23 @@ This folder knows nothing of Raft. From the bottom up:
     program.py     a folder's compiled sources
     network.py     calls in flight
     disk.py        what a crash leaves of a program's files
+    streams.py     the standard streams of a process
     process.py     one running copy of a program
-    modules/       what its `import threading`, `import grpc` and so on give it
+    modules/       what its `import threading`, `import asyncio`, `import grpc` and so on give it
     variables.py   the variables of a process, and the statements that change them
     world.py       the processes of one run, and the guard that keeps them inside it
 
     chance.py      the choices of a run, and the names of its faults
     pauses.py      holds threads up between two statements
     deadlocks.py   finds threads that can never go on
+    steps.py       the statements that a run has executed, and a table of them
     races.py       shows what other threads did during a pause
+    awaits.py      shows what other tasks did during an await
     shrinking.py   takes away the faults that a finding does not need
     debugger.py    `breakpoint()` in a simulated thread
     workers.py     real processes that do the runs
+    watchdog.py    ends a worker that hangs
+    stopwatch.py   real time, without that after Ctrl-Z
 
 raft/ has the clients, the faults, the search and the command `labs simulate`.
 """

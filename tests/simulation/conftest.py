@@ -11,13 +11,18 @@ from tests.simulation.stepped import stepping
 
 @pytest.fixture
 def script(tmp_path):
-    """Return a function that writes a script, and returns it with an empty folder to run in."""
+    """Return a function that writes a script, and returns it with a new folder to run in.
+
+    Its keyword arguments are the sources of modules that the script may import.
+    """
     numbers = itertools.count()
 
-    def script(source):
+    def script(source, **modules):
         home = tmp_path / str(next(numbers))
         (home / "run").mkdir(parents=True)
         (home / "main.py").write_text(textwrap.dedent(source).lstrip())
+        for name, text in modules.items():
+            (home / "run" / f"{name}.py").write_text(textwrap.dedent(text))
         return home / "main.py", home / "run"
 
     return script

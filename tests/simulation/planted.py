@@ -1,6 +1,8 @@
 """Plain solutions with edits, and the command that simulates them."""
 
 import ast
+import contextlib
+import functools
 import json
 import shlex
 import shutil
@@ -9,6 +11,10 @@ import sys
 from pathlib import Path
 
 from labtools.catalog import ROOT, plain_folder
+from labtools.simulation.raft.preparing import prepare
+from labtools.simulation.raft.runner import Runner
+from labtools.simulation.raft.search import Search
+from labtools.simulation.workers import Workers
 from tests.support.edits import change
 from tests.support.releases import plain_of
 
@@ -70,3 +76,12 @@ def with_asyncio(parent, lab, *edits):
         change(folder / file, old, new)
     (folder / ASYNCIO_SERVERS[lab].name).replace(folder / "server.py")
     return folder
+
+
+@contextlib.contextmanager
+def searching(folder, spare):
+    """Yield a search with one worker."""
+    spare.mkdir()
+    lab = prepare(folder, spare)
+    with Workers(1, spare, functools.partial(Runner, lab)) as workers:
+        yield Search(workers, lab)

@@ -38,7 +38,12 @@ def started(script, folder, seed=0):
     copy = Path(shutil.copy(script, folder))
     (folder / "data").mkdir()
     terminal = Terminal()
-    world = World(Program(folder, [copy], copy.name, script.parent), folder, Router(), terminal)
+    world = World(
+        Program(folder, sorted(folder.glob("*.py")), copy.name, script.parent),
+        folder,
+        Router(),
+        terminal,
+    )
     with world.entered():
         process = world.add("program", str(seed), [], folder / "data")
         world.start(process)

@@ -12,10 +12,13 @@ from tests.simulation.planted import (
     story,
     with_asyncio,
 )
+from tests.support.marks import next_stage
 
 VOTE = "        if is_granted:\n"
 OBSERVE = "        if term <= self.current_term:\n"
 ELECT = "            self.start_election()\n"
+REFUSE = "        if request.term < self.current_term:\n"
+RESET = "    raft.reset_timer()\n"
 LOCK = (
     "election.py",
     "        self.tasks = set()\n",
@@ -44,7 +47,7 @@ BUGS = {
     "late vote": (
         "6",
         [("election.py", "reply if request.term == self.current_term else None", "reply")],
-        "A leader has a majority",
+        "Only a majority of its own term makes a leader.*the replies to RequestVote",
     ),
     "check before to_thread": (
         "6",
@@ -53,13 +56,13 @@ BUGS = {
     ),
     "exception in a task that is then cancelled": (
         "6",
-        [before(ELECT, "            self.addresses[self.current_term]")],
-        r"KeyError in run_timer.*raises KeyError in the task run_timer",
+        [before(ELECT, "            self.peers[self.id]")],
+        r"> +0\.\d+ s  server \d raises KeyError in the task run_timer",
     ),
     "exception in a handler": (
         "6",
-        [before(VOTE, "        self.addresses[request.term]")],
-        r"raises KeyError in RequestVote from server \d.*self.addresses\[request.term\]",
+        [before(VOTE, "        self.peers[self.id]")],
+        r"raises KeyError in RequestVote from server \d.*self.peers\[self.id\]",
     ),
     "exception in a callback": (
         "6",
@@ -78,10 +81,10 @@ BUGS = {
         "6",
         [
             LOCK,
-            before(VOTE, "        async with self.lock:\n            pass"),
-            before(ELECT, "            await self.lock.acquire()"),
+            before(REFUSE, "        async with self.lock:\n            pass"),
+            before(RESET, "    if my_id == 0:\n        raft.spawn(raft.lock.acquire())"),
         ],
-        r"No deadlock.*a task has ended without releasing a lock.*RequestVote from server",
+        r"No deadlock.*a task has ended without releasing a lock.*AppendEntries from server",
     ),
     "loop without an await": (
         "6",
@@ -96,7 +99,7 @@ BUGS = {
     "write that a later leader has replaced": (
         "6b",
         [("replication.py", " and self.log[index].term == entry.term", "")],
-        "SetVal",
+        "A write that has returned True is committed",
     ),
     "reply before the save": (
         "6c",
@@ -124,3 +127,30 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, bug):
     assert len(rows) <= 40 and max(map(len, rows)) <= 100
     again = simulate("lab", *options_in(found.stdout), cwd=tmp_path)
     assert story(again.stdout) == story(found.stdout)
+
+
+@next_stage
+def test_the_page_steps_through_an_election_and_a_write(step, tmp_path):
+    run = step(with_asyncio(tmp_path, "6c"))
+    run.time_out(1)
+    assert run.roles() == ["follower 0", "candidate 1", "follower 0"]
+    assert re.search(r"server 1 current_term 0 → 1 election.py:\d+", run.text("changes"))
+    run.deliver_all()
+    assert run.roles() == ["follower 1", "leader 1", "follower 1"]
+    assert run.call(1, "SetVal", key="x", value="1", client_id="1", sequence="1").endswith("…")
+    before_commit = run.snapshot()
+    run.perform([("time out", 1), ("deliver all",)])
+    assert run.do("view")["reply"].endswith("success=True")
+
+    after_commit = run.snapshot()
+    run.do("go", index=before_commit[-1])
+    run.perform([("time out", 1), ("deliver all",)])
+    assert run.snapshot() == after_commit
+
+
+@pytest.mark.slow
+def test_a_breakpoint_stops_in_a_coroutine(tmp_path):
+    folder = with_asyncio(tmp_path, "6", before(ELECT, "            breakpoint()"))
+    typed = "p self.state\nq\n"
+    done = simulate(folder, "--seed", 1, "--faults", "none", typed=typed)
+    assert re.search(r"Breakpoint in server \d.*run_timer.*'follower'", done.stdout, re.DOTALL)

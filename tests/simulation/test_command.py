@@ -20,12 +20,23 @@ from tests.simulation.planted import (
     story,
 )
 from tests.support.edits import change
+from tests.support.marks import next_stage
 from tests.tools.commands import python
 
 VOTE = "            if result:\n                self.vote_for(request.candidate_id)\n"
 TWO_LOCKS = "server.py", VOTE, f"        with self.lock:\n{VOTE}"
 OBSERVE = "        if term > self.current_term:\n"
 START = "    server.start()\n"
+TYPO = "                print(error.message)\n"
+UNREAD_FUTURE = """
+class Peer:
+    def __repr__(self):
+        for number in range(2):
+            text = f"peer {number}"
+        return text
+
+ThreadPoolExecutor(1).submit(lambda: {}[Peer()])
+"""
 # The loader imports the checks by their names, which the contracts of `make lint` cannot see.
 PREPARE = """
 import pathlib, sys
@@ -98,6 +109,16 @@ def test_a_seed_alone_is_shrunk_again_to_the_same_faults(tmp_path):
             r"No exception escapes: KeyError in observe.*self.addresses\[term\]",
         ),
         (
+            6,
+            ("server.py", "except grpc.RpcError:\n", f"except grpc.RpcError as error:\n{TYPO}"),
+            r"AttributeError in call.*has no attribute 'message'",
+        ),
+        (
+            6,
+            ("server.py", "\n\nclass Server(", f"{UNREAD_FUTURE}\n\nclass Server("),
+            r">  0.0\d+ s  server \d raises KeyError.*KeyError: peer 1\n",
+        ),
+        (
             "6b",
             ("election.py", "threading.RLock()", "threading.Lock()"),
             "No deadlock.*a thread waits for itself.*with self.lock:",
@@ -128,7 +149,10 @@ def test_a_seed_alone_is_shrunk_again_to_the_same_faults(tmp_path):
             "loses its power.*unsynced changes to state.json are lost",
         ),
     ],
-    ids=["exception", "deadlock", "kept lock", "loop", "exit", "no leader", "power cut"],
+    ids=[
+        *("exception", "typo", "unread future", "deadlock", "kept lock", "loop", "exit"),
+        *("no leader", "power cut"),
+    ],
 )
 def test_each_kind_of_finding_names_its_place(tmp_path, lab, edit, shown):
     found = simulate(edited(tmp_path, lab, edit), *UNTIL_FOUND)
@@ -142,6 +166,22 @@ def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven()
     done = simulate("--seconds", 1)
     assert done.returncode == 0
     assert re.match(r"Nothing found in our plain .* 6: \d+ run.*\nThat proves nothing", done.stdout)
+    runs = int(re.search(r"(\d+) runs?", done.stdout)[1])
+    next_seed = int(re.search(r"simulate --seconds 1 --start (\d+)\n$", done.stdout)[1])
+    assert 1 <= next_seed <= runs + 1
+
+
+@pytest.mark.slow
+def test_a_search_begins_at_the_given_seed(tmp_path):
+    found = simulate(edited(tmp_path, 6, TWO_LOCKS), "--start", 5000, *UNTIL_FOUND)
+    assert 5000 <= int(options_in(found.stdout)[1].partition(".")[0]) < 6000
+
+
+@next_stage
+def test_the_command_of_a_finding_that_is_gone_says_so(tmp_path):
+    done = simulate(plain_folder(6), "--seed", "1.18.6.13.6.24", "--faults", "5mnp,4bij")
+    assert done.returncode == 0
+    assert "it no longer gives the run of that finding" in done.stdout
 
 
 @pytest.mark.slow
@@ -155,8 +195,8 @@ def test_a_starter_is_told_that_no_server_asks_for_votes(tmp_path):
     ("new", "reason"),
     [
         pytest.param(
-            "    import socket; socket.socket()\n",
-            r"server.py:\d+ uses socket.socket",
+            "    import socket; socket.socket().accept()\n",
+            r"server.py:\d+ uses socket.accept. Without that line, the rest can be simulated.",
             marks=pytest.mark.ci,
         ),
         ("    raft.begin()\n", r"the server does not start: AttributeError: .* at server.py:\d+"),
@@ -165,12 +205,12 @@ def test_a_starter_is_told_that_no_server_asks_for_votes(tmp_path):
             r"the server does not start: SyntaxError: .*server.py, line.*",
         ),
         ("    while True: pass\n", r"the server never starts to listen: .* server.py:\d+ .*"),
-        ("    sum(iter(int, 1))\n", r"server.py:\d+ has not returned for 10 s of real time"),
+        ("    sum(iter(int, 1))\n", r"server.py:\d+ has not returned .*, even without any fault"),
         (
             "    sys.exit('no')\n",
             r"the server ends at once, at server.py:\d+. Its last line is: no",
         ),
-        (f"{START}    server._state\n", r"server.py:\d+ uses Server._state"),
+        (f"{START}    server._state\n", r"server.py:\d+ uses Server._state. .*"),
     ],
 )
 def test_a_program_that_cannot_be_simulated_gets_one_line_and_no_verdict(tmp_path, new, reason):
@@ -187,7 +227,10 @@ def test_the_full_solution_cannot_be_simulated():
 
 @pytest.mark.parametrize(
     "arguments",
-    ["--seconds 0", "--seconds nan", "--seed 1.x", "--faults abcd", "--seed 1 --faults a"],
+    [
+        *("--seconds 0", "--seconds nan", "--seed 1.x", "--faults abcd", "--seed 1 --faults a"),
+        *("--lab 5", "6c lab", "--start 1.5", "--start -1", "--start 2 --seed 3"),
+    ],
 )
 def test_a_wrong_option_gets_one_line(capsys, arguments):
     with pytest.raises(SystemExit, match="2"):

@@ -1,4 +1,4 @@
-"""The small programs in programs/ print the same with real threads and gRPC as with simulated."""
+"""The small programs in programs/ print the same when they are real and when they are simulated."""
 
 import subprocess
 import sys
@@ -11,6 +11,7 @@ from tests.simulation.simulated import simulate
 PROGRAMS = sorted(Path(__file__).with_name("programs").glob("*.py"))
 
 
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")  # on purpose
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda path: path.stem)
 def test_a_program_prints_the_same_when_it_is_simulated(program, tmp_path):
     command = [sys.executable, program]

@@ -1,24 +1,29 @@
 """No right program is accused, and a run does not depend on the runs before it."""
 
-import contextlib
-import functools
-
 import pytest
 
-from labtools.catalog import OPTIONAL, label, plain_folder
+from labtools.catalog import OPTIONAL, label
 from labtools.simulation.chance import Seed
-from labtools.simulation.raft.preparing import prepare
-from labtools.simulation.raft.runner import Runner
-from labtools.simulation.raft.search import Search
-from labtools.simulation.workers import Workers
 from tests.grading.zoo import specimens
-from tests.simulation.planted import edited
+from tests.simulation.planted import edited, searching, with_asyncio
 
 pytestmark = pytest.mark.slow
 HABITS = specimens.read("habits", [6, *OPTIONAL])
 STATE_FILE = '        self.file = folder / "state.json"\n'
 MISMATCH = "request.prev_log_term:\n"
+START = "    server.start()\n"
 DESIGNS = {
+    "it tries whether its port is free": (
+        "6",
+        (
+            "server.py",
+            START,
+            "    import socket\n"
+            "    with socket.socket() as probe:\n"
+            "        assert probe.connect_ex(('127.0.0.1', int(rows[raft.id][2])))\n"
+            f"{START}",
+        ),
+    ),
     "it works in its data directory": (
         "6c",
         ("server.py", STATE_FILE, "        os.chdir(folder)\n        self.file = Path('state')\n"),
@@ -50,14 +55,6 @@ DESIGNS = {
 }
 
 
-@contextlib.contextmanager
-def searching(folder, spare):
-    spare.mkdir()
-    lab = prepare(folder, spare)
-    with Workers(1, spare, functools.partial(Runner, lab)) as workers:
-        yield Search(workers, lab)
-
-
 def play(search, seeds):
     return [search.play(search.plan(Seed(seed))) for seed in seeds]
 
@@ -68,15 +65,17 @@ def accusations(results):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("lab", ["6", "6b", "6c"])
-def test_a_plain_solution_survives_and_each_run_is_the_same_in_any_order_or_traced(tmp_path, lab):
+@pytest.mark.parametrize("copy", [edited, with_asyncio], ids=["plain", "asyncio"])
+def test_a_solution_survives_and_each_run_is_the_same_in_any_order_or_traced(tmp_path, copy, lab):
     def courses(results):
         return [(result.seconds, result.steps) for result in results]
 
-    with searching(plain_folder(lab), tmp_path / "first") as search:
+    folder = copy(tmp_path, lab)
+    with searching(folder, tmp_path / "first") as search:
         results = play(search, range(1, 31))
     assert not accusations(results)
     last_in_reverse = list(reversed(results[-6:]))
-    with searching(plain_folder(lab), tmp_path / "second") as search:
+    with searching(folder, tmp_path / "second") as search:
         traced = [search.show(result.plan) for result in last_in_reverse]
     assert courses(traced) == courses(last_in_reverse)
 

@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.simulation import deadlocks
-from tests.simulation.simulated import started
+from tests.simulation.simulated import simulate, started
 
 SHUFFLED = """
     import abc, random, tempfile, threading, time, uuid
@@ -110,6 +110,7 @@ def test_a_loop_without_end_lets_other_threads_run(output):
         ("zmq.Context()", "uses zmq.Context"),
         ("zmq.Context.instance()", "uses zmq.Context.instance"),
         ("concurrent.futures.ThreadPoolExecutor()._work_queue", "uses ThreadPoolExecutor._work_q"),
+        ("threading.Lock().acquire_lock()", "uses lock.acquire_lock"),
         ("os.system('true')", "starts another program"),
         ("socketserver.TCPServer(('127.0.0.1', 0), None)", "opens a socket"),
         ("open('../outside', 'w')", "changes "),
@@ -130,6 +131,8 @@ def test_what_would_escape_is_refused_with_its_place_even_if_it_is_caught(output
             print("caught")
     """)
     assert refusal.startswith(f"main.py:4 {action}")
+    is_one_line = "flood" not in action
+    assert refusal.endswith("Without that line, the rest can be simulated.") == is_one_line
 
 
 def test_to_import_what_is_not_simulated_is_harmless(output):
@@ -142,85 +145,38 @@ def test_to_import_what_is_not_simulated_is_harmless(output):
     assert output(source) == ["AF_INET"]
 
 
-def test_a_killed_process_runs_no_finally_and_flushes_no_buffer(script):
-    main, folder = script("""
-        import time
-        with open("data/file", "w") as file:
-            file.write("flushed")
-            file.flush()
-            file.write(" and buffered")
-            while True:
-                try:
-                    time.sleep(9)
-                except:
-                    pass
-                finally:
-                    open("finally", "w")
-    """)
-    with started(main, folder) as (world, process, _):
-        world.scheduler.run(1)
-        process.kill()
-        process.disk.after_crash(folder / "after", loses_power=False)
-        world.scheduler.run(2)
-        assert not process.tasks
-    assert (folder / "after/file").read_text() == "flushed"
-    assert not (folder / "finally").exists()
-
-
-SAVE = """
-    import os, pathlib, sqlite3, tempfile, time
-    def save(name, text, syncs):
-        with open(name, "w") as file:
-            file.write(text)
-            file.flush()
-            if syncs:
-                os.fsync(file.fileno())
-    def sync_folder():
-        os.fsync(os.open(".", os.O_RDONLY))
-    os.chdir("data")
-    save("state", "old", True)
-    {}
-    time.sleep(9)
+IMPORTERS = """
+    import threading
+    def use(name):
+        try:
+            print(__import__(name).VALUE)
+        except KeyError:
+            print("failed")
+    for name in {}:
+        threading.Thread(target=use, args=[name]).start()
 """
 
 
-def after_power_cut(script, statements):
-    main, folder = script(SAVE.format(statements))
-    with started(main, folder) as (world, process, _):
-        world.scheduler.run(1)
-        assert not process.is_dead
-        process.kill()
-        process.disk.after_crash(folder / "after", loses_power=True)
-    return folder / "after"
+@pytest.mark.parametrize(("last_line", "printed"), [("VALUE = 1", "1"), ("{}[0]", "failed")])
+def test_a_second_thread_waits_for_the_end_of_an_import(script, last_line, printed):
+    slow = f"import time; time.sleep(1); {last_line}"
+    assert simulate(*script(IMPORTERS.format(["slow", "slow"]), slow=slow)) == [printed] * 2
 
 
-@pytest.mark.linux
-@pytest.mark.parametrize(
-    ("statements", "files"),
-    [
-        ("save('state', 'new', False)", {"state": "old"}),
-        ("save('state', 'new', True)", {"state": "new"}),
-        ("pathlib.Path('other').write_text('new')", {"state": "old"}),
-        ("os.remove('state')", {"state": "old"}),
-        ("os.remove('state'); sync_folder()", {}),
-        ("save('b', 'new', True); os.replace('b', 'state')", {"state": "old", "b": "new"}),
-        ("save('b', 'new', True); os.replace('b', 'state'); sync_folder()", {"state": "new"}),
-        ("save('b', 'new', False); os.replace('b', 'state'); sync_folder()", {"state": ""}),
-        ("os.write(os.open('state', os.O_WRONLY | os.O_SYNC), b'new')", {"state": "new"}),
-        ("tempfile.NamedTemporaryFile(dir='.').close(); sync_folder()", {"state": "old"}),
-        ("save('state', 'new', False); os.sync()", {"state": "new"}),
-    ],
-)
-def test_a_power_cut_takes_just_what_was_not_synced(script, statements, files):
-    left = after_power_cut(script, statements)
-    assert {path.name: path.read_text() for path in left.iterdir()} == files
+def test_two_threads_with_a_circular_import_do_not_wait_for_each_other(script):
+    module = "import time; time.sleep(1); import {}; VALUE = 1"
+    modules = {"first": module.format("second"), "second": module.format("first")}
+    assert simulate(*script(IMPORTERS.format(list(modules)), **modules)) == ["1", "1"]
 
 
-@pytest.mark.parametrize("name", ["'db'", "pathlib.Path('db').absolute().as_uri(), uri=True"])
-def test_a_power_cut_takes_nothing_from_sqlite(script, name):
-    statements = f"open('db', 'w').close(); db = sqlite3.connect({name})"
-    statements += "; db.execute('create table votes (term)'); db.close()"
-    assert b"votes" in (after_power_cut(script, statements) / "db").read_bytes()
+def test_a_buffered_print_is_shown_at_once_and_a_read_of_stdin_waits(output):
+    source = """
+        import io, sys
+        sys.stdout = io.TextIOWrapper(sys.stdout.detach(), "utf-8")
+        print("ready")
+        print(sys.stdin.buffer.readline())
+    """
+    assert output(source, seconds=1) == ["ready", "it still runs"]
 
 
 def stuck(script, source):

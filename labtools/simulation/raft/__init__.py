@@ -1,22 +1,25 @@
 """`labs simulate`: search a student's Raft cluster for bugs of timing.
 
-lab.py       what a run needs to know of the student's lab
-preparing.py finds, copies and compiles that lab
-mix.py       which faults a seed has, and how many
-cluster.py   the servers of a run: their starts and crashes
-calls.py     hands their calls to labtools.rules
-links.py     makes calls late, loses and repeats them, and cuts servers off
-clients.py   writes, reads and suspends
-attacks.py   aims these faults at leaders and at replies
-findings.py  broken rules and exceptions, in words
-hangs.py     deadlocks and clusters that do not recover, in words
-recovery.py  the end of a run, without faults
-run.py       one run, from the start to its verdict
-rehearsal.py a first run that shows whether the program starts
-traced.py    a run that notes each statement, for the screen
-screen.py    a finding in 40 rows
-runner.py    what a worker does
-search.py    many runs, and the shrinking of a finding
-stepping/    the page of --watch
-cli.py       the command
+lab.py          what a run needs to know of the student's lab
+preparing.py    finds, copies and compiles that lab
+mix.py          which faults a seed has, and how many
+cluster.py      the servers of a run: their starts and crashes
+calls.py        hands their calls to labtools.rules
+links.py        makes calls late, loses and repeats them, and cuts servers off
+clients.py      writes, reads and suspends
+attacks.py      aims these faults at leaders and at replies
+findings.py     broken rules and exceptions, in words
+hangs.py        deadlocks and clusters that do not recover, in words
+recovery.py     the end of a run, without faults
+run.py          one run, from the start to its verdict
+rehearsal.py    a first run that shows whether the program starts, and which lab it is
+traced.py       a run that notes each statement, for the screen
+screen.py       a finding in 40 rows
+runner.py       what a worker does
+search.py       many runs, and the shrinking of a finding
+real_cluster.py three real servers, which must work too
+trial.py        runs those beside the search, and judges their failure
+stepping/       the page of --watch
+options.py      the command line
+cli.py          the command
 """

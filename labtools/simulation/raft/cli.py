@@ -64,12 +64,12 @@ def _status(text: str) -> tqdm:
     return tqdm(disable=None, leave=False, bar_format=text)
 
 
-def _search(search: Search, lab: Lab, args: argparse.Namespace, spare: Path) -> int:
+def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
     found = None
     try:
-        with Trial(lab, search.habits, spare, min(_TRIAL_DELAY, args.seconds / 2)) as trial:
+        with Trial(search.lab, search.habits, spare, min(_TRIAL_DELAY, args.seconds / 2)) as trial:
             if not (found := _find(search, trial, args)):
-                return _conclude(search, trial, lab, args)
+                return _conclude(search, trial, args)
         with _status("Found a bug. Taking away the faults that it does not need..."):
             plan = search.shrink(search.simplify(found))
     except KeyboardInterrupt:
@@ -88,13 +88,14 @@ def _search(search: Search, lab: Lab, args: argparse.Namespace, spare: Path) -> 
     return 1
 
 
-def _conclude(search: Search, trial: Trial, lab: Lab, args: argparse.Namespace) -> int:
+def _conclude(search: Search, trial: Trial, args: argparse.Namespace) -> int:
     """End a search that has found nothing."""
     with _status("Waiting for three real servers..."):
         failure = trial.failure()
     if failure:
         _print_failure(failure, args)
         return 1
+    lab = search.lab
     name = search.habits.lab
     subject = f"our plain solution of lab {name}"
     if args.folder:
@@ -117,9 +118,7 @@ def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Plan:
     return search.shrink(first) if first.rule else plan
 
 
-def _watch(
-    search: Search, workers: Workers, lab: Lab, args: argparse.Namespace, spare: Path
-) -> int:
+def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Path) -> int:
     # These are imported here, since a search needs no page.
     from labtools.simulation.raft.stepping import session
     from labtools.simulation.raft.stepping.history import History
@@ -137,8 +136,8 @@ def _watch(
     try:
         history = History(workers, plan, until)
     except WorkerEnded as ended:
-        raise CannotSimulate(lab.why_ended(ended.stack)) from None
-    return session.serve(history, lab, spare, args.port)
+        raise CannotSimulate(search.lab.why_ended(ended.stack)) from None
+    return session.serve(history, search.lab, spare, args.port)
 
 
 def _repeat(search: Search, args: argparse.Namespace) -> int:
@@ -201,8 +200,8 @@ def _simulate(args: argparse.Namespace, spare: Path) -> int:
     with Workers(count, spare, partial(_worker_class(args), lab)) as workers:
         search = Search(workers, lab)
         if args.watch:
-            return _watch(search, workers, lab, args, spare)
-        return _search(search, lab, args, spare) if args.seed is None else _repeat(search, args)
+            return _watch(search, workers, args, spare)
+        return _search(search, args, spare) if args.seed is None else _repeat(search, args)
 
 
 def main(argv: list[str] | None = None) -> int:

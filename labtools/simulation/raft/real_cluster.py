@@ -35,6 +35,12 @@ _POLL = 0.1  # s
 _WRITE_TIMEOUT = 0.9  # s; the stopwatch must be read once a second
 _GIVEN_UP = "DEADLINE_EXCEEDED", "CANCELLED"  # A busy machine explains these.
 _FRAMES = 3  # the innermost ones of a stack trace
+_DROPPED = "nothing refers to the grpc.server any more, which stops it. Keep it in a variable."
+_RETURNED = (
+    "the main thread returns, and then Python lets no pool of threads take a job. Let it call"
+    " server.wait_for_termination()."
+)
+_UNREACHED = "no call has reached a peer, so gRPC may not accept the addresses as they are written."
 
 
 class Goal(enum.Enum):
@@ -51,6 +57,7 @@ class Failure:
     causes: list[str] = field(default_factory=list)  # that a busy machine does not explain
     trace: list[str] = field(default_factory=list)  # the program's own lines of an exception
     last_line: str = ""  # that server 0 has printed
+    guess: str = ""
 
 
 class _Cluster(Cluster):
@@ -134,9 +141,15 @@ class RealCluster:
             failure.causes.append(f"{listed(ended)} {'has' if len(ended) == 1 else 'have'} exited")
         if error := self._error_of_calls():
             failure.causes.append(f"calls to each server fail with {error}")
+        if error == "UNAVAILABLE":
+            failure.guess = _DROPPED
         if raised := self._exceptions():
             failure.causes.append(f"a server has raised {raised[0].error}")
             failure.trace = self._own_lines(raised[0])[-_FRAMES:]
+            if "interpreter shutdown" in raised[0].error:
+                failure.guess = _RETURNED
+        if not failure.causes and not self._scene.history.of(Call):
+            failure.guess = _UNREACHED
         lines = self._servers[0].out.strip().splitlines()
         failure.last_line = lines[-1] if lines else ""
         return failure

@@ -59,7 +59,7 @@ class Search:
     def __init__(self, workers: Workers, lab: Lab) -> None:
         self.tally = Tally()
         self._workers = workers
-        self._lab = lab
+        self.lab = lab
         try:
             habits = workers.do(methodcaller("rehearse"))
         except WorkerEnded as ended:
@@ -158,7 +158,7 @@ class Search:
             yield
         except WorkerEnded as ended:
             assert isinstance(ended.job, _Job)
-            raise CannotSimulate(self._lab.why_ended(ended.stack), ended.job.plan) from None
+            raise CannotSimulate(self.lab.why_ended(ended.stack), ended.job.plan) from None
 
 
 def _checked(result: Result) -> Result:

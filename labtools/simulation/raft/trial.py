@@ -13,10 +13,6 @@ from labtools.simulation.raft.screen import WIDTH
 
 _PROBE = 0.3  # s of computing that show whether the machine is busy
 _ENOUGH = 0.7  # of a core
-_GUESS = (
-    "A guess: the main thread returns, or the program keeps no reference to its grpc.server. Either"
-    " stops a real server. To prevent both, let the main thread call server.wait_for_termination()."
-)
 
 
 class Trial:
@@ -87,13 +83,15 @@ def rows(failure: Failure) -> list[str]:
     causes = failure.causes or ["they do not"]
     for number, cause in enumerate(causes):
         shown += _paragraph(cause, " " * len("Seen:     ") if number else "Seen:     ")
-    if failure.trace:
-        shown += ["", "  Stack trace, the innermost call last:"]
-        return shown + [plain(f"    {line}")[:WIDTH] for line in failure.trace]
     shown.append("")
-    if failure.last_line:
-        shown += _paragraph(f"The last line of server 0 is: {failure.last_line}")
-    return shown + _paragraph(_GUESS)
+    if failure.trace:
+        shown.append("  Stack trace, the innermost call last:")
+        shown += [plain(f"    {line}")[:WIDTH] for line in failure.trace]
+    else:
+        shown += _paragraph(f"The last line of server 0 is: {failure.last_line or '(none)'}")
+    if failure.guess:
+        shown += _paragraph(f"A guess: {failure.guess}")
+    return shown
 
 
 def _paragraph(text: str, label: str = "") -> list[str]:

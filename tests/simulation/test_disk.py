@@ -1,0 +1,104 @@
+"""What a kill and a power cut leave of the files of a simulated process."""
+
+import pytest
+
+from tests.simulation.simulated import started
+
+
+def test_a_killed_process_runs_no_finally_and_flushes_no_buffer(script):
+    main, folder = script("""
+        import time
+        with open("data/file", "w") as file:
+            file.write("flushed")
+            file.flush()
+            file.write(" and buffered")
+            while True:
+                try:
+                    time.sleep(9)
+                except:
+                    pass
+                finally:
+                    open("finally", "w")
+    """)
+    with started(main, folder) as (world, process, _):
+        world.scheduler.run(1)
+        process.kill()
+        process.disk.after_crash(folder / "after", loses_power=False)
+        world.scheduler.run(2)
+        assert not process.tasks
+    assert (folder / "after/file").read_text() == "flushed"
+    assert not (folder / "finally").exists()
+
+
+SAVE = """
+    import os, pathlib, sqlite3, tempfile, time
+    def save(name, text, syncs):
+        with open(name, "w") as file:
+            file.write(text)
+            file.flush()
+            if syncs:
+                os.fsync(file.fileno())
+    def sync_folder():
+        os.fsync(os.open(".", os.O_RDONLY))
+    os.chdir("data")
+    save("state", "old", True)
+    {}
+    time.sleep(9)
+"""
+
+
+def after_power_cut(script, statements):
+    main, folder = script(SAVE.format(statements))
+    with started(main, folder) as (world, process, _):
+        world.scheduler.run(1)
+        assert not process.is_dead
+        process.kill()
+        process.disk.after_crash(folder / "after", loses_power=True)
+    return folder / "after"
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize(
+    ("statements", "files"),
+    [
+        ("save('state', 'new', False)", {"state": "old"}),
+        ("save('state', 'new', True)", {"state": "new"}),
+        ("pathlib.Path('other').write_text('new')", {"state": "old"}),
+        ("os.remove('state')", {"state": "old"}),
+        ("os.remove('state'); sync_folder()", {}),
+        ("save('b', 'new', True); os.replace('b', 'state')", {"state": "old", "b": "new"}),
+        ("save('b', 'new', True); os.replace('b', 'state'); sync_folder()", {"state": "new"}),
+        ("save('b', 'new', False); os.replace('b', 'state'); sync_folder()", {"state": ""}),
+        ("os.write(os.open('state', os.O_WRONLY | os.O_SYNC), b'new')", {"state": "new"}),
+        ("tempfile.NamedTemporaryFile(dir='.').close(); sync_folder()", {"state": "old"}),
+        ("save('../b', 'new', False); os.replace('../b', 'state'); sync_folder()", {"state": ""}),
+        ("save('../b', 'new', True); os.replace('../b', 'state'); sync_folder()", {"state": "new"}),
+        ("save('../b', 'new', True); os.replace('../b', 'state')", {"state": "old"}),
+        ("save('state', 'new', False); os.replace('state', '../b')", {"state": "old"}),
+        (
+            "save('../b', 'new', False); os.link('../b', 'c'); sync_folder()",
+            {"state": "old", "c": ""},
+        ),
+        (
+            "save('state', 'new', False); os.mkdir('../a'); os.rename('../a', '../b')",
+            {"state": "old"},
+        ),
+        ("save('state', 'new', False); os.sync()", {"state": "new"}),
+    ],
+)
+def test_a_power_cut_takes_just_what_was_not_synced(script, statements, files):
+    left = after_power_cut(script, statements)
+    assert {path.name: path.read_text() for path in left.iterdir()} == files
+
+
+@pytest.mark.parametrize(("syncs", "content"), [(True, "new"), (False, "")])
+def test_a_folder_that_is_moved_in_keeps_its_names_and_what_was_synced(script, syncs, content):
+    statements = f"os.mkdir('../a'); save('../a/b', 'new', {syncs}); os.rename('../a', 'c')"
+    assert (after_power_cut(script, statements) / "c/b").read_text() == content
+
+
+@pytest.mark.parametrize("name", ["'db'", "pathlib.Path('db').absolute().as_uri(), uri=True"])
+def test_a_power_cut_takes_nothing_from_sqlite(script, name):
+    statements = f"open('db', 'w').close(); db = sqlite3.connect({name})"
+    statements += "; db.execute('create table votes (term)'); db.close()"
+    assert b"votes" in (after_power_cut(script, statements) / "db").read_bytes()
