@@ -14,6 +14,8 @@ class Terminal(io.BufferedIOBase):
 
     def __init__(self, descriptor: int, on_line: Callable[[str], object]) -> None:
         self.name = f"<{NAMES[descriptor]}>"
+        self.mode = "wb" if descriptor else "rb"
+        self.raw = self  # It has no buffer of its own.
         self._descriptor = descriptor
         self._on_line = on_line
         self._begun = b""

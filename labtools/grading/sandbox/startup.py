@@ -152,6 +152,8 @@ if __name__ == "sitecustomize":
     # A program may bind its machine's name, and the checks reach it on the loopback only.
     socket.gethostname = lambda: "localhost"
     keep_tracebacks_whole()
+    if "LABS_NO_SYNC" in os.environ:
+        skip_syncs()
     if "LABS_PACKAGES" in os.environ:  # `labs ring` leaves programs the user's own packages.
         forget_installed_packages()
         sys.meta_path.insert(0, LabPackages(os.environ["LABS_PACKAGES"]))
@@ -160,8 +162,6 @@ if __name__ == "sitecustomize":
             listen_for_ctrl_c()
         elif log := os.environ.get("LABS_STACKS"):
             log_stacks_on_request(log, lane)
-        if "LABS_NO_SYNC" in os.environ:
-            skip_syncs()
         if log := os.environ.get("LABS_TRACER"):
             import_module("_labs_tracer").install(log, os.environ["HOME"], lane)
     else:
