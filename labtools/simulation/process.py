@@ -43,6 +43,9 @@ class Observer:
     def printed(self, process: "Process", line: str, is_error: bool) -> None:
         """A process has printed a line, to stdout or to stderr."""
 
+    def warned(self, process: "Process", place: Place, text: str) -> None:
+        """Python has warned, as of a coroutine that was never awaited."""
+
     def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
         """Nothing has caught an exception that was raised so many seconds ago.
 

@@ -8,6 +8,7 @@ import os
 import sys
 import urllib.parse
 import urllib.request
+import warnings
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -45,6 +46,7 @@ _FILE_EVENTS = {  # with the number of arguments that are paths to be changed
     "os.truncate": 1,
     "sqlite3.connect": 1,
 }
+_NEVER_AWAITED = "coroutine .* was never awaited"
 _WATCHED = {*_ESCAPES, *_FILE_EVENTS, "os.chdir"}
 
 
@@ -85,6 +87,9 @@ class World(Surroundings):
             undo.callback(sys.set_asyncgen_hooks, *sys.get_asyncgen_hooks())
             undo.enter_context(replaced(sys, "argv", sys.argv))
             undo.enter_context(replaced(sys, "dont_write_bytecode", True))
+            undo.enter_context(warnings.catch_warnings())
+            warnings.filterwarnings("always", _NEVER_AWAITED, RuntimeWarning)
+            warnings.showwarning = _show_warning
             if gc.isenabled():  # When it calls finalizers depends on earlier runs.
                 undo.callback(gc.enable)
                 gc.disable()
@@ -153,11 +158,22 @@ class _SharedOutput(io.TextIOBase):
         if running_or_none() and (stream := self._stream()):
             stream.flush()
 
+    def fileno(self) -> int:
+        return self._stream().fileno()
+
     def _stream(self) -> Any:
         task = running_or_none()
         if task and task.process.around.is_guarded:
             return getattr(task.process.import_module("sys"), self._name)
         return self._real
+
+
+def _show_warning(message: Warning | str, *details: object, **more: object) -> None:
+    task = running_or_none()
+    if task and not task.process.is_dead:
+        stack = task.process.program.stack(sys._getframe())
+        if stack:
+            task.process.around.observer.warned(task.process, stack[-1], str(message))
 
 
 @functools.cache  # An audit hook stays for good.

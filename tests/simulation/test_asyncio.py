@@ -96,6 +96,17 @@ BUGS = {
         [before(OBSERVE, "        if term == 2:\n            input()")],
         r"No deadlock.*keeps the event loop while it waits.*input\(\)",
     ),
+    "missing await": (
+        "6",
+        [
+            (
+                "election.py",
+                "self.spawn(self.request_vote(peer, request))",
+                "self.request_vote(peer, request)",
+            )
+        ],
+        r"Python warns at server.py:\d+: coroutine 'Server.request_vote' was never awaited",
+    ),
     "write that a later leader has replaced": (
         "6b",
         [("replication.py", " and self.log[index].term == entry.term", "")],

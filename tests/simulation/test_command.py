@@ -168,7 +168,7 @@ def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven()
     assert re.match(r"Nothing found in our plain .* 6: \d+ run.*\nThat proves nothing", done.stdout)
     runs = int(re.search(r"(\d+) runs?", done.stdout)[1])
     next_seed = int(re.search(r"simulate --seconds 1 --start (\d+)\n$", done.stdout)[1])
-    assert 1 <= next_seed <= runs + 1
+    assert next_seed == runs + 1
 
 
 @pytest.mark.slow

@@ -11,7 +11,6 @@ from tests.simulation.simulated import simulate
 PROGRAMS = sorted(Path(__file__).with_name("programs").glob("*.py"))
 
 
-@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")  # on purpose
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda path: path.stem)
 def test_a_program_prints_the_same_when_it_is_simulated(program, tmp_path):
     command = [sys.executable, program]

@@ -13,7 +13,7 @@ import pytest
 from labtools.catalog import ROOT, plain_folder
 from labtools.common.waiting import wait_until
 from labtools.simulation.watchdog import HANG
-from tests.simulation.planted import UNTIL_FOUND, edited, options_in, simulate
+from tests.simulation.planted import edited, options_in, simulate
 
 pytestmark = pytest.mark.linux
 OBSERVE = "        if term > self.current_term:\n"
@@ -87,7 +87,7 @@ def test_a_pager_may_wait(tmp_path):
 def test_a_hang_names_its_run_which_can_be_followed_up_to_there(tmp_path, hang):
     new = f"        if term == 3:\n            print('now')\n            {hang}\n{OBSERVE}"
     folder = edited(tmp_path, 6, ("server.py", OBSERVE, new))
-    found = simulate(folder, *UNTIL_FOUND)
+    found = simulate(folder, "--seconds", 5)  # The hang outlasts the search.
     assert found.returncode == 2
     assert "server.py:120 has not returned for 10 s of real time\n" in found.stderr
     again = simulate(folder, *options_in(found.stderr), "--verbose")

@@ -14,8 +14,6 @@ OPTION = (
     '    parser.add_argument("--data-dir", type=Path, metavar="DIR", help="default: data/ID")\n'
 )
 BY_POSITION = [
-    ("server.py", " [--data-dir DIR]", ""),
-    ("server.py", ", even if --data-dir came first", ""),
     ("server.py", OPTION, ""),
     ("server.py", "parser.parse_args()", "parser.parse_args(sys.argv[1:2])"),
     ("server.py", 'args.data_dir or Path("data", str(args.id))', "Path(sys.argv[3])"),
@@ -32,7 +30,12 @@ def with_proto(parent, lab, proto_lab, *edits):
     ("lab", "proto_lab", "edits", "remark"),
     one_row_now(
         ("6c", "6c", BY_POSITION, ""),
-        ("6b", "6c", [], "does not use its --data-dir"),
+        (
+            "6b",
+            "6c",
+            [("server.py", "import grpc", "import grpc  # TODO: --data-dir")],
+            "does not use its --data-dir",
+        ),
         ("6", "6c", [], "has no method SetVal"),
         ("6", "6b", [], "has no method SetVal"),
         ("6b", "6b", [], ""),

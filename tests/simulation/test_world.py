@@ -98,7 +98,7 @@ def test_a_loop_without_end_lets_other_threads_run(output):
 @pytest.mark.parametrize(
     ("line", "action"),
     [
-        ("asyncio.open_connection()", "uses asyncio.streams.open_connection"),
+        ("asyncio.StreamReader()", "uses asyncio.streams.StreamReader"),
         ("asyncio.new_event_loop().add_reader(0, print)", "uses loop.add_reader"),
         ("socket.socket().sendall(b'')", "uses socket.sendall"),
         ("subprocess.run('true')", "uses subprocess.run"),

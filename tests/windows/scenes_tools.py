@@ -9,6 +9,7 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
+from tests.simulation.planted import with_asyncio
 from tests.support.edits import change
 from tests.support.live_page import Events, do
 from tests.windows.assignments import stop
@@ -51,6 +52,11 @@ def test_a_search_finds_what_a_power_cut_loses(labs, tmp_path):
     change(folder / "server.py", "os.fsync(file.fileno())", "pass")
     search = labs("simulate", folder, "--seconds", LONG)
     assert status(search) == 1 and "unsynced changes" in search.transcript()
+
+
+def test_a_search_clears_an_asyncio_server_after_real_ones_have_worked(labs, tmp_path):
+    search = labs("simulate", with_asyncio(tmp_path, "6"), "--seconds", 5)
+    assert status(search) == 0 and "Nothing found" in search.transcript()
 
 
 def test_both_pages_are_served_show_their_servers_and_act(labs):

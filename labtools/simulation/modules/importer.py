@@ -24,6 +24,7 @@ from labtools.simulation.modules import (
     threads,
 )
 from labtools.simulation.modules.aio import package as aio
+from labtools.simulation.modules.aio.sockets import streams_module
 from labtools.simulation.modules.grpc_server import Server
 from labtools.simulation.modules.overlays import changed, guarded, identity, picked
 from labtools.simulation.process import Process
@@ -99,12 +100,14 @@ class Importer:
         self._simulated: dict[str, Callable[[], ModuleType]] = {
             "_thread": threads.low_level_module,
             "_asyncio": _without_accelerator,
+            "asyncio.streams": streams_module,
             "atexit": system.atexit_module,
             "concurrent": lambda: guarded(concurrent, {"futures": self._futures()}),
             "concurrent.futures": self._futures,
             "concurrent.futures._base": lambda: self._shared("concurrent.futures._base"),
             "concurrent.futures.thread": self._futures,
             "datetime": clocks.datetime_module,
+            "faulthandler": system.faulthandler_module,
             "grpc": _grpc_module,
             "grpc.aio": aio.grpc_module,
             "grpc.experimental.aio": aio.grpc_module,

@@ -66,14 +66,14 @@ class _Socket(Identified):
     shutdown = ignore
 
 
-def _create_connection(address: Any, *arguments: object, **options: object) -> _Socket:
+def create_connection(address: Any, *arguments: object, **options: object) -> _Socket:
     host, port = address
     connection = _Socket()
     connection.connect((host, int(port)))
     return connection
 
 
-def _create_server(address: Any, **options: object) -> _Socket:
+def create_server(address: Any, **options: object) -> _Socket:
     server = _Socket()
     server.bind(address)
     return server
@@ -87,8 +87,8 @@ def _getaddrinfo(host: object, port: Any, *arguments: object, **options: object)
 def socket_module() -> ModuleType:
     simulated = {
         "socket": _Socket,
-        "create_connection": _create_connection,
-        "create_server": _create_server,
+        "create_connection": create_connection,
+        "create_server": create_server,
         "getaddrinfo": _getaddrinfo,
         "getfqdn": lambda name="": "localhost",
         "gethostname": lambda: "localhost",

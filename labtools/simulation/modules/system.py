@@ -1,6 +1,7 @@
 """The modules through which a process reaches its operating system."""
 
 import atexit
+import faulthandler
 import io
 import multiprocessing
 import os
@@ -134,6 +135,12 @@ def signal_module() -> ModuleType:
 
 def atexit_module() -> ModuleType:
     return changed(atexit, {"register": lambda function, *_, **__: function})
+
+
+def faulthandler_module() -> ModuleType:
+    """The real one would act on the whole worker, whose watchdog needs it."""
+    functions = [name for name in vars(faulthandler) if not name.startswith("_")]
+    return changed(faulthandler, dict.fromkeys(functions, ignore))
 
 
 def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:

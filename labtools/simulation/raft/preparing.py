@@ -4,6 +4,7 @@ The grader's code finds, copies and compiles the lab, so that `labs check` and `
 the same folders. The runs themselves need nothing of the grader.
 """
 
+import ast
 from pathlib import Path
 
 from labtools.catalog import parse_lab
@@ -48,7 +49,7 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
         config = Cluster.config_text(startup.CONFIG_LINE, ports)
         startup.write_config(copy, found.scripts.values(), config)
     return Lab(
-        names=[name] if name else _possible_labs(task, lack),
+        names=[name] if name else _possible_labs(task, lack, scene.folder),
         home=found.folder.resolve(),
         script=Path(found.scripts["server"]).as_posix(),
         copies=copies,
@@ -59,14 +60,23 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
     )
 
 
-def _possible_labs(task: Task, lack: str) -> list[str]:
-    """Return the labs that the .proto file allows, the last one first.
+def _possible_labs(task: Task, lack: str, folder: Path) -> list[str]:
+    """Return the labs that a program may be, the last one first."""
+    if task.lab == "6":
+        return ["6"]
+    if lack:
+        return ["6b", "6"]
+    # Without the option, it may still take its directory from sys.argv[3].
+    return ["6c"] if any(map(_has_data_option, sources(folder))) else ["6c", "6b", "6"]
 
-    A source that names --data-dir is lab 6c for certain. Another may take that from sys.argv[3].
-    """
-    if task.lab != "6b":
-        return [task.lab]
-    return ["6b", "6"] if lack else ["6c", "6b", "6"]
+
+def _has_data_option(source: Path) -> bool:
+    """Tell whether code has the string "--data-dir". A comment or a usage line does not count."""
+    try:
+        nodes = ast.walk(ast.parse(source.read_bytes()))
+    except (SyntaxError, ValueError):
+        return False
+    return any(isinstance(node, ast.Constant) and node.value == "--data-dir" for node in nodes)
 
 
 def _forms(script: Path) -> list[str]:

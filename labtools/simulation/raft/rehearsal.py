@@ -31,6 +31,8 @@ class Rehearsal(Run):
             return ""
         if self._failure:
             return f"the server does not start: {self._failure}"
+        if self.warnings:
+            return f"the server never starts to listen. {next(iter(self.warnings.values()))}"
         if self._where:
             return f"the server never starts to listen: it stays at {self._where}"
         printed = f" Its last line is: {self._last_line}" if self._last_line else ""

@@ -87,6 +87,7 @@ class Run(Observer, Router):
         self._ready: set[Process] = set()  # that have answered a peer, or have led
         self._early_exceptions: dict[Process, Finding] = {}  # the first of each, before that
         self._unwritten: set[str] = set()  # RPCs
+        self.warnings: dict[str, str] = {}  # the first sentence about each of Python's texts
         self.own_error: Exception | None = None
         self._has_begun = False
 
@@ -106,6 +107,7 @@ class Run(Observer, Router):
     def remarks(self) -> list[str]:
         """Say what this run could not judge."""
         remarks = [f"{rpc} is not written yet, so it was not tested." for rpc in self._unwritten]
+        remarks += self.warnings.values()
         if self.judge.logs.compares_index_first:
             remarks.append(
                 "Votes compare the last index before the last term. R10 of lab 6b accepts that,"
@@ -212,6 +214,9 @@ class Run(Observer, Router):
                 process.watch(statement)
         if is_restart:
             self.judge.restart(process.name, self.scheduler.now)
+
+    def warned(self, process: Process, place: Place, text: str) -> None:
+        self.warnings.setdefault(text, f"Python warns at {place}: {text}.")
 
     def listens(self, process: Process) -> None:
         if process.program is self._program:

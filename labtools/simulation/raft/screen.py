@@ -24,6 +24,7 @@ _ROWS = 35  # The heading and the command take the rest of 40.
 _DETAILS = 18  # of those rows, at most
 _DETAILS_WITH_RACE = 10
 _LEADERS = 8  # the latest, that are named
+_WARNINGS = 2  # the first, that are shown
 _MARGIN = len(">  0.412 s  ")
 _WRITES = "SetVal", "CompareAndSet"
 _NOUNS = {
@@ -54,6 +55,8 @@ def rows(run: TracedRun) -> list[str]:
     race = _race(run, finding)
     below = _details(finding)[: _DETAILS_WITH_RACE if race else _DETAILS]
     below += ["", *_paragraph(_needs(run, finding))]
+    for warning in list(run.warnings.values())[:_WARNINGS]:
+        below.append(f"  {warning}")
     if race:
         runners = f"Two {race.first.noun}s of {race.first.process.name}"
         files = " and ".join(race.files)

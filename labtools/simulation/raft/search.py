@@ -80,7 +80,8 @@ class Search:
         jobs = (_Job("play", self.plan(Seed(number))) for number in itertools.count(first))
         played = set()
         self.tally.next_seed = first
-        for result in self._results(lambda: next(jobs), goes_on):
+        results = itertools.chain(self._results(lambda: next(jobs), goes_on), self._last_results())
+        for result in results:
             self.tally.runs += 1
             self.tally.seconds += result.seconds
             self.tally.remarks.update(result.remarks)
@@ -122,15 +123,22 @@ class Search:
     def _results(
         self, next_job: Callable[[], _Job], goes_on: Callable[[], bool]
     ) -> Iterator[Result]:
-        """Keep all workers busy, and yield their results; at least one."""
-        has_result = False
-        while goes_on() or not has_result:
+        """Keep all workers busy, and yield their results. Some jobs are left running."""
+        while True:
             while self._workers.idle:
                 self._workers.give(next_job())
-            with self._explaining_ends():
-                results = self._workers.take(_UPDATE)
-            has_result |= bool(results)
-            yield from map(_checked, results)
+            yield from self._take()
+            if not goes_on():
+                return
+
+    def _last_results(self) -> Iterator[Result]:
+        """Wait for the running jobs, since one of them may be a run that hangs."""
+        while self._workers.busy:
+            yield from self._take()
+
+    def _take(self) -> Iterator[Result]:
+        with self._explaining_ends():
+            return map(_checked, self._workers.take(_UPDATE))
 
     def play(self, plan: Plan, until: float = float("inf")) -> Result:
         return self._do(_Job("play", plan, (until,)))

@@ -215,6 +215,14 @@ async def show_caller_cancels():
         await show("caller's wait_for ends: handler", gate.endings.get)
 
 
+async def show_handler_cancels_itself():
+    async def give_up(request, context):
+        raise asyncio.CancelledError
+
+    async with stub_for(give_up) as stub:
+        await show("handler cancels itself", stub, "hello", timeout=10 * SHORT)
+
+
 async def show_deadline_passes():
     gate = Gate()
     async with stub_for(gate.hold) as stub:
@@ -338,6 +346,7 @@ async def main():
     await show_abort()
     await show_endings()
     await show_caller_cancels()
+    await show_handler_cancels_itself()
     await show_deadline_passes()
     await show_context()
     await show_unknown_method()

@@ -1,6 +1,8 @@
 """Prints how standard streams, ports, deep recursion and mistyped names behave."""
 
+import asyncio
 import codecs
+import faulthandler
 import io
 import os
 import socket
@@ -33,6 +35,7 @@ def print_through(label, stream):
 
 
 def show_streams():
+    faulthandler.enable()
     sys.stdout.reconfigure(encoding="utf-8", line_buffering=True)
     sys.stdin.reconfigure(encoding="utf-8")
     wrapper = io.TextIOWrapper(sys.stdout.buffer, encoding="utf-8")
@@ -64,7 +67,20 @@ def is_in_use(port):
         return probe.connect_ex((HOST, port)) == 0
 
 
+async def connect_in_a_loop(port):
+    _, writer = await asyncio.open_connection(HOST, port)
+    writer.close()
+    await writer.wait_closed()
+
+
+async def listen_in_a_loop(port):
+    async with await asyncio.start_server(print, HOST, port):
+        return "free"
+
+
 def show_port(label, port):
+    show(f"{label}: open_connection", lambda: asyncio.run(connect_in_a_loop(port)))
+    show(f"{label}: start_server", lambda: asyncio.run(listen_in_a_loop(port)))
     show(f"{label}: connect_ex", lambda: is_in_use(port))
     show(f"{label}: create_connection", lambda: socket.create_connection((HOST, port)).close())
     show(f"{label}: bind", lambda: bind(port))
@@ -82,6 +98,7 @@ def call(address):
 def show_ports(server, port):
     server.start()
     show_port("a port in use", port)
+    show("any port: start_server", lambda: asyncio.run(listen_in_a_loop(0)))
     show("a port as text", lambda: bind(str(port)))
     for form in "{}: {}", "{}:{}\n", "{}:+{}", "dns:///{}:{}", "ipv4:{}: {}":
         print(f"address {form!r}:", call(form.format(HOST, port)).code())

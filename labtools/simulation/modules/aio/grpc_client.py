@@ -46,7 +46,7 @@ class Channel(Identified):
         self._options = dict(options or ())
         self._is_idle = True
         self._is_closed = False
-        self._in_flight: dict[Call, None] = {}
+        self._in_flight: dict[UnaryUnaryCall, None] = {}
 
     def unary_unary(
         self,
@@ -54,8 +54,8 @@ class Channel(Identified):
         request_serializer: Callable[[Any], bytes] | None = None,
         response_deserializer: Callable[[bytes], Any] | None = None,
         _registered_method: bool = False,
-    ) -> "_Method":
-        return _Method(self, method, request_serializer, response_deserializer)
+    ) -> "UnaryUnaryMultiCallable":
+        return UnaryUnaryMultiCallable(self, method, request_serializer, response_deserializer)
 
     def unary_stream(self, method: str, *arguments: object, **options: object) -> Stream:
         return Stream()
@@ -102,7 +102,7 @@ class Channel(Identified):
 
 
 @stands_for(_channel.UnaryUnaryMultiCallable)
-class _Method:
+class UnaryUnaryMultiCallable:
     def __init__(
         self,
         channel: Channel,
@@ -124,7 +124,7 @@ class _Method:
         credentials: object = None,
         wait_for_ready: bool | None = None,
         compression: object = None,
-    ) -> "Call":
+    ) -> "UnaryUnaryCall":
         channel = self._channel
         channel._require_open()
         channel._is_idle = False
@@ -132,7 +132,7 @@ class _Method:
         rpc.metadata = tuple(metadata or ())
         rpc.waits_for_ready = bool(wait_for_ready)
         running().activity.last_call = rpc
-        call = Call(rpc, channel, self._deserialize)
+        call = UnaryUnaryCall(rpc, channel, self._deserialize)
         # As in gRPC, the request is read and sent only in the next turn of the loop.
         channel._loop.call_soon(call._send, partial(_converted, self._serialize, request))
         return call
@@ -146,7 +146,7 @@ def _converted(convert: Callable[[Any], Any] | None, value: Any) -> Any:
 
 
 @stands_for(_call.UnaryUnaryCall)
-class Call(Identified):
+class UnaryUnaryCall(Identified):
     """It learns how its RPC has ended only in its loop."""
 
     def __init__(
@@ -159,9 +159,12 @@ class Call(Identified):
         self._outcome: Outcome | None = None
         self._reply: Any = None
         self._waiters: list[Any] = []  # a future for each task, which may be cancelled alone
-        self._callbacks: list[Callable[[Call], object]] = []
+        self._callbacks: list[Callable[[UnaryUnaryCall], object]] = []
         channel._in_flight[self] = None
         rpc.on_end.append(partial(channel._loop.selector.post, self._take_outcome))
+
+    def __repr__(self) -> str:
+        return f"<UnaryUnaryCall of {self._rpc.method}>"
 
     def _send(self, serialize: Callable[[], bytes | None]) -> None:
         if self._rpc.sender.is_dead:
@@ -229,7 +232,7 @@ class Call(Identified):
     def done(self) -> bool:
         return self._outcome is not None
 
-    def add_done_callback(self, callback: Callable[["Call"], object]) -> None:
+    def add_done_callback(self, callback: Callable[["UnaryUnaryCall"], object]) -> None:
         if self.done():
             callback(self)
         else:

@@ -180,11 +180,13 @@ class _Context:
             self._loop.selector.post(self._cancel)
 
     def _cancel(self) -> None:
-        if not self._is_answered:
-            self._task.cancel()
+        if not self._is_answered and not self._task.cancel():
+            self._listener.answer(self._rpc, _CANCELLED)
 
     def _finish(self, task: object) -> None:
-        self._listener.answer(self._rpc, _CANCELLED)
+        # If the program itself has cancelled the handler, gRPC lets the caller wait in vain.
+        if self._rpc.outcome or self._rpc.is_copy:
+            self._listener.answer(self._rpc, _CANCELLED)
         for callback in self._callbacks:
             call_back(callback)
 

@@ -10,7 +10,7 @@ import grpc.aio
 from labtools.simulation.modules.aio import grpc_client, grpc_server
 from labtools.simulation.modules.aio.loop import loop_class
 from labtools.simulation.modules.aio.tasks import HeldLock
-from labtools.simulation.modules.overlays import guarded, picked
+from labtools.simulation.modules.overlays import guarded, ignore, picked
 from labtools.simulation.modules.pools import WatchedFuture
 
 
@@ -60,6 +60,7 @@ def grpc_module() -> ModuleType:
     simulated = {
         "Channel": grpc_client.Channel,
         "Server": grpc_server.Server,
+        "init_grpc_aio": ignore,
         "insecure_channel": grpc_client.Channel,
         "server": grpc_server.Server,
     }
