@@ -29,7 +29,9 @@ ASYNCIO_SERVERS = {
 
 def edited(parent, lab, *edits, source=None):
     """Return a folder "lab" with a plain solution; an edit is a file, an old and a new text."""
-    folder = Path(shutil.copytree(source or plain_folder(lab), parent / "lab"))
+    folder = parent / "lab"
+    # The default, `copy2`, needs a call of Windows that Wine lacks.
+    shutil.copytree(source or plain_folder(lab), folder, copy_function=shutil.copyfile)
     for file, old, new in edits:
         change(folder / file, old, new)
     return folder
