@@ -47,7 +47,7 @@ BUGS = {
     "late vote": (
         "6",
         [("election.py", "reply if request.term == self.current_term else None", "reply")],
-        "Only a majority of its own term makes a leader.*the replies to RequestVote",
+        "Only a majority of its own term makes a leader",
     ),
     "check before to_thread": (
         "6",
