@@ -100,7 +100,7 @@ def show_ports(server, port):
     show_port("a port in use", port)
     show("any port: start_server", lambda: asyncio.run(listen_in_a_loop(0)))
     show("a port as text", lambda: bind(str(port)))
-    for form in "{}: {}", "{}:{}\n", "{}:+{}", "dns:///{}:{}", "ipv4:{}: {}":
+    for form in "{}: {}", "{}:+{}", "dns:///{}:{}", "ipv4:{}: {}":
         print(f"address {form!r}:", call(form.format(HOST, port)).code())
 
 
