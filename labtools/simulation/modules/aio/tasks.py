@@ -11,7 +11,7 @@ from labtools.simulation.scheduler import Activity, Obstacle, running
 
 
 class AsyncTask:
-    """The `Activity` of an `asyncio.Task`. That of a handler is there before its task is."""
+    """The `Activity` of an `asyncio.Task`. A handler has it before its task is created."""
 
     noun = "task"
     is_looping = False  # An endless loop shows in the thread, which it blocks.
@@ -75,7 +75,8 @@ class HeldLock:
     """Goes before the library's class `Lock`, to learn which task holds it."""
 
     wanted = "a lock"
-    is_certain = False  # Any task may release it, so if it was taken without `with`, it may be.
+    # Any task may release it, so if it was taken without `async with`, it may be a signal.
+    is_certain = False
     taken = math.inf
     _holder: Activity | None = None
 
