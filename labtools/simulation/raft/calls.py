@@ -12,7 +12,7 @@ from grpc import StatusCode
 from labtools.records import calls as records
 from labtools.records.batch import CLIENT, Batch
 from labtools.records.methods import path_of
-from labtools.rules.messages import numbers
+from labtools.rules.messages import agrees, numbers, stated_term
 from labtools.rules.raft import Judge
 from labtools.rules.task import APPEND, VOTE, Task
 from labtools.rules.violations import Violation
@@ -110,7 +110,7 @@ class Calls:
             name=method.name,
         )
         if method.name in (VOTE, APPEND):
-            call.term = next(iter(numbers(request)), 0)
+            call.term = term_of(request)
         self.of[rpc] = call
         self._read(Batch([], [call], []))
         return call
@@ -138,6 +138,16 @@ def _parsed(kind: type[Message], data: bytes) -> Message | None:
         return kind.FromString(data)
     except DecodeError:
         return None
+
+
+def term_of(request: Message) -> int:
+    """Return the term of a RequestVote or an AppendEntries."""
+    return next(iter(numbers(request)), 0)
+
+
+def is_followed(append: records.Call) -> bool:
+    """Tell whether the receiver of an AppendEntries has taken its sender for the leader."""
+    return agrees(append.reply) or stated_term(append.reply) == term_of(append.requests[0])
 
 
 def display_name(lane: str) -> str:

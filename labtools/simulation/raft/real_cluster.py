@@ -24,8 +24,9 @@ from labtools.launcher import lab_folder
 from labtools.records.calls import Call
 from labtools.records.messages import fill
 from labtools.rules import startup
-from labtools.rules.messages import agrees, numbers, stated_term
+from labtools.rules.messages import agrees
 from labtools.rules.task import APPEND
+from labtools.simulation.raft.calls import is_followed
 from labtools.simulation.raft.lab import SIZES, Habits, Lab
 from labtools.simulation.stopwatch import Stopwatch
 
@@ -117,7 +118,8 @@ class RealCluster:
         for call in reversed(calls):
             if call.began < calls[0].began + _SETTLING:
                 break
-            if self._lab.rpcs.get(call.method.full_name) == APPEND and _is_followed(call):
+            is_append = self._lab.rpcs.get(call.method.full_name) == APPEND
+            if is_append and call.reply and call.sender != call.receiver and is_followed(call):
                 return self._servers[self._servers.lanes.index(call.sender)]
         return None
 
@@ -181,9 +183,3 @@ class RealCluster:
                 text = linecache.getline(path, int(number)).strip()
                 rows.append(f"{'/'.join(within_copy)}:{number}:  {text}")
         return rows
-
-
-def _is_followed(call: Call) -> bool:
-    if not call.request or not call.reply or call.sender == call.receiver:
-        return False
-    return agrees(call.reply) or [stated_term(call.reply)] == numbers(call.request)[:1]

@@ -3,11 +3,10 @@
 import math
 from collections import defaultdict
 
-from labtools.rules.messages import agrees, stated_term
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation import deadlocks
 from labtools.simulation.raft import hangs
-from labtools.simulation.raft.calls import Call, Calls
+from labtools.simulation.raft.calls import Call, Calls, is_followed
 from labtools.simulation.raft.clients import Clients
 from labtools.simulation.raft.cluster import Cluster
 from labtools.simulation.raft.findings import Finding
@@ -58,7 +57,7 @@ class Recovery:
     def see_reply(self, call: Call) -> None:
         if call.name != APPEND or call.began < self.faults_end or self._has_leader:
             return
-        if agrees(call.reply) or stated_term(call.reply) == call.term:
+        if is_followed(call):
             self._followers[call.term].add(call.receiver)
         if len(self._followers[call.term] | {call.sender}) > len(self._cluster.lanes) // 2:
             self._has_leader = True
