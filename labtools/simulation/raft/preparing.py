@@ -31,7 +31,7 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
     stray_imports.remove(sources(scene.folder))
     compiled = Findings()
     compile_protos(scene, compiled)
-    task = task_of(scene.services.methods, sources(scene.folder))
+    task = task_of(scene.services.methods, sources=[])  # `_possible_labs` tells 6c from 6b.
     needed = [VOTE, APPEND, "SetVal"] if name == "6b" else [VOTE, APPEND]
     lacking = [rpc for rpc in needed if rpc not in task.names.values()]
     if lacking:

@@ -2,7 +2,6 @@
 
 import contextlib
 import gc
-import itertools
 import shutil
 import sys
 from collections.abc import Callable, Iterator
@@ -57,14 +56,17 @@ class Runner:
     def rehearse(self) -> Habits | str:
         """Return the program's habits, or why it cannot be simulated."""
         problems = []
-        for name, form in itertools.product(self._lab.names, self._lab.forms):
-            with self._played(Rehearsal, Plan(Seed(0), Mix(), Habits(name, form))) as run:
-                if run.world.refusal:
-                    return run.world.refusal
-                if run.problem:
-                    problems.append(run.problem)
-                elif name == self._lab.names[-1] or run.does_its_lab:
-                    return run.habits
+        for name in self._lab.names:
+            for form in self._lab.forms:
+                with self._played(Rehearsal, Plan(Seed(0), Mix(), Habits(name, form))) as run:
+                    if run.world.refusal:
+                        return run.world.refusal
+                    if run.problem:
+                        problems.append(run.problem)
+                        continue
+                    if name == self._lab.names[-1] or run.does_its_lab:
+                        return run.habits
+                break  # It takes these arguments, but is an earlier lab.
         return problems[0]
 
     def play(self, plan: Plan, until: float = float("inf")) -> Result:
