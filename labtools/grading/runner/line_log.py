@@ -7,7 +7,8 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import IO
 
-from labtools.grading.runner.source import Sources, Statement
+from labtools.common.statements import Statement
+from labtools.grading.runner.source import Sources
 
 _MAX_LOG = 32 << 20  # bytes
 _TIME = operator.attrgetter("time")

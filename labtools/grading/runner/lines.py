@@ -12,13 +12,13 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from labtools.common.statements import Function, Statement
 from labtools.grading.common.failures import Excerpt, split_off_output
 from labtools.grading.harness.scenarios import steps_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.runner.line_log import Frame, LineLog, Row, before
-from labtools.grading.runner.source import Function, Statement
 from labtools.records.calls import Call
 
 _MAX_STATEMENTS = 40  # in all

@@ -17,12 +17,13 @@ from pathlib import Path
 
 import psutil
 
+from labtools.common.statements import Statement
 from labtools.grading.common.failures import Excerpt
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.tracebacks import OF_LOAD, Traceback
 from labtools.grading.harness.waits import wait
-from labtools.grading.runner.source import Sources, Statement
+from labtools.grading.runner.source import Sources
 from labtools.grading.sandbox import python
 from labtools.records.calls import Call
 
