@@ -1,9 +1,11 @@
-"""The rules of elections. Each function yields the violations of the rule in its docstring."""
+"""The rules of elections. A rule is a function that yields the violations of its docstring."""
 
 from collections.abc import Iterator
 
+from labtools.records.calls import Call
 from labtools.rules.messages import stated_term
-from labtools.rules.requests import Elections, Sent, is_student
+from labtools.rules.requests import Elections, Sent, is_student, read_sent
+from labtools.rules.task import VOTE
 from labtools.rules.violations import Requirement, Violation, Violations
 
 ONE_LEADER_EXPECTED = "one leader in a term at the most"
@@ -161,15 +163,29 @@ def stale_grants(run: Elections) -> Violations:
             if replied_term > term:
                 highest[lane] = replied_term, request
         elif request.term < term and request.result and is_student(lane):
-            yield Violation(
-                Requirement.STALE_TERM,
-                server=lane,
-                call=request.call,
-                expected="a request with a lower term gets False",
-                seen=f"{lane} was in term {term}, and then returned True to"
-                f" {run.names[request.call.method]} of term {request.term}",
-                evidence=[shown.call, request.call],
-            )
+            yield stale_grant(run.names[request.call.method], request, term, [shown.call])
+
+
+def stale_grant(name: str, request: Sent, term: int, proof: list[Call]) -> Violation:
+    """Describe a True from a server that these calls show to have been in a higher term."""
+    lane = request.call.receiver
+    return Violation(
+        Requirement.STALE_TERM,
+        server=lane,
+        call=request.call,
+        expected="a request with a lower term gets False",
+        seen=f"{lane} was in term {term}, and then returned True to {name} of term {request.term}",
+        evidence=[*proof, request.call],
+    )
+
+
+def first_broken(violation: Violation) -> Violation:
+    """Name a second vote by R3 if its own reply shows that the request's term was stale."""
+    vote = read_sent(violation.call)
+    term = stated_term(violation.call.reply) or 0
+    if violation.requirement is Requirement.ONE_VOTE and vote and vote.term < term:
+        return stale_grant(VOTE, vote, term, [])
+    return violation
 
 
 def second_leaders(run: Elections) -> Violations:

@@ -15,12 +15,12 @@ from labtools.rules.requests import STRAY, Elections, Sent, number_of, read_sent
 from labtools.rules.task import APPEND, VOTE, Task
 from labtools.rules.violations import Violation, Violations
 
-_ELECTION_RULES = (
+_ELECTION_RULES = (  # One step may break several; a cause comes before its consequences.
+    elections.stale_grants,
     elections.second_votes,
     elections.votes_of_candidates,
     elections.late_votes,
     elections.leaders_without_majority,
-    elections.stale_grants,
     elections.second_leaders,
 )
 _WAKING = 1.0  # s by which a suspension may end late
@@ -185,7 +185,7 @@ class Judge:
             seen = elections_after(self._broken.get(rule, self.floor))
             if violation := next(rule(seen), None):
                 self._broken[rule] = _last_term(violation, seen.votes + seen.beats)
-                yield violation
+                yield elections.first_broken(violation)
 
     def _elections_after(self, last_term: int) -> Elections:
         requests: list[Sent] = []

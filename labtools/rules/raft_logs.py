@@ -14,6 +14,7 @@ from labtools.rules.specs import lab6b as spec
 from labtools.rules.violations import Requirement, Violation, Violations
 
 _TERMS = 10  # the latest, of which a server's claims are kept
+_SAVES_LOG = "a follower saves its log before it returns True, and loads it at a restart (R5)"
 
 
 class Logs:
@@ -28,6 +29,8 @@ class Logs:
         self.snapshot_receivers: set[str] = set()
         self._commit: Append | None = None  # the request that has committed the last entry
         self._claims: dict[str, dict[int, tuple[Entry, Append]]] = defaultdict(dict)  # by term
+        self._saved: set[Call] = set()  # of the claims that have had to outlast a restart
+        self._shortest: dict[str, Append] = {}  # that each server has accepted since its last claim
         # By receiver and term: the first AppendEntries that has arrived, and those that yet may.
         self._first_requests: dict[str, dict[int, list[Call]]] = defaultdict(dict)
         self.empty_log_index: int | None = None  # the last index that an empty log reports
@@ -41,6 +44,7 @@ class Logs:
                 for term, (entry, append) in claims.items()
                 if append.call.sender != lane
             }
+            self._saved.update(append.call for _, append in self._claims[lane].values())
         else:
             self.may_forget = True
 
@@ -114,24 +118,48 @@ class Logs:
             entry, claim = self._claims[lane][append.term]
             is_earlier = claim.call.sender == call.sender and claim.call.answered < call.delivered
             if is_earlier and append.previous.index <= entry.index:
-                seen = f"{lane} has returned True for its log up to {entry.name}, and then"
-                seen += f" False to a request that follows entry {append.previous.index}"
-                yield Violation(
-                    Requirement.KEEP_CONFIRMED,
-                    server=lane,
-                    call=call,
-                    expected="a follower replaces entries that conflict, and keeps all others",
-                    seen=seen,
-                    evidence=[claim.call, call],
-                )
+                yield self._refusal_of_confirmed(append, append.previous, entry, claim)
+
+    def _refusal_of_confirmed(
+        self, refused: Append, previous: Entry, confirmed: Entry, claim: Append
+    ) -> Violation:
+        """Explain a False to a request whose previous entry the follower has confirmed.
+
+        Either that entry is gone, or the follower has compared wrongly. The calls between tell.
+        """
+        call = refused.call
+        lane = call.receiver
+        evidence = [claim.call, call]
+        seen = f"{lane} has returned True for its log up to {confirmed.name}, and then"
+        seen += f" False to a request that follows entry {previous.index}"
+        requirement = Requirement.KEEP_CONFIRMED
+        expected = "a follower replaces entries that conflict, and keeps all others"
+        shortest = self._shortest.get(lane)
+        if claim.call in self._saved:
+            requirement = Requirement.SAVED_LOG
+            expected = _SAVES_LOG
+        elif shortest and shortest.last_index < previous.index:
+            evidence.insert(1, shortest.call)
+        elif previous.index <= confirmed.index - len(claim.entries):
+            # Its log has matched that far before, and no request since had a reason to cut it.
+            requirement = Requirement.PREVIOUS_ENTRY
+            expected = "True from a follower whose entry at the previous index has the previous"
+            expected += " term, also if more entries follow"
+        else:
+            expected += "; it then finds each of them as a previous entry (R7)"
+        return Violation(requirement, lane, call, expected, seen, evidence)
 
     def claim(self, lane: str, append: Append) -> None:
         """Note that a server has sent or accepted a request."""
         claims = self._claims[lane]
-        if append.last and (
-            append.term not in claims or claims[append.term][0].index < append.last.index
-        ):
+        entry, claim = claims.get(append.term, (None, append))
+        index = entry.index if entry else 0
+        is_renewed = claim.call in self._saved and append.last_index == index
+        if append.last and (append.last.index > index or is_renewed or not entry):
             claims[append.term] = append.last, append
+            self._shortest.pop(lane, None)
+        elif append.last_index <= self._shortest.get(lane, append).last_index:
+            self._shortest[lane] = append
         if len(claims) > _TERMS:
             del claims[min(claims)]
 
@@ -151,14 +179,12 @@ class Logs:
         if last_index < entry.index or last_term < entry.term:
             seen = f"{call.sender} has had {entry.name}, but asks for votes with a log that"
             seen += f" ends at index {last_index}, term {last_term}"
-            yield Violation(
-                Requirement.KEEP_COMMITTED,
-                server=call.sender,
-                call=call,
-                expected="a log loses only conflicting entries (R9), and RequestVote names its end",
-                seen=seen,
-                evidence=[claim.call, call],
-            )
+            requirement = Requirement.KEEP_COMMITTED
+            expected = "a log loses only conflicting entries (R9), and RequestVote names its end"
+            if claim.call in self._saved:
+                requirement = Requirement.SAVED_LOG
+                expected = _SAVES_LOG
+            yield Violation(requirement, call.sender, call, expected, seen, [claim.call, call])
 
     def granted(self, vote: Sent) -> Violations:
         """Take a request that has got True."""

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.records.calls import Call
+from labtools.rules.elections import stale_grant
 from labtools.rules.messages import stated_term
 from labtools.rules.requests import STRAY, Sent
 from labtools.rules.task import APPEND, VOTE
@@ -42,6 +43,8 @@ class _Server:
     vote: _Vote | None = None  # its latest
     saved_term: _Fact | None = None  # `stated` of the process before it
     saved_vote: _Vote | None = None
+    led_term: int = 0  # of its last heartbeat
+    asked_term: int = 0  # the highest in which it has asked for votes
     refusal: Call | None = None  # the first reply to a heartbeat of its last term with a higher one
     beats: list[Call] = field(default_factory=list)  # that it has sent though it knew better
     held_until: float = 0.0  # the end of its last pause
@@ -92,7 +95,10 @@ class Terms:
             yield _forgotten_term(call.sender, server.saved_term, call, "sends", request.term)
             server.saved_term = None
         if name == APPEND and self._is_exact:
+            yield from _judge_new_term(server, request)
             yield from _judge_heartbeat(server, request)
+        if name == VOTE:
+            server.asked_term = max(server.asked_term, request.term)
         _note_stated(server, _Fact(request.term, call, call.began))
         if name == VOTE and not self.asks_itself:
             _note_vote(server, _Vote(request.term, call.sender, call))
@@ -113,6 +119,8 @@ class Terms:
         # Some servers give an empty or a stale reply while they start, or are suspended.
         if not term or call.delivered <= server.sleeps_until:
             return
+        if request.result and self._is_exact and not self.asks_itself:
+            yield from _judge_grant(server, name, request)
         if server.seen and term < server.seen.term and server.seen.since < call.delivered:
             yield from _lower_term(server, request, term)
         _note_stated(server, _Fact(term, call, call.answered))
@@ -151,6 +159,15 @@ def _judge_vote(server: _Server, granted: Sent) -> Violations:
         )
 
 
+def _judge_grant(server: _Server, name: str, granted: Sent) -> Violations:
+    """Judge a True by the server's own requests. elections.py judges it by its replies."""
+    stated = server.stated
+    if not stated or stated is server.saved_term or stated.call.sender != granted.call.receiver:
+        return
+    if granted.term < stated.term and stated.since < granted.call.delivered:
+        yield stale_grant(name, granted, stated.term, [stated.call])
+
+
 def _lower_term(server: _Server, request: Sent, term: int) -> Violations:
     """Explain a reply whose term is lower than one that the server has seen before."""
     call = request.call
@@ -187,6 +204,31 @@ def _forgotten_term(lane: str, saved: _Fact, call: Call, verb: str, term: int) -
 def _has_returned(refusal: Call | None, term: int, when: float) -> bool:
     """Tell whether a leader has got this refusal of a heartbeat of this term before a time."""
     return bool(refusal and stated_term(refusal.request) == term and 0 < refusal.returned < when)
+
+
+def _judge_new_term(server: _Server, heartbeat: Sent) -> Violations:
+    """Judge a leader that has taken a higher term from a call, and leads that term too."""
+    old_term = server.led_term
+    term = heartbeat.term
+    server.led_term = max(old_term, term)
+    if not 0 < old_term < term or server.asked_term != old_term:
+        return
+    if server.seen and server.seen.term == term:
+        cause = server.seen.call
+    elif server.refusal and server.refusal.returned and stated_term(server.refusal.reply) == term:
+        cause = server.refusal
+    else:
+        return
+    lane = heartbeat.call.sender
+    yield Violation(
+        Requirement.STEP_DOWN,
+        server=lane,
+        call=heartbeat.call,
+        expected="a leader that takes a higher term is a follower, and sends no heartbeat in it",
+        seen=f"{lane} has led term {old_term}, and then seen term {term}; it leads term {term}"
+        " without having asked for a vote",
+        evidence=[cause, heartbeat.call],
+    )
 
 
 def _judge_heartbeat(server: _Server, heartbeat: Sent) -> Violations:

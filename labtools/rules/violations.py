@@ -12,6 +12,7 @@ class Requirement(Enum):
 
     STALE_TERM = "6", "R3", "A stale term changes nothing"
     HIGHER_TERM = "6", "R3", "A server takes a higher term"
+    STEP_DOWN = "6", "R3", "A higher term makes a leader a follower"
     ONE_VOTE = "6", "R4", "A server votes once in a term"
     MAJORITY = "6", "R8", "Only a majority of its own term makes a leader"
     ONE_LEADER = "6", "R10", "A term has one leader"
@@ -26,6 +27,7 @@ class Requirement(Enum):
     TERM_FIRST = "6b", "R10", "A vote compares the last term first"
     SAVED_TERM = "6c", "R2", "A server keeps its term across a restart"
     SAVED_VOTE = "6c", "R2", "A server keeps its vote across a restart"
+    SAVED_LOG = "6c", "R3", "A follower keeps its log across a restart"
     CONFIRM_BY_MAJORITY = "6c", "R11", "A confirmed read needs a majority"
     CONFIRM_AFTER_COMMIT = "6c", "R12", "A new leader commits before it confirms a read"
     LINEARIZABLE = "6c", "R6 to R12", "The store is linearizable"

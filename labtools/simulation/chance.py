@@ -16,7 +16,6 @@ from labtools.simulation.scheduler import Scheduler
 
 _Option = TypeVar("_Option")
 _WINDOW = 0.1  # s; counting begins anew in each, so that one call more shifts no later choice
-_LEFT_OUT = 0.2  # of what its parent has, that a variant of a seed lacks
 NAME_LENGTH = 4
 
 
@@ -42,31 +41,28 @@ class Chance:
 
 
 class Seed:
-    """A number such as 14, or a variant such as 14.3 or 14.3.8.
+    """A number such as 14, or a variant such as 14.3.
 
-    A variant has the kinds of faults and the slow statements of its parent, less a few, and makes
-    all other choices anew. So it is likely to meet the same bug, and may do so in a simpler way.
+    A variant has the kinds of faults and the slow statements of its family, and makes all other
+    choices anew. So it is likely to meet the same bug, and may do so in a simpler way.
     """
 
     def __init__(self, text: object) -> None:
-        self._numbers = str(text).split(".")
-        self.number = int(self._numbers[0])  # of its family
-        lineage = [".".join(self._numbers[: end + 1]) for end in range(len(self._numbers))]
-        self.family, *self._descent = map(Chance, lineage)
+        self._text = str(text)
+        family, _, variant = self._text.partition(".")
+        self.number = int(family)
+        self.family = Chance(family)
+        self.is_variant = bool(variant)
 
     def __str__(self) -> str:
-        return ".".join(self._numbers)
+        return self._text
 
     def variant(self, number: int) -> "Seed":
-        return Seed(f"{self}.{number}")
-
-    def keeps(self, what: str) -> bool:
-        """Tell whether it still has something that its family has."""
-        return all(chance.number("keeps", what) >= _LEFT_OUT for chance in self._descent)
+        return Seed(f"{self.number}.{number}")
 
     def chooses(self, share: float, what: str) -> bool:
-        """Tell whether something is among a share of its kind that this seed singles out."""
-        return bool(share) and self.family.number(what) < share and self.keeps(what)
+        """Tell whether something is among a share of its kind that this family singles out."""
+        return bool(share) and self.family.number(what) < share
 
 
 @dataclass(eq=False)
@@ -75,6 +71,7 @@ class Fault:
 
     name: str
     kind: str
+    site: str  # its kind and its place, such as a pause at one statement, but not its time
     time: float
     chance: Chance  # for its details
     text: str = ""  # what it has done; empty if it has had no effect
@@ -85,15 +82,23 @@ class Faults:
 
     Args:
         allowed: if given, the names of the only ones that may.
+        sites: if given, the only ones at which they may.
     """
 
-    def __init__(self, seed: Seed, scheduler: Scheduler, allowed: Collection[str] | None) -> None:
+    def __init__(
+        self,
+        seed: Seed,
+        scheduler: Scheduler,
+        allowed: Collection[str] | None,
+        sites: Collection[str] | None = None,
+    ) -> None:
         self.seed = seed
         self.chance = Chance(seed)
         self.happened: list[Fault] = []
         self.are_over = False
         self._scheduler = scheduler
         self._allowed = None if allowed is None else frozenset(allowed)
+        self._sites = sites
         self._counts: dict[str, int] = {}
         self._taken = 0
 
@@ -118,14 +123,17 @@ class Faults:
             delay = self.chance.between(0, seconds, what, number)
             self._scheduler.after(delay, partial(action, number))
 
-    def draw(self, probability: float, kind: str, *key: object) -> Fault | None:
+    def draw(self, probability: float, kind: str, *key: object, place: str) -> Fault | None:
         """Return a fault if it is to happen now."""
         if self.are_over or not probability or self.chance.number(kind, *key) >= probability:
+            return None
+        site = f"{kind}: {place}"
+        if self._sites is not None and site not in self._sites:
             return None
         digest = self.chance.digest("name", kind, *key)
         name = base64.b32encode(digest[:5]).decode().lower()[:NAME_LENGTH]
         if self._allowed is not None and name not in self._allowed:
             return None
-        fault = Fault(name, kind, self._scheduler.now, Chance(name))
+        fault = Fault(name, kind, site, self._scheduler.now, Chance(name))
         self.happened.append(fault)
         return fault

@@ -4,10 +4,9 @@ A race needs a pause at one certain place. So each run has a few slow statements
 are paused often, and all others cost nothing.
 """
 
-from dataclasses import dataclass
 from typing import NamedTuple
 
-from labtools.simulation.chance import Fault, Faults
+from labtools.simulation.chance import Faults
 from labtools.simulation.process import Process
 from labtools.simulation.program import Program
 from labtools.simulation.scheduler import Task
@@ -27,17 +26,8 @@ class Pausing(NamedTuple):
     is_aimed: bool = False  # Only a thread that is exposed to a race is paused.
 
 
-@dataclass(eq=False)
-class Pause:
-    task: Task
-    statement: Statement  # that it comes before
-    fault: Fault
-    seconds: float
-
-
 class Pauses:
     def __init__(self, program: Program, faults: Faults, pausing: Pausing) -> None:
-        self.made: list[Pause] = []
         self._slow = [
             statement
             for statement in program.statements
@@ -47,7 +37,7 @@ class Pauses:
         self._changing: set[str] = set()
         for statement in program.statements:
             if not statement.function.endswith("__init__"):
-                self._changing |= statement.writes
+                self._changing |= statement.direct_writes
         self._faults = faults
         self._pausing = pausing
         self._slow_in: dict[Process, set[Statement]] = {}
@@ -60,8 +50,8 @@ class Pauses:
         for statement in self._slow:
             process.watch(statement)
 
-    def draw(self, task: Task, statement: Statement) -> Pause | None:
-        """Return the pause that a thread is to make before a statement, if any."""
+    def draw(self, task: Task, statement: Statement) -> float | None:
+        """Return the seconds for which a thread is to pause before a statement, if it is."""
         slow = self._slow_in.get(task.process)
         if not slow or statement not in slow:
             return None
@@ -74,7 +64,7 @@ class Pauses:
         probability = self._pausing.probability / count**2
         if task.locks:
             probability *= _UNDER_A_LOCK
-        if not (fault := self._faults.draw(probability, PAUSE, occasion)):
+        if not (fault := self._faults.draw(probability, PAUSE, occasion, place=statement.key)):
             return None
         seconds = round(fault.chance.between(0.2, 1) * self._pausing.longest, 3)
         paused = "its event loop" if task.loop else "a thread"
@@ -82,12 +72,10 @@ class Pauses:
             f"{task.process.name} pauses {paused} for {seconds * 1000:.0f} ms in"
             f" {statement.function}, before {statement.file}:{statement.line}"
         )
-        pause = Pause(task, statement, fault, seconds)
-        self.made.append(pause)
-        return pause
+        return seconds
 
     def _is_exposed(self, task: Task, statement: Statement) -> bool:
         """Tell whether a thread uses changing variables without a lock, or is between two locks."""
         if task.locks:
             return False
-        return task.has_locked or not self._changing.isdisjoint(statement.reads | statement.writes)
+        return task.has_locked or not self._changing.isdisjoint(statement.source.names)

@@ -40,6 +40,9 @@ class Observer:
     def statement(self, task: Task, statement: Statement) -> None:
         """A thread is about to run a statement that its process watches."""
 
+    def started(self, activity: Activity) -> None:
+        """A thread, or a task of asyncio, has been created."""
+
     def printed(self, process: "Process", line: str, is_error: bool) -> None:
         """A process has printed a line, to stdout or to stderr."""
 
@@ -146,6 +149,7 @@ class Process:
     def spawn(self, name: str, function: Callable[[], object]) -> Task:
         task = Task(self.around.scheduler, self, name, function)
         self.tasks[task] = None
+        self.around.observer.started(task)
         return task
 
     def activities(self) -> list[Activity]:

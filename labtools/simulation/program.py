@@ -1,6 +1,7 @@
 """The Python files of a folder, compiled once for all runs."""
 
 import ast
+import functools
 import importlib.util
 import re
 import traceback
@@ -64,7 +65,7 @@ class Program:
         if not _GENERATED.fullmatch(file):
             self._own[at_home] = file
             self._lines[file] = importlib.util.decode_source(data).split("\n")
-            add_hooks(tree, file, self.statements)
+            add_hooks(tree, self._lines[file], file, self.statements)
         return compile(tree, at_home, "exec", dont_inherit=True)
 
     def has(self, file: str) -> bool:
@@ -79,6 +80,17 @@ class Program:
     def text(self, place: Place | Statement) -> str:
         """Return a line of the source, without its indentation and its comment."""
         return self._lines[place.file][place.line - 1].partition("  # ")[0].strip()
+
+    @functools.cached_property
+    def message_fields(self) -> set[str]:
+        """The names of the fields of all its messages. It must have run, and imported them."""
+        files = (module.DESCRIPTOR for module in self.messages.values())
+        kinds = (kind for file in files for kind in file.message_types_by_name.values())
+        return {field.name for kind in kinds for field in kind.fields}
+
+    def sources(self) -> list[str]:
+        """Return the text of each file that was not generated."""
+        return ["\n".join(lines) for lines in self._lines.values()]
 
     def owns(self, frame: FrameType) -> bool:
         return frame.f_code.co_filename in self._own
@@ -95,7 +107,7 @@ class Program:
         """Tell whether an exception comes from a `raise` that the program's author has written."""
         innermost = self.own_places(deque(traceback.walk_tb(error.__traceback__), maxlen=1))
         lines = {(place.file, place.line) for place in innermost}
-        raises = (statement for statement in self.statements if statement.is_raise)
+        raises = (statement for statement in self.statements if statement.kind is ast.Raise)
         return any((statement.file, statement.line) in lines for statement in raises)
 
     def own_places(self, frames: Iterable[tuple[FrameType, int]]) -> list[Place]:

@@ -52,7 +52,7 @@ class Activity(Protocol):
     process: Any  # a Process
     name: str
     serves: Any  # the Rpc that it is the handler of
-    last_call: Any  # the last Rpc that it has made
+    last_call: Any  # the last Rpc that it has made, or whose reply it has asked for
     obstacle: Obstacle | None  # of a wait without a timeout
 
     @property

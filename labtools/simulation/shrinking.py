@@ -1,54 +1,50 @@
-"""Take away the faults that a finding does not need: delta debugging (Zeller, 2002)."""
+"""Choose the faults to try a run without: delta debugging (Zeller, 2002)."""
 
-from collections.abc import Callable, Iterator
-from typing import NamedTuple
-
-
-class Attempt(NamedTuple):
-    """What a run with only some faults has shown."""
-
-    faults: dict[str, str] | None  # if it has failed: the kinds of those that happened, by name
-    steps: int  # the work that it took
+from collections.abc import Iterator
 
 
-def shrink(
-    faults: dict[str, str], attempt: Callable[[list[str]], Attempt], budget: int
-) -> list[str]:
-    """Return the names of few faults with which the run still fails.
+class Shrinker:
+    """Offers ever smaller sets of a failing run's faults. Several may be tried at once.
 
     Args:
-        faults: the kind of each, by its name, in the order of time.
-        attempt: repeats the run with only these faults.
-        budget: steps of the scheduler, after which the best result so far is returned. Unlike a
-            time limit, it gives the same result on every machine.
+        faults: the site of each fault, by its name, in the order of time.
     """
-    tried: set[frozenset[str]] = set()
-    share = 1.0
-    while faults and budget > 0:
-        for kept in _candidates(faults, share):
-            if frozenset(kept) in tried:
-                continue
-            tried.add(frozenset(kept))
-            result = attempt(kept)
-            budget -= result.steps
-            if result.faults is not None:
-                faults = result.faults
-                break
-            if budget <= 0:
-                break
-        else:
-            if share * len(faults) <= 1:
-                break
-            share /= 2
-    return list(faults)
 
+    def __init__(self, faults: dict[str, str]) -> None:
+        self._tried: set[frozenset[str]] = set()
+        self._needed_sites: set[str] = set()  # The run has been tried without each.
+        self._size = len(faults)  # of the parts that are taken away
+        self._faults = faults
 
-def _candidates(faults: dict[str, str], share: float) -> Iterator[list[str]]:
-    """Yield the faults without each kind, and then without each run of this share of them."""
-    names = list(faults)
-    for kind in dict.fromkeys(faults.values()):
-        yield [name for name in names if faults[name] != kind]
-    size = max(1, int(share * len(names)))
-    # From the end, since all that follows a missing fault may go another way.
-    for end in range(len(names), 0, -size):
-        yield names[: max(end - size, 0)] + names[end:]
+    def next_try(self) -> list[str] | None:
+        """Return the faults to try next; None if the run has been tried without each one."""
+        for kept in self._candidates():
+            if frozenset(kept) not in self._tried:
+                self._tried.add(frozenset(kept))
+                return kept
+        return None
+
+    def accept(self, faults: dict[str, str]) -> None:
+        """Go on from fewer faults, with which the run has still failed."""
+        self._faults = faults
+        self._size = min(self._size, len(faults))
+
+    def _candidates(self) -> Iterator[list[str]]:
+        names = list(self._faults)
+        sites = list(self._faults.values())
+        if not names:
+            return
+        # Many bugs need no prelude at all.
+        yield []
+        yield names[-1:]
+        for site in sorted(dict.fromkeys(sites), key=sites.count, reverse=True):
+            if site not in self._needed_sites and sites.count(site) > 1:
+                self._needed_sites.add(site)
+                yield [name for name in names if self._faults[name] != site]
+        while True:
+            # From the end, since all that follows a missing fault may go another way.
+            for end in range(len(names), 0, -self._size):
+                yield names[: max(end - self._size, 0)] + names[end:]
+            if self._size == 1:
+                return
+            self._size = (self._size + 1) // 2

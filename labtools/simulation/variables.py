@@ -8,8 +8,8 @@ import dataclasses
 import datetime
 import enum
 import re
-from collections import Counter, deque
-from collections.abc import Iterator
+from collections import Counter, defaultdict, deque
+from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
@@ -24,6 +24,11 @@ _INTERNAL = re.compile(r"__.*|_Thread__.*|_target|_args|_kwargs")  # Python's, a
 _PLAIN = {type(None), bool, int, str, bytes}
 _MEASURES = {float, datetime.datetime, datetime.timedelta}
 _CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
+
+
+class Value(NamedTuple):
+    text: str
+    is_data: bool  # It is neither a time nor an object such as a timer or a lock.
 
 
 class Change(NamedTuple):
@@ -48,14 +53,33 @@ class Variables:
         self._changes: list[Change] = []
         self._assigned: set[str] = set()  # by functions, so these are no constants
         for statement in process.program.statements:
-            if statement.writes or statement.aliased_writes:
+            if statement.source.writes or statement.source.aliased_writes:
                 process.watch(statement)
             if statement.function != "the module":
-                self._assigned |= statement.writes
+                self._assigned |= statement.direct_writes
+
+    def find_servicers(self, paths: Collection[str]) -> None:
+        """Also read the objects that handle these RPCs. The process must listen by now."""
+        for listener in self._process.around.network.listeners.values():
+            if listener.process is not self._process:
+                continue
+            for servicer in map(listener.servicer_of, paths):
+                is_known = any(servicer is known for known in self.servicers)
+                if servicer is not None and not is_known:
+                    self.servicers.append(servicer)
+
+    def read(self, last_names: Collection[str]) -> dict[str, Value]:
+        """Return the present values of these variables, unless two have the same last name."""
+        found = defaultdict(list)
+        for name, value in self._all():
+            if (last_name := _last_part(name)) in last_names:
+                text = self._describe(value, _DEPTH)
+                found[last_name].append(Value(text, bool(text) and type(value) not in _MEASURES))
+        return {name: values[0] for name, values in found.items() if len(values) == 1}
 
     def see(self, statement: Statement) -> None:
         """Take a statement that the process is about to run."""
-        for name in statement.writes | statement.aliased_writes:
+        for name in statement.source.writes | statement.source.aliased_writes:
             self._writes[name] += 1
             if self._writes[name] <= _MOST_WRITES:
                 if name in self._writers:

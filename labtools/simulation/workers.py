@@ -48,6 +48,7 @@ class Workers:
         context = multiprocessing.get_context("spawn")
         self.idle: list[Any] = []  # their connections
         self.busy: dict[Any, object] = {}  # the job of each
+        self._abandoned: set[Any] = set()  # of those, the ones whose results are dropped
         self._folders: dict[Any, Path] = {}
         self._processes = []
         for number in range(count):
@@ -72,6 +73,15 @@ class Workers:
         for connection in self._folders:
             connection.close()
 
+    @property
+    def has_jobs(self) -> bool:
+        """Whether a result is still to come."""
+        return bool(self.busy.keys() - self._abandoned)
+
+    def abandon(self) -> None:
+        """Drop the results of the jobs that are running."""
+        self._abandoned = set(self.busy)
+
     def give(self, job: Callable[[Any], object]) -> Any:
         """Hand a job to an idle worker; return its connection."""
         connection = self.idle.pop()
@@ -82,7 +92,13 @@ class Workers:
 
     def take(self, timeout: float | None = None) -> list[Any]:
         """Wait until a job is done, but no longer than this; return the results that are there."""
-        return [self._result_of(connection) for connection in wait(list(self.busy), timeout)]
+        results = []
+        for connection in wait(list(self.busy), timeout):
+            result = self._result_of(connection)
+            if connection not in self._abandoned:
+                results.append(result)
+            self._abandoned.discard(connection)
+        return results
 
     def do(self, job: Callable[[Any], object]) -> Any:
         """Return the result of a job. Those of earlier jobs may be dropped."""

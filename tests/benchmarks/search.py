@@ -36,7 +36,6 @@ def effort_from(search: Search, start: int) -> Effort:
     stopwatch = Stopwatch()
     found = search.find(start, lambda: stopwatch.read() < SECONDS)
     effort = Effort(search.tally.runs - runs_before, stopwatch.read())
-    search.drop_jobs()
     return effort if found else Effort()
 
 

@@ -19,6 +19,7 @@ class Bug(NamedTuple):
     source: str
     title: str
     plant: Callable[[Path], Path]  # returns a folder with the program, below the given one
+    plant_original: Callable[[Path], Path]  # the same without the bug
 
     def __str__(self) -> str:
         return f"{self.lab} {self.source}: {self.title}"
@@ -28,9 +29,13 @@ def all_bugs() -> list[Bug]:
     bugs = []
     for source, cases in {"cases": CASES, "guide": GUIDE_CASES}.items():
         for case in cases.values():
-            bugs.append(Bug(case["lab"], source, case["what"], partial(planted, case=case)))
+            plant = partial(planted, case=case)
+            plant_original = partial(planted, case=case | {"edits": []})
+            bugs.append(Bug(case["lab"], source, case["what"], plant, plant_original))
     for row in specimens.read("bugs", [6, *OPTIONAL]):
         lab = label(row["lab"])
         if row["bug"] not in HARMLESS[lab]:
-            bugs.append(Bug(lab, "zoo", row["bug"], partial(specimens.plant, row)))
+            plant = partial(specimens.plant, row)
+            plant_original = partial(specimens.plant, row | {"edits": []})
+            bugs.append(Bug(lab, "zoo", row["bug"], plant, plant_original))
     return sorted(bugs, key=lambda bug: bug.lab)

@@ -35,7 +35,7 @@ def vote(self,candidate):
 
 def statements_of(source):
     statements = []
-    add_hooks(ast.parse(source), "server.py", statements)
+    add_hooks(ast.parse(source), source.split("\n"), "server.py", statements)
     return statements
 
 
@@ -56,7 +56,7 @@ def step(self):
     self.votes.add(own)
     own.term = term
 """
-    changed = [set(statement.writes) for statement in statements_of(source)]
+    changed = [statement.direct_writes for statement in statements_of(source)]
     assert changed == [{"term"}, set(), {"role"}, {"next_index"}, {"votes"}, set()]
 
 

@@ -12,7 +12,7 @@ from grpc import StatusCode, _channel, _utilities  # type: ignore[attr-defined]
 from labtools.simulation.modules.overlays import Identified, refused, stands_for
 from labtools.simulation.modules.pools import Pool, call_back
 from labtools.simulation.network import Outcome, Rpc
-from labtools.simulation.scheduler import Killed, running
+from labtools.simulation.scheduler import Killed, running, running_or_none
 
 _LARGEST_MESSAGE = 4 * 1024 * 1024  # bytes, by default
 POLL = 0.05  # s between two looks at whether a server is there
@@ -177,6 +177,8 @@ class Call(grpc.RpcError, grpc.Call, grpc.Future):
         call_back(callback)
 
     def _wait(self, timeout: float | None) -> Outcome:
+        if task := running_or_none():
+            task.activity.last_call = self._rpc
         if timeout is not None and not self.done() and not self._rpc.waiters.wait(timeout):
             raise grpc.FutureTimeoutError()
         outcome = self._rpc.wait()

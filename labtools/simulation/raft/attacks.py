@@ -72,7 +72,7 @@ class Attacks:
     def end(self) -> None:
         """End all faults. One server may fall silent, if the others are a majority."""
         probability = self._mix.silence if len(self._lanes) > 2 else 0
-        if fault := self._faults.draw(probability, NETWORK, "silence"):
+        if fault := self._faults.draw(probability, NETWORK, "silence", place="silence"):
             victims = self._clients.leader, fault.chance.pick(self._lanes, "other")
             victim = fault.chance.pick(victims, "victim")
             # `labs check` accepts a leader that stays quiet after a suspension until it is called.
@@ -94,10 +94,12 @@ class Attacks:
 
     def _cut_link(self, leader: str, follower: str, probability: float, key: object) -> Cut | None:
         """Perhaps let one follower miss the heartbeats, so that it stands for election."""
-        fault = self._faults.draw(probability, NETWORK, key)
+        fault = self._faults.draw(probability, NETWORK, key, place="link")
         return self._links.cut_link(fault, leader, follower) if fault else None
 
-    def _disturb(self, lane: str, probability: float, when: str, key: object) -> Cut | None:
+    def _disturb(
+        self, lane: str, probability: float, when: str, key: tuple[str, int]
+    ) -> Cut | None:
         """Perhaps cut a server off, suspend it, or crash it; return the cut, if it is one."""
         kinds = [NETWORK] * 5
         if self._clients.can_suspend:
@@ -105,7 +107,7 @@ class Attacks:
         if self._lab == "6c":
             kinds += [CRASH] * 2
         kind = self._faults.chance.pick(kinds, "weapon", key)
-        if not (fault := self._faults.draw(probability, kind, key)):
+        if not (fault := self._faults.draw(probability, kind, key, place=key[0])):
             return None
         if kind == SUSPENSION:
             self._suspended.add(lane)

@@ -30,10 +30,10 @@ from labtools.simulation.raft.options import (
 )
 from labtools.simulation.raft.preparing import prepare
 from labtools.simulation.raft.real_cluster import Failure
-from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.raft.screen import WIDTH
 from labtools.simulation.raft.search import CannotSimulate, Search, Tally
+from labtools.simulation.raft.simplifying import Simplified, simplify
 from labtools.simulation.raft.trial import Trial
 from labtools.simulation.stopwatch import Stopwatch
 from labtools.simulation.workers import JobFailed, WorkerEnded, Workers
@@ -71,7 +71,7 @@ def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
             if not (found := _find(search, trial, args)):
                 return _conclude(search, trial, args)
         with _status("Found a bug. Taking away the faults that it does not need..."):
-            plan = search.shrink(search.simplify(found))
+            simple = simplify(search, found)
     except KeyboardInterrupt:
         print(f"Stopped after {_tried(search.tally)}.")
         if found:
@@ -79,12 +79,12 @@ def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
         else:
             print(f"To go on: {command_to_go_on(search.tally.next_seed, args)}")
         return _INTERRUPTED
-    shown = search.show(plan, is_verbose=args.verbose)
+    shown = search.show(simple.plan, is_verbose=args.verbose)
     if not shown.rule:
         raise CannotSimulate(
             "two runs of one seed differ, so it uses something that is not simulated"
         )
-    _print_finding(shown, args, f", after {counted(search.tally.runs, 'run')}")
+    _print_finding(shown, simple, args, f", after {counted(search.tally.runs, 'run')}")
     return 1
 
 
@@ -110,12 +110,11 @@ def _conclude(search: Search, trial: Trial, args: argparse.Namespace) -> int:
     return 0
 
 
-def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Plan:
+def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Simplified:
     plan = search.plan(args.seed, args.faults)
-    if not args.shrinks:
-        return plan
-    first = search.play(plan)
-    return search.shrink(first) if first.rule else plan
+    if args.shrinks and (first := search.play(plan)).rule:
+        return simplify(search, first, keeps_seed=True)
+    return Simplified(plan, has_given_up=False)
 
 
 def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Path) -> int:
@@ -126,7 +125,7 @@ def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Pa
     plan = search.plan_without_faults()
     until = 0.0
     if args.seed:
-        plan = _plan_to_repeat(search, args)
+        plan = _plan_to_repeat(search, args).plan
         result = search.play(plan)
         until = result.seconds
         if result.rule:
@@ -141,11 +140,11 @@ def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Pa
 
 
 def _repeat(search: Search, args: argparse.Namespace) -> int:
-    plan = _plan_to_repeat(search, args)
+    simple = _plan_to_repeat(search, args)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # From now on, Ctrl-C is for the debugger.
-    shown = search.show(plan, is_repeat=True, is_verbose=args.verbose)
+    shown = search.show(simple.plan, is_repeat=True, is_verbose=args.verbose)
     if shown.rule:
-        _print_finding(shown, args)
+        _print_finding(shown, simple, args)
         return 1
     _print_clean_run(shown, args)
     return 0
@@ -168,10 +167,14 @@ def _print_clean_run(result: Result, args: argparse.Namespace) -> None:
     print(f"So search again: {command(args)}")
 
 
-def _print_finding(result: Result, args: argparse.Namespace, after: str = "") -> None:
+def _print_finding(
+    result: Result, simple: Simplified, args: argparse.Namespace, after: str = ""
+) -> None:
     if args.verbose:
         print()
     print(f"FAIL  {result.rule}{after}"[:WIDTH], "", *result.rows, "", sep="\n")
+    if simple.has_given_up:
+        print("Shrinking has run out of time, so this finding may not need all of its faults.")
     print("The same run again, also with a breakpoint(), --verbose, or --watch to step through it:")
     print(command_to_repeat(result.plan, args), flush=True)
 

@@ -15,10 +15,6 @@ from labtools.simulation.raft.mix import Mix
 from labtools.simulation.scheduler import Scheduler, Task
 from labtools.simulation.statements import Statement
 
-_FILE_WORDS = {
-    *("dump", "flush", "fsync", "open", "rename", "replace", "truncate", "unlink"),
-    *("write", "write_bytes", "write_text"),
-}
 _INTERVAL = 0.25  # s between such crashes; restarts are slow, and a cluster must make progress
 _ORDINARY = 0.3  # times as many crashes follow other promises as a vote, or the repair of a log
 
@@ -30,7 +26,7 @@ class Crashes:
         self, scheduler: Scheduler, program: Program, faults: Faults, mix: Mix, cluster: Cluster
     ) -> None:
         statements = program.statements
-        savers = {statement.function for statement in statements if statement.reads & _FILE_WORDS}
+        savers = {statement.function for statement in statements if statement.may_change_files}
         self._deadly = {
             statement for statement in statements if faults.seed.chooses(mix.deadly, statement.key)
         }
@@ -78,13 +74,15 @@ class Crashes:
         if not weight:
             return
         occasion, _ = self._faults.occasion(f"{call.receiver} replies")
-        if fault := self._faults.draw(weight * self._mix.crash, CRASH, occasion):
+        if fault := self._faults.draw(weight * self._mix.crash, CRASH, occasion, place=call.name):
             self.crash(fault, call.receiver, f"just after its reply to {call.method.name}")
 
     def see_restart(self, lane: str) -> None:
         """Take a server that listens again. Its start must not have harmed its files."""
         occasion, _ = self._faults.occasion(f"{lane} is back")
-        if fault := self._faults.draw(_ORDINARY * self._mix.crash, CRASH, occasion):
+        if fault := self._faults.draw(
+            _ORDINARY * self._mix.crash, CRASH, occasion, place="restart"
+        ):
             self.crash(fault, lane, "just after its restart")
 
     def see_statement(self, task: Task, statement: Statement) -> None:
@@ -101,7 +99,9 @@ class Crashes:
         probability = self._mix.broken_save if has_used_disk else 0
         if statement in self._deadly:
             probability += 0.3 / visit  # Otherwise most crashes would come in loops that only poll.
-        if fault := self._faults.draw(probability, CRASH, lane, statement.key, visit):
+        if fault := self._faults.draw(
+            probability, CRASH, lane, statement.key, visit, place=statement.key
+        ):
             self._next_crash = self._scheduler.now + _INTERVAL
             where = self._quoted(statement)
             self._cluster.crash(fault, lane, f"in {statement.function}, before {where}")

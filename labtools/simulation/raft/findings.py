@@ -14,9 +14,10 @@ from labtools.rules.violations import Requirement, Violation
 from labtools.simulation.process import text_of
 from labtools.simulation.program import Place, Program
 from labtools.simulation.raft.calls import Call
-from labtools.simulation.scheduler import Activity
+from labtools.simulation.scheduler import Activity, running_or_none
 from labtools.simulation.steps import title_of
 
+CHECK_FIRST = "If the lab is not finished, go on with `labs check` first."
 _CALL_FAILURES = grpc.RpcError, grpc.FutureTimeoutError, grpc.FutureCancelledError
 _GIVING_UP = "AbortError", "CancelledError", "TimeoutError"  # by name, as modules have their own
 _FRAMES = 4  # the innermost ones of a stack trace
@@ -28,27 +29,42 @@ class Finding:
     expected: str
     seen: str  # It has no line numbers, so it stays the same when prints are added.
     calls: list[Call] = field(default_factory=list)  # that show it
-    event: str = ""  # what happened at that moment, unless it is the last of the calls
+    event: str = ""  # what has happened at that moment, unless `call` tells
     details: list[str] = field(default_factory=list)
-    lane: str = ""  # of the server that has gone wrong, if that is known
-    lab: str = ""  # of a violation: the lab whose task has the broken requirement
     time: float = 0.0
+    requirement: Requirement | None = None
+    is_hang: bool = False  # It is a deadlock or a standstill.
     is_standstill: bool = False
+    is_unfinished: bool = False  # The program itself says that a part is not written.
+    # Where it has gone wrong; see blame.py.
+    lane: str = ""  # of the guilty server; in a standstill, a guess
+    peer: str = ""  # in a standstill: a server that refuses its requests, and may be guilty instead
+    call: Call | None = None  # in which it has sent a wrong request or reply
+    activity: Activity | None = None  # that has raised an exception, has exited, or hangs
+    place: Place | None = None  # at which it has done so
+    is_quiet: bool = False  # It should have sent something.
+    topic: str = ""  # unless the requirement tells; see `Causes`
+
+    @property
+    def lanes(self) -> tuple[str, str]:
+        return self.lane, self.peer
 
 
 def of_violation(violation: Violation) -> Finding:
     requirement = violation.requirement
     calls = cast(list[Call], violation.evidence)  # The rules have got only our records.
+    call = cast(Call, violation.call)
     if requirement is Requirement.COMMIT_BEFORE_TRUE:
         # The wrong answer counts, and not a request after it.
-        calls = [call for call in calls if call.began < violation.call.answered]
+        calls = [other for other in calls if other.began < call.answered]
     return Finding(
         rule=f"{requirement.title} ({requirement.citation})",
         expected=violation.expected,
         seen=violation.seen,
-        calls=calls,
+        calls=list(dict.fromkeys([*calls, call])),
+        requirement=requirement,
         lane=violation.server,
-        lab=violation.lab,
+        call=call,
     )
 
 
@@ -99,10 +115,21 @@ def of_exception(task: Activity, error: BaseException, time: float, calls: list[
         seen=in_words(error),
         calls=calls,
         lane=lane,
+        activity=task,
+        place=trace[-1] if trace else None,
+        is_unfinished=isinstance(error, NotImplementedError),
         time=time,
         event=f"{lane} raises {name_of(error)} in {title_of(task, task.serves)}",
         details=_short_trace(trace, program) if trace else [],
     )
+
+
+def gap_in_words(rpc: str, error: NotImplementedError, program: Program) -> str:
+    """Say what a handler lacks. Without a line of the program, gRPC's own handler has run."""
+    trace = program.trace(error.__traceback__)
+    if not trace:
+        return f"{rpc} is not written yet."
+    return f"{rpc} has raised NotImplementedError at {trace[-1]}, in {trace[-1].function}."
 
 
 def _short_trace(trace: list[Place], program: Program) -> list[str]:
@@ -124,12 +151,16 @@ def in_words(error: BaseException) -> str:
 
 
 def of_exit(lane: str, place: Place | None, program: Program) -> Finding:
+    thread = running_or_none()
     return Finding(
         rule="A server keeps running",
         expected=f"{lane} runs until it is stopped",
         seen="it has ended by itself",
         event=f"{lane} exits" if place else f"the last thread of {lane} ends",
         details=["It exits here:", *lines([place], program)] if place else [],
+        lane=lane,
+        activity=thread.activity if thread else None,
+        place=place,
     )
 
 

@@ -1,18 +1,15 @@
-"""The findings in which nothing happens any more: deadlocks, and clusters that do not recover."""
+"""Threads that do not go on: in a deadlock, or in a cluster that does not recover."""
 
 from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple
 
 from labtools.common.words import capitalized, counted
-from labtools.rules.task import APPEND, VOTE
+from labtools.simulation.network import Rpc
 from labtools.simulation.program import Place, Program
-from labtools.simulation.raft.calls import Call
 from labtools.simulation.raft.findings import Finding, lines
 from labtools.simulation.scheduler import Activity
 from labtools.simulation.steps import title_of
-
-_PILE_UP = 6  # threads at one place; each of five servers may well have one there
 
 
 class Ending(NamedTuple):
@@ -49,7 +46,18 @@ def of_deadlock(chain: list[Activity], program: Program) -> Finding:
     else:
         seen = f"a {last.noun} keeps {_wanted_by(chain[-2])} while it waits"
     lane = chain[0].process.name
-    return Finding(rule, f"{lane} goes on", seen, event=f"{lane} still hangs", details=details)
+    stack = last.stack()
+    return Finding(
+        rule,
+        f"{lane} goes on",
+        seen,
+        event=f"{lane} still hangs",
+        details=details,
+        is_hang=True,
+        lane=last.process.name,
+        activity=last,
+        place=stack[-1] if stack else None,
+    )
 
 
 def _name_of(task: Activity) -> str:
@@ -69,33 +77,6 @@ def _state_of(task: Activity) -> str:
     return "loops:" if task.is_looping else "waits here:"
 
 
-def without_leader(calls: list[Call]) -> Finding:
-    rule = "A majority elects a leader (R10 of lab 6)"
-    finding = Finding(rule, "a leader that a majority follows", "there is none", is_standstill=True)
-    if not any(call.name == VOTE for call in calls):
-        finding.seen = "no server asks for votes"
-        finding.details = ["If the lab is not finished, go on with `labs check` first."]
-    return finding
-
-
-def without_steady_leader(seconds: float) -> Finding:
-    return Finding(
-        rule="A leader's heartbeats go on (R9 of lab 6)",
-        expected=f"a leader keeps its majority for {seconds:g} s",
-        seen="each leader has lost it sooner",
-        is_standstill=True,
-    )
-
-
-def without_commit() -> Finding:
-    return Finding(
-        rule="A leader with a majority commits (R2 and R4 of lab 6b)",
-        expected="a SetVal returns True",
-        seen="there is a leader, but each try of a client fails",
-        is_standstill=True,
-    )
-
-
 def locked_calls(tasks: Iterable[Activity], program: Program) -> list[str]:
     """Name a thread that waits for a reply while it holds a lock that another one needs."""
     for task in tasks:
@@ -113,31 +94,23 @@ def locked_calls(tasks: Iterable[Activity], program: Program) -> list[str]:
     return []
 
 
-def last_requests(lanes: list[str], calls: list[Call]) -> list[str]:
-    """Say what each server has last sent to a peer."""
-    last = {call.sender: call for call in calls if call.name in (VOTE, APPEND)}
-    if not last:
-        return []
-    sentences = []
-    for lane in lanes:
-        sent = "has neither asked for votes nor led"
-        if call := last.get(lane):
-            sent = f"has last sent {call.method.name} in term {call.term}, at {call.began:.3f} s"
-        sentences.append(f"{lane.capitalize()} {sent}.")
-    return sentences
+def blocked(tasks: Iterable[Activity], since: float, program: Program) -> list[str]:
+    """Say where threads or tasks have waited since this time for a reply or for a lock.
 
-
-def pile_ups(tasks: Iterable[Activity], program: Program) -> list[str]:
-    """Say where many threads or tasks have piled up."""
-    states: Counter[tuple[str, str, Place]] = Counter()
+    One that sleeps, or waits for work, is only idle, however many of them there are.
+    """
+    states: Counter[tuple[str, str, str, Place]] = Counter()
     for task in tasks:
-        if stack := task.stack():
-            states[task.noun, _state_of(task), stack[-1]] += 1
-    rows = []
-    for (noun, state, place), count in states.most_common(2):
-        if count >= _PILE_UP:
-            rows += [f"Each of {count} {noun}s {state}", *lines([place], program)]
-    return rows
+        is_held_up = isinstance(task.obstacle, Rpc) or (
+            task.obstacle and task.obstacle.taken <= since
+        )
+        if is_held_up and task.since <= since and (stack := task.stack()):
+            states[task.process.name, task.noun, _state_of(task), stack[-1]] += 1
+    if not states:
+        return []
+    (lane, noun, state, place), count = states.most_common()[0]
+    subject = f"Each of {count} {noun}s" if count > 1 else f"A {noun}"
+    return [f"{subject} of {lane} {state}", *lines([place], program)]
 
 
 def ended(endings: list[Ending], program: Program) -> list[str]:

@@ -63,7 +63,9 @@ class LateCopies:
 
     def _copy_in_turn(self, requests: list[_Request], probability: float, key: object) -> None:
         for place, request in enumerate(requests):
-            if fault := self._faults.draw(probability, NETWORK, "late copy", key, place):
+            if fault := self._faults.draw(
+                probability, NETWORK, "late copy", key, place, place="late copy"
+            ):
                 self._world.scheduler.after(place * _GAP, partial(self._copy, fault, *request))
 
     def _copy(self, fault: Fault, packet: Packet, call: Call) -> None:

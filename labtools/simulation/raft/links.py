@@ -127,14 +127,20 @@ class Links:
         probability = self._mix.loss
         if is_reply and call.sender == CLIENT and not call.name.startswith("Get"):
             probability = max(probability, self._mix.lost_answer)
-        if fault := self._faults.draw(probability, NETWORK, "loss", occasion):
+        if fault := self._faults.draw(
+            probability, NETWORK, "loss", occasion, place=f"lost {call.name}"
+        ):
             fault.text = f"{_packet_in_words(call, is_reply)} is lost"
         return fault is not None
 
     def _delay(self, call: Call, is_reply: bool, occasion: str) -> float:
         if is_reply and call.name == APPEND and (lag := self._lag_of(call)):
             return lag
-        if not (fault := self._faults.draw(self._mix.delay, NETWORK, "delay", occasion)):
+        if not (
+            fault := self._faults.draw(
+                self._mix.delay, NETWORK, "delay", occasion, place=f"late {call.name}"
+            )
+        ):
             return 0.0
         delay = fault.chance.between(0.1, 1) * self._mix.longest_delay
         fault.text = (
@@ -147,7 +153,9 @@ class Links:
         key = f"slow {append.receiver} {append.term}"
         if key not in self._lags:
             self._lags[key] = 0.0
-            if fault := self._faults.draw(self._mix.slow_follower, NETWORK, key):
+            if fault := self._faults.draw(
+                self._mix.slow_follower, NETWORK, key, place="slow follower"
+            ):
                 self._lags[key] = fault.chance.pick(_LAGS, "lag")
                 fault.text = (
                     f"each reply of {append.receiver} to {append.sender} in term {append.term}"
@@ -156,7 +164,9 @@ class Links:
         return self._lags[key]
 
     def _repeat(self, request: Packet, call: Call, occasion: str) -> None:
-        if fault := self._faults.draw(self._mix.repeat, NETWORK, "repeat", occasion):
+        if fault := self._faults.draw(
+            self._mix.repeat, NETWORK, "repeat", occasion, place=f"repeated {call.name}"
+        ):
             delay = fault.chance.pick((0, 0.1, 1), "when") * self._mix.longest_delay
             fault.text = (
                 f"{_packet_in_words(call, False)} comes again at {fault.time + delay:.3f} s"
@@ -183,14 +193,14 @@ class Links:
         first_candidate = self._first_candidates.setdefault(call.term, call.sender)
         if first_candidate != call.sender:
             return None
-        if not (fault := self._faults.draw(self._mix.split_vote, NETWORK, key)):
+        if not (fault := self._faults.draw(self._mix.split_vote, NETWORK, key, place="split vote")):
             return None
         fault.text = f"{call.sender} asks for votes in term {call.term}; its requests are delayed"
         return _Hold(fault, call, is_for_rival=True)
 
     def _stale_reply(self, call: Call, key: str) -> _Hold | None:
         probability = self._mix.stale_reply if call.name == APPEND else self._mix.stale_vote
-        if not (fault := self._faults.draw(probability, NETWORK, key)):
+        if not (fault := self._faults.draw(probability, NETWORK, key, place=f"stale {call.name}")):
             return None
         follower = f" of {call.receiver}" if call.name == APPEND else ""
         asked = f"{call.method.name} of {call.sender} in term {call.term}"

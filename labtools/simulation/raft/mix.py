@@ -7,10 +7,10 @@ up a profile, and the seeds take the profiles in turn. Runs are short, so that a
 After a change, measure the table of bugs: python -m tests.benchmarks.search
 """
 
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, replace
 from typing import Any
 
-from labtools.simulation.chance import Seed
+from labtools.simulation.chance import Chance, Seed
 from labtools.simulation.pauses import Pausing
 from labtools.simulation.raft.lab import USUAL_SIZE
 
@@ -58,7 +58,6 @@ class Mix:
     steady: float = 0.0  # s for which a leader must then keep its majority
 
 
-_SETTINGS = "seconds", "longest_delay", "moments", "healing", "steady"  # which are no faults
 _OF_A_LOG = "stale_reply", "comeback", "burst", "large_value", "lost_answer", "probe"
 _OF_A_DISK = "resend", "crash", "broken_save", "deadly"
 _LACKS = {"6": (*_OF_A_LOG, *_OF_A_DISK), "6b": _OF_A_DISK, "6c": ()}
@@ -232,9 +231,9 @@ def mix_of(seed: Seed, lab: str, sizes: tuple[int, ...]) -> Mix:
     profile = _COMMON | profiles[(seed.number - 1) % len(profiles)]
     picked = {name: seed.family.pick(values, name) for name, values in profile.items()}
     mix = Mix(**picked)
-    kinds = [field.name for field in fields(Mix) if field.name not in _SETTINGS]
-    left_out = [kind for kind in kinds if kind in _LACKS[lab] or not seed.keeps(kind)]
-    if mix.size not in sizes:
+    left_out = list(_LACKS[lab])
+    is_smaller = seed.is_variant and mix.size > USUAL_SIZE and Chance(seed).number("size") < 0.5
+    if is_smaller or mix.size not in sizes:
         left_out.append("size")
     if lab == "6":  # Without a log, a leader comes to none of the other moments.
         mix = replace(mix, moments=(ELECTED, ANY_TIME))

@@ -15,7 +15,6 @@ from labtools.simulation.raft.run import Plan
 SECONDS = 20  # of a search, by default
 _NO_FAULTS = "none"
 _ALL_FAULTS = "all"
-_LONGEST_OPTIONS = 80  # characters, so that a command fits into a row
 _LAST_PORT = 65535
 
 
@@ -116,10 +115,7 @@ def command(args: argparse.Namespace, *options: str) -> str:
 
 def command_to_repeat(plan: Plan, args: argparse.Namespace) -> str:
     faults = _ALL_FAULTS if plan.allowed is None else ",".join(plan.allowed) or _NO_FAULTS
-    options = ["--seed", str(plan.seed), "--faults", faults]
-    if len(" ".join(options)) > _LONGEST_OPTIONS and args.shrinks:
-        del options[2:]  # The seed alone gives the same, after the run has been shrunk again.
-    return command(args, *options)
+    return command(args, "--seed", str(plan.seed), "--faults", faults)
 
 
 def command_to_go_on(next_seed: int, args: argparse.Namespace) -> str:

@@ -10,11 +10,13 @@ from labtools.simulation.raft.calls import Call, Calls, is_followed
 from labtools.simulation.raft.clients import Clients
 from labtools.simulation.raft.cluster import Cluster
 from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.standstills import Standstill
 from labtools.simulation.scheduler import Activity
 from labtools.simulation.world import World
 
 RECOVERY_TIMEOUT = 30.0  # s without a fault to recover in; that is 100 election timeouts
 HANG = 10.0  # s that threads must be stuck; a suspension or a pause is far shorter
+_HASTY = 5.0  # s that nearly each recovery takes at most
 _SUSPECT = 0.2  # s after which a run goes on to see whether they are
 _LAST_READS = 0.05  # s
 
@@ -24,6 +26,7 @@ class Recovery:
 
     Args:
         steady: seconds for which a leader must keep its majority. The last reads come after them.
+        is_hasty: once the faults are over, wait only a fraction of the usual times.
     """
 
     def __init__(
@@ -34,6 +37,7 @@ class Recovery:
         clients: Clients,
         has_log: bool,
         steady: float,
+        is_hasty: bool,
     ) -> None:
         self.is_over = False
         self.faults_end = 0.0  # It stays 0 in a run that has had no election.
@@ -44,6 +48,9 @@ class Recovery:
         self._clients = clients
         self._has_log = has_log
         self._steady = steady
+        self._is_hasty = is_hasty
+        self._timeout = RECOVERY_TIMEOUT
+        self._hang = HANG
         self._silent = ""
         # After the faults, by term and follower: when it first followed, and those that still do.
         self._first_replies: dict[int, dict[str, float]] = defaultdict(dict)
@@ -56,6 +63,9 @@ class Recovery:
     def begin(self, silent: str) -> None:
         """The faults are over, except that this server, if any, stays silent."""
         self._silent = silent
+        if self._is_hasty:
+            self._timeout = _HASTY + self._steady
+            self._hang = _HASTY / 2
         if self._has_log:
             self._clients.write_at_last(self._reachable(), self._see_last_write)
 
@@ -92,37 +102,35 @@ class Recovery:
     def look(self) -> Finding | None:
         """Return a finding if threads hang, or if the cluster has had its time."""
         now = self._world.scheduler.now
-        if now < self._end and now < HANG:
+        if now < self._end and now < self._hang:
             return None
         is_suspect = bool(self.suspects())
         if is_suspect:
-            chain = deadlocks.find(self._tasks(), HANG, self._serves_a_peer)
+            chain = deadlocks.find(self._tasks(), self._hang, self._serves_a_peer)
             if chain:
                 return hangs.of_deadlock(chain, self._world.program)
-        if now > self.faults_end + RECOVERY_TIMEOUT and self._end == math.inf:
+        if now > self.faults_end + self._timeout and self._end == math.inf:
             return self._standstill()
-        self.is_over = now >= self._end + (2 * HANG if is_suspect else 0)
+        self.is_over = now >= self._end + (2 * self._hang if is_suspect else 0)
         return None
 
     def _standstill(self) -> Finding:
         program = self._world.program
         tasks = [task for task in self._tasks() if task.process.name != self._silent]
+        now = self._world.scheduler.now
         calls = list(self._calls.of.values())
+        standstill = Standstill(calls, self._reachable(), len(self._cluster.lanes), now)
         if self._has_leader:
-            finding = hangs.without_commit()
+            finding = standstill.without_commit()
         elif self._has_had_leader:
-            finding = hangs.without_steady_leader(self._steady)
+            finding = standstill.without_steady_leader(self._steady)
         else:
-            finding = hangs.without_leader(calls)
-        failed = [call for call in calls if call.error and call.began > self.faults_end]
-        finding.calls = failed[-1:]
+            finding = standstill.without_leader()
         finding.event = f"there has been no fault for {RECOVERY_TIMEOUT:.0f} s"
-        details = hangs.last_requests(self._reachable(), calls)
         if self._silent:
             finding.event = f"for {RECOVERY_TIMEOUT:.0f} s, only {self._silent} has been silent"
-            finding.expected += ", also while one peer does not answer"
-        details += hangs.locked_calls(tasks, program) or hangs.pile_ups(tasks, program)
-        finding.details = details + hangs.ended(self.endings, program) + finding.details
+        waits = hangs.locked_calls(tasks, program) or hangs.blocked(tasks, now - HANG, program)
+        finding.details += waits + hangs.ended(self.endings, program)
         return finding
 
     def suspects(self) -> list[Activity]:

@@ -1,5 +1,6 @@
 """One run of a cluster: a time of faults, and then one without, in which it must recover."""
 
+import math
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import partial
@@ -46,6 +47,9 @@ class Plan:
     mix: Mix
     habits: Habits
     allowed: Collection[str] | None = None  # the faults that may happen; None for all
+    sites: Collection[str] | None = None  # at which they may; None for all
+    most_faults: float = math.inf  # With more, the run ends without a verdict.
+    is_hasty: bool = False  # A hang is judged too soon to be sure, which makes shrinking faster.
 
 
 class Run(Observer, Router):
@@ -63,7 +67,7 @@ class Run(Observer, Router):
         self.finding: Finding | None = None
         self.world = World(program, folder, self, self)
         self.scheduler = self.world.scheduler
-        self.faults = Faults(plan.seed, self.scheduler, plan.allowed)
+        self.faults = Faults(plan.seed, self.scheduler, plan.allowed, plan.sites)
         self.pauses = Pauses(program, self.faults, plan.mix.pausing)
         self.judge = Judge(task, plan.mix.size, is_exact=True, on_claim=self._see_claim)
         if plan.habits.asks_itself:
@@ -72,6 +76,7 @@ class Run(Observer, Router):
         self.leaders: list[tuple[float, str, int]] = []  # each with its first heartbeat and term
         self.cluster = Cluster(self.world, self.faults, plan.mix.size, plan.habits, self._prepare)
         self._program = program
+        self._methods = methods
         lanes = self.cluster.lanes
         self.links = Links(self.world, self.faults, plan.mix, lanes)
         self._late_copies = LateCopies(self.world, self.faults, plan.mix, lanes)
@@ -94,12 +99,18 @@ class Run(Observer, Router):
             self._crashes,
         )
         self._recovery = Recovery(
-            self.world, self.cluster, self.calls, self._clients, task.lab != "6", plan.mix.steady
+            self.world,
+            self.cluster,
+            self.calls,
+            self._clients,
+            task.lab != "6",
+            plan.mix.steady,
+            plan.is_hasty,
         )
         self._ready: set[Process] = set()  # that have answered a peer, or have led
         self._restarted: set[Process] = set()  # that do not listen yet
         self._early_exceptions: dict[Process, Finding] = {}  # the first of each, before that
-        self._unwritten: set[str] = set()  # RPCs
+        self.unwritten: dict[str, None] = {}  # a sentence for each NotImplementedError in a handler
         self.warnings: dict[str, str] = {}  # the first sentence about each of Python's texts
         self.own_error: Exception | None = None
         self._has_begun = False
@@ -119,7 +130,9 @@ class Run(Observer, Router):
 
     def remarks(self) -> list[str]:
         """Say what this run could not judge."""
-        remarks = [f"{rpc} is not written yet, so it was not tested." for rpc in self._unwritten]
+        remarks = [
+            f"{gap} So that part was not tested. {findings.CHECK_FIRST}" for gap in self.unwritten
+        ]
         remarks += self.warnings.values()
         if self.plan.habits.deletes is False:
             remarks.append("CompareAndSet deletes no key (R6 of lab 6c), so no run has tried that.")
@@ -150,7 +163,7 @@ class Run(Observer, Router):
         self._look_at_starts()
         if finding := self._recovery.look():
             self._find(finding)
-        elif self._recovery.is_over:
+        elif self._recovery.is_over or len(self.faults.happened) > self.plan.most_faults:
             self.scheduler.stop()
         elif self.scheduler.steps > _MOST_STEPS:
             self._give_up()
@@ -200,7 +213,7 @@ class Run(Observer, Router):
         if cause := findings.unsupported_cause(error, program):
             self._refuse(cause)
         elif task.serves and isinstance(error, NotImplementedError):
-            self._unwritten.add(task.serves.method)
+            self.unwritten[findings.gap_in_words(task.serves.method, error, program)] = None
         elif not findings.is_harmless(task, error, is_fatal, program):
             self._blame(task, error, time)
         elif is_fatal or (task.is_done and task.noun == "task"):
@@ -244,11 +257,17 @@ class Run(Observer, Router):
             self.scheduler.after(0, partial(self._crashes.see_restart, process.name))
 
     def statement(self, task: Task, statement: Statement) -> None:
-        if pause := self.pauses.draw(task, statement):
-            self.judge.excuse_delay(task.process.name, self.scheduler.now + pause.seconds)
-            task.hold(pause.seconds)
-            self.judge.excuse_delay(task.process.name, self.scheduler.now)
+        if seconds := self.pauses.draw(task, statement):
+            self._pause(task, seconds)
         self._crashes.see_statement(task, statement)
+
+    def _pause(self, task: Task, seconds: float) -> None:
+        self._hold(task, seconds)
+
+    def _hold(self, task: Task, seconds: float) -> None:
+        self.judge.excuse_delay(task.process.name, self.scheduler.now + seconds)
+        task.hold(seconds)
+        self.judge.excuse_delay(task.process.name, self.scheduler.now)
 
     def route(self, network: Network, packet: Packet) -> None:
         try:

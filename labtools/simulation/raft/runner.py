@@ -14,16 +14,18 @@ from labtools.simulation import debugger
 from labtools.simulation.chance import Seed
 from labtools.simulation.disk import Descriptors
 from labtools.simulation.program import Program
-from labtools.simulation.raft import screen
 from labtools.simulation.raft.calls import methods_of
+from labtools.simulation.raft.experiments import Experiment, Suspicion
 from labtools.simulation.raft.lab import USUAL_SIZE, Habits, Lab
 from labtools.simulation.raft.mix import Mix
 from labtools.simulation.raft.rehearsal import Rehearsal
 from labtools.simulation.raft.run import Plan, Run
+from labtools.simulation.raft.screen import Screen
 from labtools.simulation.raft.traced import TracedRun
 from labtools.simulation.watchdog import Watchdog
 
 _Run = TypeVar("_Run", bound=Run)
+_LATER = 1.0  # virtual s by which an experiment may put a finding off; no pause is that long
 
 
 @dataclass
@@ -32,10 +34,11 @@ class Result:
 
     plan: Plan
     seconds: float  # virtual ones
-    steps: int
     rule: str = ""  # that is broken, if any
     refusal: str = ""  # why the program cannot be simulated
-    faults: dict[str, str] = field(default_factory=dict)  # the kind of each, by its name
+    faults: dict[str, str] = field(default_factory=dict)  # the site of each, by its name
+    lane: str = ""  # of the guilty server
+    is_hang: bool = False
     is_standstill: bool = False
     remarks: list[str] = field(default_factory=list)  # on what the run could not judge
     rows: list[str] = field(default_factory=list)  # that explain a finding
@@ -76,10 +79,37 @@ class Runner:
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""
         kind = partial(TracedRun, on_line=self._print if is_verbose else None)
-        breakpoints = debugger.allowed(self._watchdog) if is_repeat else contextlib.nullcontext()
-        with breakpoints, self._played(kind, plan) as run:
-            rows = screen.rows(run) if run.finding else []
-            return replace(_result_of(run, plan), rows=rows)
+        with debugger.allowed(self._watchdog) if is_repeat else contextlib.nullcontext():
+            result, rows_by_race = self._explain(kind, plan)
+        for suspicion, rows in rows_by_race.items():
+            if all(self._mends(kind, suspicion, result) for kind in suspicion.experiments):
+                return replace(result, rows=rows)
+        return result
+
+    def _explain(
+        self, kind: Callable[..., TracedRun], plan: Plan
+    ) -> tuple[Result, dict[Suspicion, list[str]]]:
+        """Return a result, and the rows that it is to have instead if a race is proven.
+
+        These are only texts, since the run must be gone before the next one uses its folder.
+        """
+        with self._played(kind, plan) as run:
+            result = _result_of(run, plan)
+            if not run.finding:
+                return result, {}
+            self._watchdog.rest()
+            screen = Screen(run, run.finding)
+            result.rows = screen.with_lines()
+            return result, screen.with_races()
+
+    def _mends(self, kind: type[Experiment], suspicion: Suspicion, found: Result) -> bool:
+        """Tell whether an experiment gets past a finding without it."""
+        experiment = partial(kind, suspicion=suspicion)
+        with self._played(experiment, found.plan, found.seconds + _LATER) as run:
+            if not run.finding:
+                return not run.world.refusal
+            is_same = (run.finding.rule, run.finding.lane) == (found.rule, found.lane)
+            return not is_same and not run.finding.is_hang and run.scheduler.now > found.seconds
 
     def _print(self, line: str) -> None:
         with self._watchdog.waiting_for_user(), contextlib.suppress(BrokenPipeError):
@@ -112,10 +142,12 @@ class Runner:
 
 
 def _result_of(run: Run, plan: Plan) -> Result:
-    result = Result(plan, run.scheduler.now, run.scheduler.steps, refusal=run.world.refusal)
-    result.faults = {fault.name: fault.kind for fault in run.faults.happened}
+    result = Result(plan, run.scheduler.now, refusal=run.world.refusal)
+    result.faults = {fault.name: fault.site for fault in run.faults.happened}
     result.remarks = run.remarks()
     if run.finding:
         result.rule = run.finding.rule
+        result.lane = run.finding.lane
+        result.is_hang = run.finding.is_hang
         result.is_standstill = run.finding.is_standstill
     return result

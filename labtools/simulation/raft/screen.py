@@ -1,32 +1,34 @@
-"""A finding on one screen: the rule, the few events, and where the threads were."""
+"""A finding on one screen: the few events, the rule, and the lines that have led to it."""
 
 import re
 import textwrap
 from collections import Counter
-from typing import NamedTuple
+from collections.abc import Callable
+from functools import partial
 
 from labtools.common.words import counted, listed, plain
-from labtools.records.batch import CLIENT
-from labtools.rules.messages import agrees
-from labtools.rules.task import WRITES
-from labtools.simulation import awaits, races
-from labtools.simulation.chance import Fault
+from labtools.simulation import excerpts, races
 from labtools.simulation.pauses import PAUSE
-from labtools.simulation.raft.calls import reply_in_words, request_in_words
+from labtools.simulation.raft.blame import causes_of
 from labtools.simulation.raft.clients import REQUEST, SUSPENSION
 from labtools.simulation.raft.cluster import CRASH
-from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.events import Event, Weight, events_of
+from labtools.simulation.raft.experiments import Suspicion
+from labtools.simulation.raft.findings import CHECK_FIRST, Finding
 from labtools.simulation.raft.links import NETWORK
 from labtools.simulation.raft.traced import TracedRun
-from labtools.simulation.scheduler import LATENCY, Activity
-from labtools.simulation.steps import Table
+from labtools.simulation.steps import Step
 
 WIDTH = 100
-_ROWS = 35  # The heading and the command take the rest of 40.
-_DETAILS = 18  # of those rows, at most
-_DETAILS_WITH_RACE = 10
-_LEADERS = 8  # the latest, that are named
+_ROWS = 34  # The heading and the command take the rest of 40.
+_DETAILS = 14  # of those rows, at most
+_CODE_SHARE = 0.55  # of the rows for events and lines, that the lines may take in any case
+_FOR_CAUSES = 3  # rows that are kept for the calls that the lines deal with
+_MOST_LINES = 24  # the best of the causes; the others are not shown even if there is room
+_RACES = 3  # the likeliest, that are put to the test
+_RACE_LINES = 12
 _WARNINGS = 2  # the first, that are shown
+_OPEN_TODO = re.compile(r"# TODO milestone \d.*\n\s*(raise NotImplementedError|pass)\b")
 _MARGIN = len(">  0.412 s  ")
 _NOUNS = {
     PAUSE: ("pause of a thread", "pauses of threads"),
@@ -35,52 +37,83 @@ _NOUNS = {
     CRASH: ("crash", "crashes"),
     REQUEST: ("request of a client", "requests of clients"),
 }
-# What the screen keeps longest when it is full.
-_CONTEXT = 0
-_FAULT = 1
-_CRASH = 2
-_PROOF = 3
 
 
-class _Event(NamedTuple):
-    time: float
-    text: str
-    weight: int
+class Screen:
+    """Explains the finding of a run that has ended."""
+
+    def __init__(self, run: TracedRun, finding: Finding) -> None:
+        run.trace.finish()
+        self._run = run
+        self._finding = finding
+        self._causes = causes_of(finding, run)
+        self._verdict = _wrapped("Expected: ", finding.expected, 3)
+        self._verdict += _wrapped("Seen:     ", finding.seen, 4)
+        self._verdict += ["", *_paragraph(_needs(run, finding)), *_hints(run, finding)]
+        self._verdict += _details(finding)[:_DETAILS]
+
+    def with_lines(self) -> list[str]:
+        """Return the rows with the lines that have led to the wrong step."""
+        ranked = excerpts.distinct(self._causes.ranked())[:_MOST_LINES]
+        return self._rows(ranked, self._listing)
+
+    def with_races(self) -> dict[Suspicion, list[str]]:
+        """Return the rows with the table of each possible race, the likeliest first."""
+        screens: dict[Suspicion, list[str]] = {}
+        for race in races.find(self._run.trace, self._causes):
+            suspicion = Suspicion.of(race)
+            if suspicion not in screens and len(screens) < _RACES:
+                ranked = races.ranked(race, self._causes)[:_RACE_LINES]
+                screens[suspicion] = self._rows(ranked, partial(_table, race))
+        return screens
+
+    def _rows(self, ranked: list[Step], rows_of: Callable[[list[Step]], list[str]]) -> list[str]:
+        room = _ROWS - len(self._verdict)
+        bare_story = _rows_of(events_of(self._finding, self._run, []), left_out=0)
+        for_code = max(room - len(bare_story) - _FOR_CAUSES, room * _CODE_SHARE)
+        steps = excerpts.fitting(ranked, lambda steps: len(rows_of(steps)) <= for_code)
+        code = rows_of(steps) if steps else []
+        story = _story(events_of(self._finding, self._run, steps), room - len(code))
+        copy = str(self._run.world.folder)
+        return [_cut(plain(row.replace(copy, "."))) for row in story + self._verdict + code]
+
+    def _listing(self, steps: list[Step]) -> list[str]:
+        lanes = listed(sorted({step.process.name for step in steps}))
+        files = excerpts.files_of(steps)
+        lines = f"lines of {files[0]}" if len(files) == 1 else "lines"
+        title = f"Some {lines} that {lanes} ran for the marked step, or to set what it read:"
+        if self._finding.is_standstill:
+            title = f"A guess at the cause: some {lines} that {lanes} ran."
+        return _paragraph(title) + [f"  {row}" for row in excerpts.listing(steps, WIDTH - 2)]
 
 
-def rows(run: TracedRun) -> list[str]:
-    """Return the rows that explain the finding of a run."""
-    finding = run.finding
-    assert finding
-    verdict = _wrapped("Expected: ", finding.expected, 3) + _wrapped("Seen:     ", finding.seen, 4)
-    race = _race(run, finding)
-    below = _details(finding)[: _DETAILS_WITH_RACE if race else _DETAILS]
-    below += ["", *_paragraph(_needs(run, finding))]
-    for warning in list(run.warnings.values())[:_WARNINGS]:
-        below.append(f"  {warning}")
-    if race:
-        runners = f"Two {race.first.noun}s of {race.first.process.name}"
-        files = " and ".join(race.files)
-        below += _paragraph(f"{runners} run these lines of {files}, from the top down:")
-        below += [f"    {row}" for row in race.rows(run.world.program, WIDTH - 4)]
-    story = _story(_events(run, finding), _ROWS - len(verdict) - len(below))
-    copy = str(run.world.folder)
-    return [_cut(plain(row.replace(copy, "."))) for row in story + verdict + below]
+def _table(race: races.Race, steps: list[Step]) -> list[str]:
+    activity = race.turn.activity
+    runners = f"Two {activity.noun}s of {activity.process.name}"
+    files = listed(excerpts.files_of(steps))
+    return [
+        *_paragraph(f"{runners} run these lines of {files}, from the top down:"),
+        *(f"    {row}" for row in excerpts.table(race, steps, WIDTH - 4)),
+        "  This is a race: in a replay in which one runs after the other, the finding is gone.",
+    ]
 
 
-def _race(run: TracedRun, finding: Finding) -> Table | None:
-    suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
+def _hints(run: TracedRun, finding: Finding) -> list[str]:
+    rows = [f"  {warning}" for warning in list(run.warnings.values())[:_WARNINGS]]
+    gaps = list(run.unwritten)[:1]
+    needs_no_fault = all(fault.kind == REQUEST for fault in run.faults.happened)
+    if gaps or finding.is_unfinished or needs_no_fault or _has_open_todo(run):
+        rows += _paragraph(" ".join([*gaps, CHECK_FIRST]))
+    return rows
 
-    def is_suspect(task: Activity) -> bool:
-        has_part = task.serves in suspects or task.last_call in suspects
-        return has_part and task.process.name == finding.lane
 
-    of_tasks = awaits.find(run.steps, is_suspect)
-    return of_tasks or races.find(run.pauses.made, run.steps, finding.lane, suspects)
+def _has_open_todo(run: TracedRun) -> bool:
+    """Tell whether a gap of the starter is still open. Many keep the comment of a filled one."""
+    return any(map(_OPEN_TODO.search, run.world.program.sources()))
 
 
 def _details(finding: Finding) -> list[str]:
-    rows = [""] if finding.details else []
+    rows = []
     for detail in finding.details:
         place, is_source, text = detail.partition(":  ")
         if not is_source:
@@ -96,64 +129,22 @@ def _paragraph(text: str) -> list[str]:
     return textwrap.wrap(text, WIDTH, initial_indent="  ", subsequent_indent="  ")
 
 
-def _events(run: TracedRun, finding: Finding) -> list[_Event]:
-    proof = []
-    for call in dict.fromkeys(finding.calls):
-        proof.append(_Event(call.began, request_in_words(call), _PROOF))
-        if call.answered or call.error:
-            when = call.answered or call.delivered or call.began
-            proof.append(_Event(when, reply_in_words(call), _PROOF))
-    proof = [event for event in proof if event.time <= finding.time]
-
-    def is_in_proof(fault: Fault) -> bool:
-        """A client's request is a fault too. An earlier try has the same text."""
-        alike = (event for event in proof if event.text == fault.text)
-        return any(abs(event.time - fault.time) <= LATENCY for event in alike)
-
-    events = [
-        _Event(time, f"{lane} leads term {term}", _CONTEXT)
-        for time, lane, term in run.leaders[-_LEADERS:]
-        if time < finding.time
-    ]
-    events += [
-        _Event(fault.time, fault.text, _CRASH if fault.kind == CRASH else _FAULT)
-        for fault in run.faults.happened
-        if fault.text and fault.time <= finding.time and not is_in_proof(fault)
-    ]
-    events += [
-        _Event(call.answered, reply_in_words(call), _CONTEXT)
-        for call in run.calls.of.values()
-        if call.name in WRITES and call.sender == CLIENT and call not in finding.calls
-        if agrees(call.reply) and call.answered < finding.time
-    ]
-    # A call sets out before the fault that it meets. The marked event comes last in any case.
-    proof.sort(key=lambda event: event.time)
-    last = _Event(finding.time, finding.event, _PROOF) if finding.event else proof.pop()
-    ordered = sorted(events + proof, key=lambda event: (event.time, _place_at_a_tie(event)))
-    later = [event for event in ordered if event.time > last.time]
-    return [event for event in ordered if event not in later] + [last]
-
-
-def _place_at_a_tie(event: _Event) -> int:
-    return (_CONTEXT, _PROOF, _FAULT, _CRASH).index(event.weight)
-
-
-def _story(events: list[_Event], room: int) -> list[str]:
+def _story(events: list[Event], room: int) -> list[str]:
     """Return the rows of as many events as fit. The earliest of the least important go first."""
     shown = list(events)
     rows = _rows_of(shown, left_out=0)
     while len(rows) > room and len(shown) > 1:
-        least_important = min(shown[:-1], key=lambda event: event.weight)
+        least_important = min(shown, key=lambda event: event.weight)
         shown.remove(least_important)
         rows = _rows_of(shown, left_out=len(events) - len(shown))
     return rows
 
 
-def _rows_of(events: list[_Event], left_out: int) -> list[str]:
+def _rows_of(events: list[Event], left_out: int) -> list[str]:
     rows = [f"  (left out: {counted(left_out, 'event')})"] if left_out else []
     for event in events:
-        mark = ">" if event is events[-1] else " "
-        first, *more = _wrapped("", event.text, 3 if event.weight == _CRASH else 2)
+        mark = ">" if event.weight == Weight.WRONG else " "
+        first, *more = _wrapped("", event.text, 3)
         rows += [f"{mark}{event.time:7.3f} s  {first.lstrip()}", *more]
     return rows
 
@@ -182,7 +173,8 @@ def _needs(run: TracedRun, finding: Finding) -> str:
     if not parts:
         return f"{servers} happens without any fault."
     needs = f"{servers} takes {listed(parts)}."
-    if counts[CRASH] and finding.lab != "6c":
+    is_of_6c = finding.requirement is not None and finding.requirement.lab == "6c"
+    if counts[CRASH] and not is_of_6c:
         needs += " What a server has sent must outlast a crash (R2 to R5 of lab 6c)."
     return needs
 

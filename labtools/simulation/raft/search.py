@@ -1,28 +1,19 @@
-"""Play many seeds, and shrink what they find."""
+"""Hand runs to the workers: many seeds until one fails, or the plans that a caller chooses."""
 
 import contextlib
 import itertools
-from collections import defaultdict
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from operator import methodcaller
 
-from labtools.simulation import shrinking
 from labtools.simulation.chance import Seed
 from labtools.simulation.raft.lab import Habits, Lab
 from labtools.simulation.raft.mix import Mix, mix_of
 from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
-from labtools.simulation.stopwatch import Stopwatch
 from labtools.simulation.workers import WorkerEnded, Workers
 
-_VARYING = 6.0  # s at most, in which variants of a seed are searched for a simpler finding
-_FRUITLESS = 120  # variants in a row after which that ends sooner
-_SIMPLE = 4  # faults of a finding that needs no variants
 _UPDATE = 0.2  # s between two looks at the time
-_SHRINKING = 600_000  # steps of the scheduler: several seconds
-_START = 1000  # steps that cost as much as the start of a cluster
-_SLACK = 1.0  # virtual s by which a finding may come later with fewer faults
 
 
 class CannotSimulate(Exception):
@@ -77,86 +68,49 @@ class Search:
 
     def find(self, first: int, goes_on: Callable[[], bool]) -> Result | None:
         """Play the seeds from this one on, until one has a finding or `goes_on` returns False."""
-        jobs = (_Job("play", self.plan(Seed(number))) for number in itertools.count(first))
+        numbers = itertools.count(first)
+
+        def next_plan() -> Plan | None:
+            number = next(numbers)
+            return self.plan(Seed(number)) if number == first or goes_on() else None
+
         played = set()
         self.tally.next_seed = first
-        results = itertools.chain(self._results(lambda: next(jobs), goes_on), self._last_results())
-        for result in results:
+        for result in self.play_all(next_plan, on_wait=goes_on):
             self.tally.runs += 1
             self.tally.seconds += result.seconds
             self.tally.remarks.update(result.remarks)
             if result.rule:
                 return result
-            played.add(str(result.plan.seed))
-            while str(self.tally.next_seed) in played:
+            played.add(result.plan.seed.number)
+            while self.tally.next_seed in played:
                 self.tally.next_seed += 1
         return None
 
-    def drop_jobs(self) -> None:
-        """Wait for the runs that `find` has left, so that the next search gets none of them."""
-        while self._workers.busy:
-            self._workers.take()
-
-    def simplify(self, found: Result) -> Result:
-        """Return the run with the fewest faults among variants of a finding's seed.
-
-        Shrinking alone cannot get rid of a long prelude: without any one of its faults, all later
-        events would come at other times.
-        """
-        if len(found.faults) <= _SIMPLE:
-            return found
-        best = found
-        numbers: dict[str, Iterator[int]] = defaultdict(lambda: itertools.count(1))  # by parent
-        fruitless = 0
-
-        def next_job() -> _Job:
-            parent = best.plan.seed
-            number = next(numbers[str(parent)])
-            plan = self.plan(parent.variant(number))
-            return _Job("play", plan, (best.seconds + _SLACK / 2,))
-
-        stopwatch = Stopwatch()
-        for result in self._results(next_job, lambda: stopwatch.read() < _VARYING):
-            fruitless += 1
-            if result.rule and _complexity(result) < _complexity(best):
-                best = result
-                fruitless = 0
-            if len(best.faults) <= _SIMPLE or fruitless == _FRUITLESS:
-                break
-        return best
-
-    def _results(
-        self, next_job: Callable[[], _Job], goes_on: Callable[[], bool]
+    def play_all(
+        self,
+        next_plan: Callable[[], Plan | None],
+        until: float = float("inf"),
+        on_wait: Callable[[], object] = lambda: None,
     ) -> Iterator[Result]:
-        """Keep all workers busy, and yield their results. Some jobs are left running."""
+        """Keep all workers busy, and yield their results, until there is no plan and no run left.
+
+        Runs that an earlier caller has not waited for go on, but their results are dropped.
+        """
+        self._workers.abandon()
         while True:
-            while self._workers.idle:
-                self._workers.give(next_job())
-            yield from self._take()
-            if not goes_on():
+            while self._workers.idle and (plan := next_plan()):
+                self._workers.give(_Job("play", plan, (until,)))
+            if self._workers.idle and not self._workers.has_jobs:
                 return
+            with self._explaining_ends():
+                results = self._workers.take(_UPDATE)
+            if not results:
+                on_wait()
+            yield from map(_checked, results)
 
-    def _last_results(self) -> Iterator[Result]:
-        """Wait for the running jobs, since one of them may be a run that hangs."""
-        while self._workers.busy:
-            yield from self._take()
-
-    def _take(self) -> Iterator[Result]:
-        with self._explaining_ends():
-            return map(_checked, self._workers.take(_UPDATE))
-
-    def play(self, plan: Plan, until: float = float("inf")) -> Result:
-        return self._do(_Job("play", plan, (until,)))
-
-    def shrink(self, found: Result) -> Plan:
-        """Return a plan with few faults that breaks the same rule."""
-
-        def attempt(allowed: list[str]) -> shrinking.Attempt:
-            result = self.play(replace(found.plan, allowed=allowed), found.seconds + _SLACK)
-            is_same = result.rule == found.rule
-            return shrinking.Attempt(result.faults if is_same else None, result.steps + _START)
-
-        return replace(found.plan, allowed=shrinking.shrink(found.faults, attempt, _SHRINKING))
+    def play(self, plan: Plan) -> Result:
+        return self._do(_Job("play", plan))
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         return self._do(_Job("show", plan, (is_repeat, is_verbose)))
@@ -178,8 +132,3 @@ def _checked(result: Result) -> Result:
     if result.refusal:
         raise CannotSimulate(result.refusal, result.plan)
     return result
-
-
-def _complexity(result: Result) -> tuple[bool, int]:
-    """Rank a stuck cluster last, since that finding says least about its cause."""
-    return result.is_standstill, len(result.faults) + result.plan.mix.size

@@ -4,14 +4,14 @@ from collections.abc import Callable
 from typing import Any
 
 from labtools.common.words import plain
-from labtools.simulation.network import Network, Packet
+from labtools.simulation.network import Network, Packet, Rpc
 from labtools.simulation.process import Process
 from labtools.simulation.raft.calls import Call, display_name, reply_in_words, request_in_words
 from labtools.simulation.raft.clients import REQUEST
 from labtools.simulation.raft.run import Run
-from labtools.simulation.scheduler import Task
+from labtools.simulation.scheduler import Activity, Task
 from labtools.simulation.statements import Statement
-from labtools.simulation.steps import Step
+from labtools.simulation.steps import Step, Trace
 
 _LATE = 0.002  # s after which the arrival of a packet is worth a line of its own
 
@@ -25,20 +25,28 @@ class TracedRun(Run):
 
     def __init__(self, *arguments: Any, on_line: Callable[[str], None] | None = None) -> None:
         super().__init__(*arguments)
-        self.steps: list[Step] = []
+        self.trace = Trace()
+        self.senders: dict[Rpc, Step] = {}  # the step that has made each call
         self._on_line = on_line
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
         super()._prepare(process, is_restart)
-        process.watch_all()
+        self.trace.follow(process)
         self._tell(f"{process.name} {'restarts' if is_restart else 'starts'}")
 
+    def listens(self, process: Process) -> None:
+        super().listens(process)
+        self.trace.variables[process].find_servicers(self._methods)
+
+    def started(self, activity: Activity) -> None:
+        self.trace.see_start(activity)
+
     def statement(self, task: Task, statement: Statement) -> None:
+        step = self.trace.reach(task, statement)
         super().statement(task, statement)
         if not task.process.is_dead:
             task.process.last_statement = statement
-            activity = task.activity
-            self.steps.append(Step(self.scheduler.now, task, activity, activity.serves, statement))
+            self.trace.add(step, self.scheduler.now)
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if not process.is_dead:
@@ -46,6 +54,9 @@ class TracedRun(Run):
 
     def record(self, packet: Packet) -> Call | None:
         call = super().record(packet)
+        is_new = packet.outcome is None and not packet.rpc.is_copy
+        if is_new and (step := self.trace.current_step()):
+            self.senders[packet.rpc] = step
         if call and self._on_line:
             self._print(reply_in_words(call) if packet.outcome else request_in_words(call))
         return call

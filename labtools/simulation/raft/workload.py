@@ -47,9 +47,13 @@ class Workload:
         for number, write in enumerate(self._latest_writes):
             self._resend(write, f"{term} {number}")
         for number in range(most_writes):
-            if fault := self._faults.draw(0.75, REQUEST, "first write", term, number):
+            if fault := self._faults.draw(
+                0.75, REQUEST, "first write", term, number, place="first write"
+            ):
                 self._write(fault, leader, retries=self._lab == "6c")
-        if self._lab == "6c" and (fault := self._faults.draw(0.5, REQUEST, "first read", term)):
+        if self._lab == "6c" and (
+            fault := self._faults.draw(0.5, REQUEST, "first read", term, place="first read")
+        ):
             self._clients.read(fault, leader)
 
     def see_claim(self, lane: str, append: Append) -> None:
@@ -66,7 +70,7 @@ class Workload:
         occasion, _ = self._faults.occasion("written")
         if not self._deposed or self._lab != "6c":
             return
-        if fault := self._faults.draw(0.7, REQUEST, occasion):
+        if fault := self._faults.draw(0.7, REQUEST, occasion, place="deposed"):
             self._clients.read(fault, self._deposed, key)
 
     def _probe(self, lane: str) -> None:
@@ -74,7 +78,7 @@ class Workload:
             return
         occasion, _ = self._faults.occasion(f"probe {lane}")
         for key in KEYS:
-            if fault := self._faults.draw(self._mix.probe, REQUEST, occasion, key):
+            if fault := self._faults.draw(self._mix.probe, REQUEST, occasion, key, place="probe"):
                 self._clients.read(fault, lane, key)
 
     def _request(self, number: int) -> None:
@@ -85,9 +89,9 @@ class Workload:
         if self._lab != "6" and kind > 0.4:
             lane = chance.pick((lane, leader), "writes", number)
             for place in range(chance.pick((1, self._mix.burst), "writes at once", number)):
-                if fault := self._faults.draw(1, REQUEST, number, place):
+                if fault := self._faults.draw(1, REQUEST, number, place, place="write"):
                     self._write(fault, lane, retries=True)
-        elif fault := self._faults.draw(1, REQUEST, number):
+        elif fault := self._faults.draw(1, REQUEST, number, place="read"):
             if self._lab == "6" or kind < 0.05:
                 self._clients.ask_for_leader(fault, lane)
             else:
@@ -95,12 +99,14 @@ class Workload:
 
     def _write(self, fault: Fault, lane: str, retries: bool) -> None:
         # As a fault of its own, a large value stays in a finding only if that needs it.
-        large = self._faults.draw(self._mix.large_value, REQUEST, "large", fault.name)
+        large = self._faults.draw(
+            self._mix.large_value, REQUEST, "large", fault.name, place="large"
+        )
         if write := self._clients.write(fault, lane, retries, is_large=large is not None):
             self._latest_writes.append(write)
             delay = fault.chance.pick(_RESEND_DELAYS, "resend")
             self._scheduler.after(delay, partial(self._resend, write, fault.name))
 
     def _resend(self, write: Write, key: str) -> None:
-        if fault := self._faults.draw(self._mix.resend, REQUEST, "resend", key):
+        if fault := self._faults.draw(self._mix.resend, REQUEST, "resend", key, place="resend"):
             self._clients.resend(fault, write)

@@ -6,6 +6,7 @@ import math
 import re
 import sys
 from collections.abc import Callable
+from functools import partial
 from types import ModuleType
 from typing import Any
 
@@ -15,6 +16,7 @@ from labtools.simulation.scheduler import Activity, Task, Waiters, running, runn
 
 _Event = Callable[[], object]
 _STEPS_OF_A_TURN = 4  # A turn of a loop is about as much work as so many steps of the scheduler.
+_RETRY = 0.001  # s after which a task that is held tries again
 _NEEDS_THE_SYSTEM = re.compile(  # the methods of a loop for sockets, pipes and processes
     r"sock_|connect_|subprocess_|create_(?!task|future)|\w+_(reader|writer)|sendfile|start_tls"
 )
@@ -88,6 +90,20 @@ class _EventLoop:
         """Its thread is about to go on. All loops share the one real thread that has these."""
         loop: Any = self
         sys.set_asyncgen_hooks(loop._asyncgen_firstiter_hook, loop._asyncgen_finalizer_hook)
+
+    def hold_tasks(self, must_wait: Callable[[Activity], bool]) -> None:
+        """From now on, ask this before each step of a task, and put the step off if it says so."""
+        loop: Any = self
+        call_soon = loop.call_soon
+
+        def run_or_retry(callback: Any, *arguments: object) -> None:
+            activity = getattr(getattr(callback, "__self__", None), "_activity", None)
+            if activity and must_wait(activity):
+                loop.call_later(_RETRY, run_or_retry, callback, *arguments)
+            else:
+                callback(*arguments)
+
+        loop.call_soon = partial(call_soon, run_or_retry)
 
     # What asyncio calls
 

@@ -25,6 +25,7 @@ class AsyncTask:
         self._since = process.around.scheduler.now
         self._task: Any = None
         process.async_tasks.append(self)
+        process.around.observer.started(self)
 
     @classmethod
     def of(cls, task: Any, process: Process) -> "AsyncTask":

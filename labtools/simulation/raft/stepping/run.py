@@ -57,7 +57,6 @@ class SteppedRun(Run):
         self.verdicts = Verdicts(self.story, self.faults, self.scheduler)
         self.user = self.world.add(CLIENT, "user", [])  # the caller of the page's requests
         self.is_touched = False  # The user has acted.
-        self._methods = methods
         self._keep_alive = keep_alive
         if self.has_seed:
             self.scheduler.after(SLICE, self._look)
@@ -190,14 +189,7 @@ class SteppedRun(Run):
 
     def listens(self, process: Process) -> None:
         super().listens(process)
-        servicers = self.states.variables[process.name].servicers
-        for listener in self.world.network.listeners.values():
-            if listener.process is not process:
-                continue
-            for path in self._methods:
-                servicer = listener.servicer_of(path)
-                if servicer is not None and all(servicer is not known for known in servicers):
-                    servicers.append(servicer)
+        self.states.variables[process.name].find_servicers(self._methods)
 
     def statement(self, task: Task, statement: Statement) -> None:
         lane = task.process.name

@@ -1,0 +1,138 @@
+"""Steps as rows of text: the causes of a wrong step, or the two sides of a race."""
+
+import re
+import textwrap
+from collections.abc import Callable, Iterable
+
+from grpc import StatusCode
+
+from labtools.simulation.races import Race
+from labtools.simulation.steps import ORDER, Step, Turn, title_of
+
+_COLUMN = 24  # where the second thread's lines begin, at least
+_LONGEST_VALUE = 36  # characters
+_AT_ONCE = 0.002  # s within which a new thread only goes on with the work of its starter
+
+
+def fitting(ranked: Iterable[Step], fits: Callable[[list[Step]], bool]) -> list[Step]:
+    """Return as many of the best steps as fit, in the order of time."""
+    chosen: list[Step] = []
+    for step in ranked:
+        more = sorted([*chosen, step], key=ORDER)
+        if not chosen or fits(more):
+            chosen = more
+    return chosen
+
+
+def distinct(steps: Iterable[Step]) -> list[Step]:
+    """Return one step of each statement, and a second one if that has set another value."""
+    kept: list[Step] = []
+    for step in steps:
+        alike = [other for other in kept if other.statement is step.statement]
+        if not alike or (len(alike) == 1 and _outcome(step) != _outcome(alike[0])):
+            kept.append(step)
+    return kept
+
+
+def files_of(steps: Iterable[Step]) -> list[str]:
+    return sorted({step.statement.file for step in steps})
+
+
+def listing(steps: list[Step], width: int) -> list[str]:
+    """Return these steps below a title for each turn."""
+    names_files = len(files_of(steps)) > 1
+    names_processes = len({step.process.name for step in steps}) > 1
+    rows = []
+    previous = None
+    for step in steps:
+        if not previous or not _goes_on(step, previous):
+            process = f"{step.process.name}, " if names_processes else ""
+            rows.append(f"{step.time:.3f} s, {process}{_title(step.turn)}:")
+            previous = None
+        rows += _rows_of(step, previous, 2, width, names_files)
+        previous = step
+    return rows
+
+
+def table(race: Race, steps: list[Step], width: int) -> list[str]:
+    """Return these steps of a race in a column for each thread."""
+    last, resumed = race.gap
+    left = _title(race.turn)
+    column = max(_COLUMN, len(left) + 3)
+    names_files = len(files_of(steps)) > 1
+    gap = "(awaits)" if race.turn.activity.noun == "task" else "(has to wait)"
+    if resumed.pause:
+        gap = f"(paused for {resumed.pause * 1000:.0f} ms)"
+    above: list[str] = []
+    below: list[str] = []
+    previous = None
+    for step in steps:
+        is_other = step in race.meanwhile
+        rows = above if step.number <= last.number else below
+        rows += _rows_of(step, previous, _COLUMN if is_other else 0, width, names_files)
+        previous = step
+    return [f"{left:<{column}}{_title(race.other)}", *above, gap, *below]
+
+
+def _goes_on(step: Step, previous: Step) -> bool:
+    """Tell whether a step needs no title of its own."""
+    if step.turn is previous.turn:
+        return True
+    if step.turn.activity is previous.turn.activity:
+        return _title(step.turn) == _title(previous.turn) and step.time < previous.time + _AT_ONCE
+    origin = step.turn.origin
+    return bool(origin and origin.turn is previous.turn and step.time < origin.time + _AT_ONCE)
+
+
+def _title(turn: Turn) -> str:
+    rpc = turn.reply
+    if not rpc or not rpc.outcome:
+        return title_of(turn.activity, turn.serves)
+    peer = rpc.sender.around.network.owners.get(rpc.port, f"port {rpc.port}")
+    if rpc.outcome.code is StatusCode.OK:
+        return f"the reply of {peer} to {rpc.method}"
+    return f"the failure of {rpc.method} to {peer}"
+
+
+def _rows_of(
+    step: Step, previous: Step | None, indent: int, width: int, names_files: bool
+) -> list[str]:
+    """Return a step in one row, or in two if it is long."""
+    statement = step.statement
+    place = f"{statement.file}:{statement.line}" if names_files else f"{statement.line:>3}"
+    margin = f"{' ' * indent}{place}  "
+    code = re.sub(
+        r"(?<=[(\[{]) |,? (?=[)\]}])", "", statement.source.text
+    )  # where lines were joined
+    serves = step.turn.serves
+    function_above = serves.method if serves else ""
+    if previous and previous.turn is step.turn:
+        function_above = previous.statement.function
+    function = f"  (in {statement.function})" if statement.function != function_above else ""
+    outcome = f"  # {_outcome(step)}" if _outcome(step) else ""
+    if len(margin + code + function + outcome) > width:
+        function = ""
+    return textwrap.wrap(
+        code + function + outcome,
+        width,
+        initial_indent=margin,
+        subsequent_indent=" " * (len(margin) + 4),
+        max_lines=2,
+        placeholder=" ...",
+        break_on_hyphens=False,
+    )
+
+
+def _outcome(step: Step) -> str:
+    """Say which way a condition has gone, or which short values a step has set."""
+    if step.statement.branch:
+        return "taken" if step.is_taken else "not taken"
+    text = step.statement.source.text
+    names = sorted(step.values, key=text.find)
+    if len(names) == 1:
+        value = step.values[names[0]]
+        is_obvious = text.replace('"', "'").endswith((f" = {value}", f".{value}"))
+        return "" if is_obvious or len(value) > _LONGEST_VALUE else f"now {value}"
+    changed = (name for name in names if name not in step.unchanged)
+    values = ", ".join(f"{name}={step.values[name]}" for name in changed)
+    return f"now {values}" if 0 < len(values) <= _LONGEST_VALUE else ""

@@ -1,0 +1,123 @@
+"""Tie a finding to the trace of its run: at which steps does the search for its causes start?"""
+
+from collections.abc import Iterator
+
+from labtools.rules.violations import Requirement
+from labtools.simulation.causes import Causes, Distances
+from labtools.simulation.network import Rpc
+from labtools.simulation.raft.cluster import CRASH
+from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.traced import TracedRun
+from labtools.simulation.steps import ORDER, Step, Trace, Turn
+
+_EVIDENCE = 0.6  # the distance of a step that has dealt with another call of the finding
+_IN_TURN = 1.0  # is added for the other steps of such a turn, since a bug may be a missing line
+_LAST_TURNS = 3  # of a server that no longer does anything
+
+# What programs commonly call the variables behind each rule. This only orders the causes.
+_ROLE = "state|role|^(is_?)?leader$"
+_VOTES = f"vote|majority|quorum|{_ROLE}"
+_LOG = "log|entr"
+_COMMIT = "commit|match|majority|quorum"
+_STORE = "commit|appl|val|store|data"
+_DISK = "file|save"
+_TOPICS = {
+    Requirement.STALE_TERM: "term",
+    Requirement.HIGHER_TERM: f"term|{_ROLE}",
+    Requirement.STEP_DOWN: f"term|{_ROLE}",
+    Requirement.ONE_VOTE: "vote",
+    Requirement.MAJORITY: _VOTES,
+    Requirement.ONE_LEADER: _VOTES,
+    Requirement.COMMIT_BEFORE_TRUE: _COMMIT,
+    Requirement.COMMIT_BY_MAJORITY: _COMMIT,
+    Requirement.COMMIT_IN_OWN_TERM: _COMMIT,
+    Requirement.APPLY_COMMITTED: _STORE,
+    Requirement.READ_WRITTEN: _STORE,
+    Requirement.PREVIOUS_ENTRY: _LOG,
+    Requirement.KEEP_CONFIRMED: _LOG,
+    Requirement.KEEP_COMMITTED: _LOG,
+    Requirement.TERM_FIRST: _LOG,
+    Requirement.SAVED_TERM: "term",
+    Requirement.SAVED_VOTE: "vote",
+    Requirement.SAVED_LOG: _LOG,
+    Requirement.CONFIRM_BY_MAJORITY: "confirm|majority|quorum",
+    Requirement.CONFIRM_AFTER_COMMIT: "confirm|commit",
+    Requirement.LINEARIZABLE: "val|store|data|session|result|sequence",
+}
+
+
+def causes_of(finding: Finding, run: TracedRun) -> Causes:
+    starts: Distances = {}
+    for step, distance in _starts(finding, run):
+        starts[step] = min(distance, starts.get(step, distance))
+    # A rule may see a wrong step only later, and what has run meanwhile is no cause.
+    end = max((step for step in starts if not starts[step]), key=ORDER, default=None)
+    if end and finding.call and finding.call.sender == finding.lane:
+        starts = {step: starts[step] for step in starts if step.number <= end.number}
+    topic = _TOPICS[finding.requirement] if finding.requirement else finding.topic
+    if any(fault.kind == CRASH for fault in run.faults.happened):
+        topic = f"{topic}|{_DISK}".strip("|")
+    return Causes(run.trace, starts, topic)
+
+
+def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
+    turns = [turn for turn in run.trace.turns if turn.steps]
+    if step := _last_step(finding, run.trace):
+        yield step, 0
+        return
+    for rpc, call in run.calls.of.items():
+        if call not in finding.calls:
+            continue
+        distance = 0 if call is finding.call else _EVIDENCE
+        if call.receiver in finding.lanes:
+            yield from _of_turns([turn for turn in turns if turn.serves is rpc], distance)
+        if call.sender in finding.lanes:
+            yield from _of_sender(rpc, distance, turns, run)
+    if finding.is_quiet:
+        for turn in _last_turns(finding.lane, turns, run.trace):
+            yield from _of_turns([turn], _EVIDENCE / 2)
+
+
+def _last_step(finding: Finding, trace: Trace) -> Step | None:
+    """Return the step at which a thread has raised an exception, has exited, or hangs."""
+    place = finding.place
+    for step in reversed(trace.steps):
+        if step.turn.activity is not finding.activity:
+            continue
+        statement = step.statement
+        if not place or (place.file == statement.file and place.line in statement.source.numbers):
+            return step
+    return None
+
+
+def _of_sender(
+    rpc: Rpc, distance: float, turns: list[Turn], run: TracedRun
+) -> Iterator[tuple[Step, float]]:
+    if step := run.senders.get(rpc):
+        yield step, 2 * distance
+    if distance:  # The reply to a wrong request comes too late to be its cause.
+        yield from _of_turns([turn for turn in turns if turn.reply is rpc], distance)
+
+
+def _of_turns(turns: list[Turn], distance: float) -> Iterator[tuple[Step, float]]:
+    """Start where these turns of one thread have ended, and further away at all their steps."""
+    steps = [step for turn in turns for step in turn.steps]
+    if not steps:
+        return
+    *_, outermost = (step for step in steps[-1].stack() if step.turn in turns)
+    yield outermost, distance
+    for step in steps:
+        yield step, distance + _IN_TURN
+
+
+def _last_turns(lane: str, turns: list[Turn], trace: Trace) -> list[Turn]:
+    """Return the last turns of a server that differ, and that use any of its changing variables."""
+    by_path: dict[frozenset, Turn] = {}
+    for turn in reversed(turns):
+        if turn.activity.process.name != lane or (turn.serves and not turn.serves.sender.main):
+            continue
+        if any((step.reads | step.writes) & trace.changing for step in turn.steps):
+            by_path.setdefault(frozenset(step.statement for step in turn.steps), turn)
+        if len(by_path) == _LAST_TURNS:
+            break
+    return list(by_path.values())

@@ -1,0 +1,130 @@
+"""Replays that tell a race from a mere delay.
+
+A pause does two things: it makes a thread late, and it lets other threads run meanwhile. Each
+replay keeps the first and prevents the second. A race is proven if the finding is gone in both.
+"""
+
+from typing import Any, NamedTuple
+
+from labtools.simulation.network import Network, Packet
+from labtools.simulation.races import Race
+from labtools.simulation.raft.traced import TracedRun
+from labtools.simulation.scheduler import Activity, Task, running_or_none
+from labtools.simulation.statements import Statement
+
+_RETRY = 0.0005  # s after which a thread that is held tries again
+
+
+class Suspicion(NamedTuple):
+    """Where to find a race again in another run of its plan."""
+
+    lane: str
+    noun: str  # of what has raced: "thread" or "task"
+    began: float  # the earlier of the two turns
+    has_pause: bool
+
+    @classmethod
+    def of(cls, race: Race) -> "Suspicion":
+        activity = race.turn.activity
+        began = min(race.turn.began, race.other.began)
+        has_pause = any(step.pause for step in race.turn.steps)
+        return cls(activity.process.name, activity.noun, began, has_pause)
+
+    @property
+    def experiments(self) -> list[type["Experiment"]]:
+        return [OneAtATime, PauseAfterTurn] if self.has_pause else [OneAtATime]
+
+
+class Experiment(TracedRun):
+    """It differs from a `Run` of its plan only in the suspected server, from its race on."""
+
+    def __init__(self, *arguments: Any, suspicion: Suspicion) -> None:
+        super().__init__(*arguments)
+        self._suspicion = suspicion
+
+    def _applies_to(self, activity: Activity) -> bool:
+        has_begun = self.scheduler.now >= self._suspicion.began
+        return has_begun and activity.process.name == self._suspicion.lane
+
+
+class OneAtATime(Experiment):
+    """While a thread or a task is in its turn, the server's others are held, as by one lock."""
+
+    def __init__(self, *arguments: Any, suspicion: Suspicion) -> None:
+        super().__init__(*arguments, suspicion=suspicion)
+        self._owner: Activity | None = None
+        self._queue: list[Task] = []  # the threads that come next, in their order
+        self._loops: set[object] = set()
+
+    def started(self, activity: Activity) -> None:
+        """A thread that the program starts goes on with its starter's work, so it comes first."""
+        super().started(activity)
+        if isinstance(activity, Task) and running_or_none() and self._is_suspect(activity):
+            self._queue.insert(0, activity)
+
+    def statement(self, task: Task, statement: Statement) -> None:
+        if task.loop and task.loop not in self._loops:
+            self._loops.add(task.loop)
+            task.loop.hold_tasks(self._must_task_wait)
+        activity = task.activity
+        if self._is_suspect(activity) and self._current_owner() is not activity:
+            if activity is task and not task.locks:  # The owner may need a lock that it has.
+                self._wait_in_queue(task)
+            self._owner = self._current_owner() or activity
+        super().statement(task, statement)
+
+    def _is_suspect(self, activity: Activity) -> bool:
+        return self._applies_to(activity) and activity.noun == self._suspicion.noun
+
+    def _current_owner(self) -> Activity | None:
+        if self._owner and not self.trace.is_in_turn(self._owner):
+            self._owner = None
+        return self._owner
+
+    def _wait_in_queue(self, task: Task) -> None:
+        if task not in self._queue:
+            self._queue.append(task)
+        while True:
+            # A new thread may wait before its first statement, as a Timer does.
+            self._queue = [
+                other for other in self._queue if not (other.is_waiting or other.is_done)
+            ]
+            if self._queue[0] is task and not self._current_owner():
+                break
+            self._hold(task, _RETRY)
+        del self._queue[0]
+
+    def _must_task_wait(self, activity: Activity) -> bool:
+        owner = self._current_owner()
+        if not owner or owner is activity or not self._is_suspect(activity):
+            return False
+        return not owner.obstacle  # It may need a lock that this task has.
+
+
+class PauseAfterTurn(Experiment):
+    """A pause is put off until its thread sends a message, or has ended its turn.
+
+    Some findings need a server that goes on while one of its messages is late. Those are gone
+    in `OneAtATime` too, though no lock would mend them.
+    """
+
+    def __init__(self, *arguments: Any, suspicion: Suspicion) -> None:
+        super().__init__(*arguments, suspicion=suspicion)
+        self._put_off: dict[Task, float] = {}  # s
+
+    def _pause(self, task: Task, seconds: float) -> None:
+        if self._applies_to(task):
+            self._put_off[task] = self._put_off.get(task, 0) + seconds
+        else:
+            super()._pause(task, seconds)
+
+    def statement(self, task: Task, statement: Statement) -> None:
+        if task in self._put_off and not self.trace.is_in_turn(task.activity):
+            self._hold(task, self._put_off.pop(task))
+        super().statement(task, statement)
+
+    def route(self, network: Network, packet: Packet) -> None:
+        task = running_or_none()
+        if task and task in self._put_off and not task.process.is_dead:
+            self._hold(task, self._put_off.pop(task))
+        super().route(network, packet)

@@ -1,0 +1,173 @@
+"""Turn a failing run into one with few faults, within a few seconds.
+
+Taking faults away cannot get rid of a long prelude: without one of its faults, all later timers run
+out at other times, and the later faults miss. But it tells which sites of faults matter. Variants
+of the seed with only those sites often meet the bug sooner, and are shrunk in their turn.
+"""
+
+import itertools
+from dataclasses import replace
+from typing import NamedTuple
+
+from labtools.simulation.chance import Chance, Seed
+from labtools.simulation.pauses import PAUSE
+from labtools.simulation.raft.lab import USUAL_SIZE
+from labtools.simulation.raft.run import Plan
+from labtools.simulation.raft.runner import Result
+from labtools.simulation.raft.search import Search
+from labtools.simulation.shrinking import Shrinker
+from labtools.simulation.stopwatch import Stopwatch
+
+SECONDS = 8.0  # at most; the screen takes up to 2 s more
+_FOR_A_HANG = 0.6  # the share of that time for a hang, whose long run is slow to show
+_VARYING = 0.75  # the share of that time after which no further variant is begun
+_SIMPLE = 3  # faults of a finding that needs no variants
+_FEW = 6  # faults, with which variants are given up after so many rounds without progress:
+_FRUITLESS = 2
+_MANY = 10  # faults, of which most are likely to be a prelude
+_KEPT_SITES = 0.75  # the share of such a run's sites that a variant has
+_MOST_FAULTS = 40  # of a variant; a longer one would not be worth its time
+_VARIANTS = 24  # in a round
+_MISSES = 10  # tries in a row that lose the finding, after which variants promise more
+_SLACK = 0.5  # virtual s by which a finding may come later with other faults
+
+
+class Simplified(NamedTuple):
+    plan: Plan  # which lists its faults
+    has_given_up: bool  # Time has run out before the run was tried without each of them.
+
+
+def simplify(
+    search: Search, found: Result, keeps_seed: bool = False, seconds: float = SECONDS
+) -> Simplified:
+    """Return a simple plan that fails.
+
+    Args:
+        keeps_seed: only take faults away, and keep the rule. Otherwise any finding will do, since
+            a program with several bugs often shows another one first.
+    """
+    if found.is_hang:
+        seconds *= _FOR_A_HANG
+    simplifier = _Simplifier(search, found, keeps_seed, seconds)
+    if found.is_hang:
+        hasty = simplifier.simplest(replace(found, plan=replace(found.plan, is_hasty=True)))
+        if search.play(hasty.plan).rule:
+            return hasty
+    return simplifier.simplest(found)
+
+
+class _Candidate:
+    """A seed, and the run with the fewest of its faults that is known to fail."""
+
+    def __init__(self, result: Result) -> None:
+        self.result = result
+        self.is_minimal = not result.faults
+        self._shrinker = Shrinker(result.faults)
+
+    def next_plan(self) -> Plan | None:
+        kept = self._shrinker.next_try()
+        self.is_minimal = kept is None
+        return None if kept is None else replace(self.result.plan, allowed=kept)
+
+    def accept(self, result: Result) -> None:
+        self.result = result
+        self.is_minimal = not result.faults
+        self._shrinker.accept(result.faults)
+
+
+class _Simplifier:
+    def __init__(self, search: Search, found: Result, keeps_seed: bool, seconds: float) -> None:
+        self._search = search
+        self._found = found
+        self._keeps_seed = keeps_seed
+        self._seconds = seconds
+        self._stopwatch = Stopwatch()
+        self._numbers = itertools.count(1)  # of variants
+
+    def simplest(self, first: Result) -> Simplified:
+        best = _Candidate(first)
+        if not self._keeps_seed:
+            best = self._best_variant(best)
+        self._shrink(best)
+        plan = replace(best.result.plan, allowed=list(best.result.faults), is_hasty=False)
+        return Simplified(plan, has_given_up=not best.is_minimal)
+
+    def _best_variant(self, best: _Candidate) -> _Candidate:
+        self._shrink_a_little(best)
+        fruitless = 0
+        while not _is_simple(best.result, fruitless) and self._has_time(_VARYING):
+            fruitless += 1
+            if variant := self._vary(best.result):
+                rival = _Candidate(variant)
+                self._shrink_a_little(rival)
+                if _complexity(rival.result) < _complexity(best.result):
+                    best = rival
+                    fruitless = 0
+            if fruitless:
+                self._shrink(best, _MISSES)
+        return best
+
+    def _vary(self, model: Result) -> Result | None:
+        """Return the simplest failing run of a round of variants."""
+        numbers = itertools.islice(self._numbers, _VARIANTS)
+        failed: list[Result] = []
+
+        def next_plan() -> Plan | None:
+            has_halved = any(2 * len(result.faults) <= len(model.faults) for result in failed)
+            if has_halved or not self._has_time(_VARYING):
+                return None
+            number = next(numbers, None)
+            return self._variant_of(model, number) if number else None
+
+        for result in self._search.play_all(next_plan, model.seconds + _SLACK):
+            if self._fails(result):
+                failed.append(result)
+        return min(failed, key=_complexity, default=None)
+
+    def _variant_of(self, model: Result, number: int) -> Plan:
+        seed = model.plan.seed.variant(number)
+        sites: set[str] | None = set(model.faults.values())
+        if len(model.faults) > _MANY and number % 2:
+            # Its family may have far too many faults, so also go on with the search.
+            seed = Seed(self._found.plan.seed.number + (number + 1) // 2)
+            sites = None
+        elif len(model.faults) > _MANY:
+            chance = Chance(seed)
+            sites = {site for site in model.faults.values() if chance.number(site) < _KEPT_SITES}
+        plan = replace(self._search.plan(seed), sites=sites, is_hasty=model.plan.is_hasty)
+        return replace(plan, most_faults=_MOST_FAULTS)
+
+    def _shrink_a_little(self, candidate: _Candidate) -> None:
+        is_long = len(candidate.result.faults) > _MOST_FAULTS
+        self._shrink(candidate, _MISSES / 3 if is_long else _MISSES)
+
+    def _shrink(self, candidate: _Candidate, most_misses: float = float("inf")) -> None:
+        misses = 0
+
+        def next_plan() -> Plan | None:
+            return candidate.next_plan() if misses < most_misses and self._has_time() else None
+
+        for result in self._search.play_all(next_plan, candidate.result.seconds + _SLACK):
+            misses += 1
+            if self._fails(result) and _complexity(result) < _complexity(candidate.result):
+                candidate.accept(result)
+                misses = 0
+
+    def _fails(self, result: Result) -> bool:
+        return result.rule == self._found.rule if self._keeps_seed else bool(result.rule)
+
+    def _has_time(self, share: float = 1.0) -> bool:
+        return self._stopwatch.read() < share * self._seconds
+
+
+def _is_simple(result: Result, fruitless: int) -> bool:
+    """Tell whether a run will do, after so many rounds of variants without progress."""
+    if len(result.faults) <= _SIMPLE:
+        return result.plan.mix.size <= USUAL_SIZE or result.is_hang or fruitless > 0
+    return len(result.faults) <= _FEW and fruitless >= _FRUITLESS
+
+
+def _complexity(result: Result) -> tuple[bool, int, int, int]:
+    """Rank a stuck cluster last, since that finding says least about its cause."""
+    pauses = sum(site.startswith(PAUSE) for site in result.faults.values())
+    return result.is_standstill, len(result.faults), pauses, result.plan.mix.size

@@ -1,0 +1,107 @@
+"""How good the finding for each bug of the table is: python -m tests.benchmarks.findings
+
+Each bug is searched from seed 1, on two cores. A row has the faults that shrinking has left, the
+seconds from the failing run to the screen, and whether that screen shows a line that the bug has
+changed. An argument chooses the bugs with that text in their row. All take 15 minutes.
+"""
+
+import difflib
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from labtools.simulation.raft.options import SECONDS
+from labtools.simulation.raft.search import CannotSimulate
+from labtools.simulation.raft.simplifying import simplify
+from labtools.simulation.stopwatch import Stopwatch
+from tests.benchmarks.processes import folder
+from tests.benchmarks.search import CORES
+from tests.simulation.bugs import Bug, all_bugs
+from tests.simulation.planted import searching
+
+MOST_FAULTS = 6
+MOST_SECONDS = 10
+COLUMNS = "{:>6} {:>8} {:>5}  {}"
+
+
+class Quality(NamedTuple):
+    faults: int
+    seconds: float
+    shows_bug: bool
+
+
+def code_of(path: Path) -> dict[int, str]:
+    """Return the lines of a file that have code, by their numbers."""
+    lines = path.read_text("utf-8").splitlines() if path.exists() else []
+    stripped = (line.strip() for line in lines)
+    return {number: line for number, line in enumerate(stripped, 1) if line[:1] not in ("", "#")}
+
+
+def changed_lines(right: Path, wrong: Path) -> Iterator[tuple[int, str]]:
+    """Yield the new lines of a program, and those on both sides of a deleted one."""
+    for path in wrong.glob("*.py"):
+        old = code_of(right / path.name)
+        new = code_of(path)
+        matcher = difflib.SequenceMatcher(None, [*old.values()], [*new.values()], autojunk=False)
+        for change, _, _, start, end in matcher.get_opcodes():
+            margin = 1 if change == "delete" else 0
+            if change != "equal":
+                yield from [*new.items()][max(start - margin, 0) : end + margin]
+
+
+def shows_any(rows: list[str], lines: Iterator[tuple[int, str]]) -> bool:
+    screen = "\n".join(rows)
+    patterns = (rf"\b{number}( in \w+:)?\s+{re.escape(text[:20])}" for number, text in lines)
+    return any(re.search(pattern, screen) for pattern in patterns)
+
+
+def quality_of(bug: Bug, spare: Path) -> Quality | None:
+    """Return None if a search of the default length does not find the bug."""
+    wrong = bug.plant(spare)
+    with searching(wrong, spare / "search", CORES) as search:
+        stopwatch = Stopwatch()
+        found = search.find(1, lambda: stopwatch.read() < SECONDS)
+        if not found:
+            return None
+        began = stopwatch.read()
+        shown = search.show(simplify(search, found).plan)
+        seconds = stopwatch.read() - began
+    right = bug.plant_original(spare / "original")
+    return Quality(len(shown.faults), seconds, shows_any(shown.rows, changed_lines(right, wrong)))
+
+
+def print_table(bugs: list[Bug]) -> list[Quality]:
+    print(COLUMNS.format("faults", "seconds", "line", "lab, source and bug"))
+    qualities = []
+    for bug in bugs:
+        try:
+            with folder() as spare:
+                quality = quality_of(bug, spare)
+        except CannotSimulate:
+            quality = None
+        figures = "-", "missed", "-"
+        if quality:
+            qualities.append(quality)
+            line = "yes" if quality.shows_bug else "no"
+            figures = str(quality.faults), f"{quality.seconds:.1f}", line
+        print(COLUMNS.format(*figures, bug), flush=True)
+    return qualities
+
+
+def main(text: str = "") -> None:
+    bugs = [bug for bug in all_bugs() if text in str(bug)]
+    if not bugs:
+        sys.exit(f"No bug has {text!r} in its row.")
+    qualities = print_table(bugs)
+    fast = [quality for quality in qualities if quality.seconds <= MOST_SECONDS]
+    simple = sum(quality.faults <= MOST_FAULTS for quality in fast)
+    shown = sum(quality.shows_bug for quality in qualities)
+    print(f"Of {len(qualities)} findings:")
+    print(f"{simple} have at most {MOST_FAULTS} faults within {MOST_SECONDS} s (goal: 90 %)")
+    print(f"{shown} show a changed line, or one next to a deleted line")
+
+
+if __name__ == "__main__":
+    main(" ".join(sys.argv[1:]))
