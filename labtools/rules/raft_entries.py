@@ -116,7 +116,7 @@ class Entries:
         # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
         follows_nothing = previous_term <= 0 or previous_index <= min(empty_log_index or 0, 0)
         if texts and not self._empty and follows_nothing:
-            self._empty = previous_index, commit
+            self._empty = previous_index, min(commit, max(previous_index, 0))
         if not self._empty:
             return None
         empty_index, empty_commit = self._empty

@@ -4,7 +4,7 @@ A log cannot be seen. But a server that sends an entry, or answers True to it, c
 entry and all before it, and only a later leader can take them away.
 """
 
-from collections import defaultdict
+from collections import defaultdict, deque
 
 from labtools.records.calls import Call
 from labtools.rules.messages import numbers, stated_result
@@ -31,6 +31,8 @@ class Logs:
         self._claims: dict[str, dict[int, tuple[Entry, Append]]] = defaultdict(dict)  # by term
         self._saved: set[Call] = set()  # of the claims that have had to outlast a restart
         self._shortest: dict[str, Append] = {}  # that each server has accepted since its last claim
+        # By candidate: the latest votes that it was given.
+        self._votes: dict[str, deque[Sent]] = defaultdict(lambda: deque(maxlen=size))
         # By receiver and term: the first AppendEntries that has arrived, and those that yet may.
         self._first_requests: dict[str, dict[int, list[Call]]] = defaultdict(dict)
         self.empty_log_index: int | None = None  # the last index that an empty log reports
@@ -84,18 +86,24 @@ class Logs:
             self.has_lost = True
         elif not is_old_leader:
             self.has_lost = True
-            lost = self.committed[conflicting.index]
-            commit = self._commit.call
-            seen = f"{lost.title} is committed, but {append.call.sender} leads with"
-            seen += f" {conflicting.title}"
-            yield Violation(
-                Requirement.KEEP_COMMITTED,
-                server=append.call.sender,
-                call=append.call,
-                expected="every later leader has each committed entry (see also R9)",
-                seen=seen,
-                evidence=[_arrival_of(lost), commit, append.call],
-            )
+            yield self._loss(self.committed[conflicting.index], conflicting, append)
+
+    def _loss(self, lost: Entry, conflicting: Entry, append: Append) -> Violation:
+        """Blame the new leader if it has had the lost entry, or else a voter that has."""
+        assert self._commit
+        server = append.call.sender
+        call = append.call
+        evidence = [_arrival_of(lost), self._commit.call, call]
+        seen = f"{lost.title} is committed, but {server} leads with {conflicting.title}"
+        votes = [vote for vote in self._votes[server] if vote.term == append.term]
+        wrong = [vote.call for vote in votes if _has_had(vote.call.receiver, lost, vote.call)]
+        if wrong and not _has_had(server, lost, call):
+            call = wrong[0]
+            server = call.receiver
+            evidence.append(call)
+            seen += f"; {server} has had the committed entry, and has voted for that leader"
+        expected = "every later leader has each committed entry (see also R9)"
+        return Violation(Requirement.KEEP_COMMITTED, server, call, expected, seen, evidence)
 
     def answered(self, append: Append) -> Violations:
         """Take a request that has got its reply."""
@@ -189,6 +197,7 @@ class Logs:
     def granted(self, vote: Sent) -> Violations:
         """Take a request that has got True."""
         call = vote.call
+        self._votes[call.sender].append(vote)
         end = self._end_in(vote)
         if not end:
             return
@@ -234,6 +243,13 @@ class Logs:
         later = (call for sent_term, calls in requests if sent_term > claim_term for call in calls)
         is_undone = any(0 < call.delivered <= when for call in later)
         return None if is_undone or self.has_lost else claims.get(claim_term)
+
+
+def _has_had(lane: str, entry: Entry, before: Call) -> bool:
+    """Tell whether a server has certainly had an entry before a call began."""
+    accepted = (call for call in entry.carriers.get(lane, ()) if stated_result(call.reply))
+    has_sent = lane == entry.first.sender and entry.first.began < before.began
+    return has_sent or any(call.answered < before.began for call in accepted)
 
 
 def _arrival_of(entry: Entry) -> Call:

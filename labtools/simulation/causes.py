@@ -23,6 +23,7 @@ _Links = Iterator[tuple[Step, float]]
 _MOST_STEPS = 400  # of a slice
 _MOST_RUNS = 4  # of one statement in it, so that a loop cannot fill it
 _LOOK_BACK = 200  # steps of one call of a function
+_CLASS = re.compile("[A-Z][a-z]")  # or an RPC
 _EXITS = ast.Return, ast.Raise, ast.Break, ast.Continue
 # The lengths of links.
 _CALLER = 0.15
@@ -30,8 +31,9 @@ _CALLEE = 0.6  # whose result is not used
 _CONDITION = 0.3  # that has let the step run
 _LOCAL = 0.2  # to the line that has set a local variable, or has returned a result
 _NEIGHBOUR = 1.0  # to any other line before it in its turn
-_TOPIC = 0.2  # to the line that has set a variable that the finding is about
+_TOPIC = 0.3  # to the line that has set a variable that the finding is about
 _VARIABLE = 1.0  # any other variable
+_HISTORY = 0.8  # is added from a change of a variable to its change in an earlier turn
 _CLOCK = 3.0  # a time, a timer or a lock
 
 
@@ -46,8 +48,10 @@ class Causes:
     def __init__(self, trace: Trace, starts: Distances, topic: str) -> None:
         self.distances: Distances = {}
         self._trace = trace
-        self._topical = _names_on(topic, trace)
-        self._setters: set[Step] = set()  # of the variables that the slice reads
+        self.topical = _names_on(topic, trace)
+        self.timers = trace.clocks - self.topical
+        self._turns = {step.turn for step in starts}
+        self._deciding: set[Step] = set()  # that have set what the slice reads, or have let it run
         self._search(starts)
 
     def ranked(self) -> list[Step]:
@@ -72,7 +76,10 @@ class Causes:
         yield from self._links_to_setters(step)
         if step.statement.source.is_start:  # main() leads everywhere.
             return
-        yield from _earlier_in_function(step)
+        for earlier, length in _earlier_in_function(step):
+            if length < _NEIGHBOUR:
+                self._deciding.add(earlier)
+            yield earlier, length
         if caller := step.frame.caller:
             is_old = caller.turn is not step.turn and caller is not step.turn.origin
             if not caller.statement.source.is_start:
@@ -81,19 +88,25 @@ class Causes:
             yield step.callee.steps[-1], _CALLEE if step.statement.kind is ast.Expr else _LOCAL
 
     def _links_to_setters(self, step: Step) -> _Links:
+        reader = step
+        if "wait_for" in step.statement.source.names:  # It reads until the next step begins.
+            reader = next((later for later in step.frame.steps if later.number > step.number), step)
         for name in step.reads:
             writers = self._trace.writers.get((step.process.name, name), [])
-            changers = (writer for writer in latest_first(writers, step) if name in writer.changes)
-            if changer := next(changers, None):
-                self._setters.add(changer)
-                length = self.length_of(name)
-                yield changer, length
-                # A later write that has changed nothing may have been meant to.
-                yield next(latest_first(writers, step)), length + _VARIABLE
+            earlier = latest_first(writers, reader)
+            changer = next((writer for writer in earlier if name in writer.changes), None)
+            if not changer:
+                continue
+            self._deciding.add(changer)
+            is_history = name in step.writes and changer.turn is not step.turn
+            length = self.length_of(name) + is_history * _HISTORY
+            yield changer, length
+            # A later write that has changed nothing may have been meant to.
+            yield next(latest_first(writers, reader)), length + _VARIABLE
 
     def length_of(self, name: str) -> float:
         """Return the length of a link through a variable."""
-        if name in self._topical:
+        if name in self.topical:
             return _TOPIC
         return _CLOCK if name in self._trace.clocks else _VARIABLE
 
@@ -103,35 +116,47 @@ class Causes:
         if not self.distances[step]:
             return True
         if source.is_start:
-            return source.weight == 2 or bool(step.writes & self._topical)
+            return source.weight == 2 or bool(step.writes & self.topical)
         return bool(source.weight or step.writes) and not step.statement.is_locking
 
     def _rank(self, step: Step) -> float:
-        """Prefer steps that are near, compute or set something of the topic, and run seldom."""
         if not self.distances[step]:
             return -math.inf
+        repetition = math.log10(self._trace.counts[step.statement]) / 5
+        return self.distances[step] + repetition - self._merit(step)
+
+    def _merit(self, step: Step) -> float:
+        """Tell how likely a step is to hold a bug, in the unit of distances."""
         source = step.statement.source
-        names = source.names | step.writes
-        is_on_topic = bool(names & self._topical)
-        is_about_time = not is_on_topic and bool(names & self._trace.clocks)
-        reads_state = bool(step.reads & self._trace.changing)
-        has_locals = bool(source.names - source.reads - source.writes - {"self"})
-        is_constant = step.statement.kind is ast.If and not (
-            reads_state or has_locals or step.callee
-        )
-        has_substance = source.weight == 2 or reads_state or step in self._setters
-        repetition = math.log10(self._trace.counts[step.statement]) / 4
-        merit = (
-            has_substance + is_on_topic * 0.7 - is_about_time - source.is_start - 2 * is_constant
-        )
-        return self.distances[step] + repetition - merit
+        changing = self._trace.changing
+        local_names = source.names - source.reads - source.writes - {"self"}
+        names = local_names | step.reads | step.writes
+        has_input = local_names or step.reads & changing or step.callee
+        if (
+            step.statement.kind is ast.If and not has_input
+        ):  # It goes the same way in the whole run.
+            return -1.0
+        merit = 0.0
+        if step in self._deciding or (step.changes and step.turn in self._turns):
+            merit += 0.6
+        if source.weight == 2:
+            merit += 0.5
+        if step.turn in self._turns:
+            merit += 0.3
+        if names & self.topical:
+            merit += 0.7
+        elif names & self.timers:
+            merit -= 1.0
+        if source.is_start and step.writes & changing:  # a first value, such as 0
+            merit -= 0.7
+        return merit
 
 
 def _names_on(topic: str, trace: Trace) -> set[str]:
     """Return the names of the variables and functions that a pattern stands for."""
     pattern = re.compile(topic or "(?!)", re.IGNORECASE)
     names = {FILES}.union(*(statement.source.names for statement in trace.counts))
-    topical = set(filter(pattern.search, names))
+    topical = {name for name in names if pattern.search(name) and not _CLASS.match(name)}
     for (_, name), writers in trace.writers.items():
         values = {writer.values[name].strip("'") for writer in writers if name in writer.values}
         if any(map(pattern.fullmatch, values)):

@@ -10,6 +10,7 @@ from labtools.simulation.races import Race
 from labtools.simulation.steps import ORDER, Step, Turn, title_of
 
 _COLUMN = 24  # where the second thread's lines begin, at least
+_JOINTS = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")  # the blanks where lines were joined
 _LONGEST_VALUE = 36  # characters
 _AT_ONCE = 0.002  # s within which a new thread only goes on with the work of its starter
 
@@ -25,11 +26,14 @@ def fitting(ranked: Iterable[Step], fits: Callable[[list[Step]], bool]) -> list[
 
 
 def distinct(steps: Iterable[Step]) -> list[Step]:
-    """Return one step of each statement, and a second one if that has set another value."""
+    """Return one step of each statement, and a second one from a turn with another outcome."""
     kept: list[Step] = []
     for step in steps:
         alike = [other for other in kept if other.statement is step.statement]
-        if not alike or (len(alike) == 1 and _outcome(step) != _outcome(alike[0])):
+        differs = all(
+            other.turn is not step.turn and _outcome(other) != _outcome(step) for other in alike
+        )
+        if len(alike) < 2 and differs:
             kept.append(step)
     return kept
 
@@ -101,9 +105,7 @@ def _rows_of(
     statement = step.statement
     place = f"{statement.file}:{statement.line}" if names_files else f"{statement.line:>3}"
     margin = f"{' ' * indent}{place}  "
-    code = re.sub(
-        r"(?<=[(\[{]) |,? (?=[)\]}])", "", statement.source.text
-    )  # where lines were joined
+    code = _JOINTS.sub("", statement.source.text)
     serves = step.turn.serves
     function_above = serves.method if serves else ""
     if previous and previous.turn is step.turn:
@@ -112,8 +114,8 @@ def _rows_of(
     outcome = f"  # {_outcome(step)}" if _outcome(step) else ""
     if len(margin + code + function + outcome) > width:
         function = ""
-    return textwrap.wrap(
-        code + function + outcome,
+    rows = textwrap.wrap(
+        code + function,
         width,
         initial_indent=margin,
         subsequent_indent=" " * (len(margin) + 4),
@@ -121,12 +123,19 @@ def _rows_of(
         placeholder=" ...",
         break_on_hyphens=False,
     )
+    if len(rows[-1] + outcome) <= width:
+        rows[-1] += outcome
+    elif statement.branch:
+        rows.append(" " * len(margin) + outcome)
+    return rows
 
 
 def _outcome(step: Step) -> str:
     """Say which way a condition has gone, or which short values a step has set."""
+    if step.is_unfinished:
+        return ""
     if step.statement.branch:
-        return "taken" if step.is_taken else "not taken"
+        return "yes" if step.is_taken else "no"
     text = step.statement.source.text
     names = sorted(step.values, key=text.find)
     if len(names) == 1:

@@ -60,7 +60,8 @@ def ranked(race: Race, causes: Causes) -> list[Step]:
         distances = _distances(part, causes)
         nearest: dict[Statement, Step] = {}
         for step in sorted(part, key=distances.__getitem__):
-            nearest.setdefault(step.statement, step)
+            if not nearest or not part[step] <= causes.timers:
+                nearest.setdefault(step.statement, step)
         parts.append(nearest.values())
     by_turns = itertools.chain(*itertools.zip_longest(*parts))
     return list(dict.fromkeys([resumed if resumed.pause else last, *filter(None, by_turns)]))

@@ -56,6 +56,7 @@ class Step:
     number: int = -1  # its index in the trace
     pause: float = 0.0  # s for which its thread was paused just before it
     is_taken: bool = False  # of an `if`: its branch has begun
+    is_unfinished: bool = False  # It has raised an exception, or hangs.
     callee: Frame | None = None  # the last function that it has called
     values: dict[str, str] = field(default_factory=dict)  # that it has set, as far as known
     unchanged: tuple[str, ...] = ()  # the variables that had these values before

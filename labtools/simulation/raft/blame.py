@@ -1,5 +1,6 @@
 """Tie a finding to the trace of its run: at which steps does the search for its causes start?"""
 
+import re
 from collections.abc import Iterator
 
 from labtools.rules.violations import Requirement
@@ -8,10 +9,11 @@ from labtools.simulation.network import Rpc
 from labtools.simulation.raft.cluster import CRASH
 from labtools.simulation.raft.findings import Finding
 from labtools.simulation.raft.traced import TracedRun
-from labtools.simulation.steps import ORDER, Step, Trace, Turn
+from labtools.simulation.steps import ORDER, Step, Trace, Turn, latest_first
 
 _EVIDENCE = 0.6  # the distance of a step that has dealt with another call of the finding
-_IN_TURN = 1.0  # is added for the other steps of such a turn, since a bug may be a missing line
+_REQUEST = 1.2  # is added for the step that has only sent such a call
+_IN_TURN = 0.6  # is added for the other steps of such a turn, since a bug may be a missing line
 _LAST_TURNS = 3  # of a server that no longer does anything
 
 # What programs commonly call the variables behind each rule. This only orders the causes.
@@ -20,7 +22,7 @@ _VOTES = f"vote|majority|quorum|{_ROLE}"
 _LOG = "log|entr"
 _COMMIT = "commit|match|majority|quorum"
 _STORE = "commit|appl|val|store|data"
-_DISK = "file|save"
+_DISK = "file|save|persist"
 _TOPICS = {
     Requirement.STALE_TERM: "term",
     Requirement.HIGHER_TERM: f"term|{_ROLE}",
@@ -37,8 +39,8 @@ _TOPICS = {
     Requirement.KEEP_CONFIRMED: _LOG,
     Requirement.KEEP_COMMITTED: _LOG,
     Requirement.TERM_FIRST: _LOG,
-    Requirement.SAVED_TERM: "term",
-    Requirement.SAVED_VOTE: "vote",
+    Requirement.SAVED_TERM: "^(cur.*)?term$",
+    Requirement.SAVED_VOTE: "voted",
     Requirement.SAVED_LOG: _LOG,
     Requirement.CONFIRM_BY_MAJORITY: "confirm|majority|quorum",
     Requirement.CONFIRM_AFTER_COMMIT: "confirm|commit",
@@ -55,6 +57,8 @@ def causes_of(finding: Finding, run: TracedRun) -> Causes:
     if end and finding.call and finding.call.sender == finding.lane:
         starts = {step: starts[step] for step in starts if step.number <= end.number}
     topic = _TOPICS[finding.requirement] if finding.requirement else finding.topic
+    if end and finding.activity:
+        topic = "|".join(f"^{re.escape(name)}$" for name in _inputs_of(end) & run.trace.changing)
     if any(fault.kind == CRASH for fault in run.faults.happened):
         topic = f"{topic}|{_DISK}".strip("|")
     return Causes(run.trace, starts, topic)
@@ -63,6 +67,8 @@ def causes_of(finding: Finding, run: TracedRun) -> Causes:
 def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
     turns = [turn for turn in run.trace.turns if turn.steps]
     if step := _last_step(finding, run.trace):
+        for unfinished in step.stack() if finding.place else ():
+            unfinished.is_unfinished = True
         yield step, 0
         return
     for rpc, call in run.calls.of.items():
@@ -90,11 +96,20 @@ def _last_step(finding: Finding, trace: Trace) -> Step | None:
     return None
 
 
+def _inputs_of(step: Step) -> set[str]:
+    """Return the variables that a step reads, also by way of the local ones of its function."""
+    inputs = set(step.reads)
+    for earlier in latest_first(step.frame.steps, step):
+        if earlier.statement.source.local_writes & step.statement.source.names:
+            inputs |= earlier.reads
+    return inputs
+
+
 def _of_sender(
     rpc: Rpc, distance: float, turns: list[Turn], run: TracedRun
 ) -> Iterator[tuple[Step, float]]:
     if step := run.senders.get(rpc):
-        yield step, 2 * distance
+        yield step, distance + _REQUEST if distance else 0
     if distance:  # The reply to a wrong request comes too late to be its cause.
         yield from _of_turns([turn for turn in turns if turn.reply is rpc], distance)
 

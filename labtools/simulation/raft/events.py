@@ -1,7 +1,7 @@
 """The events of a finding: its faults, the calls that prove it, and those behind its lines."""
 
 from collections.abc import Iterator
-from enum import IntEnum
+from enum import IntEnum, auto
 from typing import NamedTuple
 
 from labtools.records.batch import CLIENT
@@ -17,18 +17,20 @@ from labtools.simulation.scheduler import LATENCY
 from labtools.simulation.steps import Step
 
 _LEADERS = 8  # the latest, that are named
+_CAUSES = 2  # the latest calls that have changed what a finding is about; they go before faults
 _PROMPT = 0.004  # s within which a call without a fault has its reply
 
 
 class Weight(IntEnum):
     """A full screen keeps the heaviest events."""
 
-    CONTEXT = 0
-    FAULT = 1
-    CAUSE = 2
-    CRASH = 3
-    PROOF = 4
-    WRONG = 5  # the step that is marked
+    BACKGROUND = auto()
+    CONTEXT = auto()
+    FAULT = auto()
+    CAUSE = auto()
+    CRASH = auto()
+    PROOF = auto()
+    WRONG = auto()  # the step that is marked
 
 
 class Event(NamedTuple):
@@ -37,10 +39,17 @@ class Event(NamedTuple):
     weight: Weight
 
 
-def events_of(finding: Finding, run: Run, steps: list[Step]) -> list[Event]:
-    """Return the events in their order, for a screen that shows these steps."""
-    calls = dict.fromkeys(_retried_writes(finding, run), Weight.FAULT)
-    calls |= dict.fromkeys(_calls_behind(steps, run), Weight.CAUSE)
+def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) -> list[Event]:
+    """Return the events in their order, for a screen that shows these steps.
+
+    Args:
+        topical: the variables that the finding is about.
+    """
+    setters = [step for step in steps if step.changes]
+    on_topic = dict.fromkeys(_calls_behind([step for step in steps if step.changes & topical], run))
+    calls = dict.fromkeys(_calls_behind(setters, run), Weight.BACKGROUND)
+    calls |= dict.fromkeys(_retried_writes(finding, run), Weight.FAULT)
+    calls |= dict.fromkeys(list(on_topic)[-_CAUSES:], Weight.CAUSE)
     calls |= dict.fromkeys([*_late_votes(finding, run), *finding.calls], Weight.PROOF)
     events = [event for call, weight in calls.items() for event in _of_call(call, weight, finding)]
     if finding.event:

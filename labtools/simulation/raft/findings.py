@@ -3,8 +3,8 @@
 import os
 import re
 import sys
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field, replace
 from typing import cast
 
 import grpc
@@ -66,6 +66,19 @@ def of_violation(violation: Violation) -> Finding:
         lane=violation.server,
         call=call,
     )
+
+
+def behind_forwarding(finding: Finding, calls: Iterable[Call]) -> Finding:
+    """Blame the server that has given a wrong answer, and not one that has only passed it on."""
+    for call in calls:
+        outer = finding.call
+        if not outer or (call.sender, call.name) != (outer.receiver, outer.name):
+            continue
+        is_within = outer.delivered <= call.began < call.returned <= outer.answered
+        if is_within and (call.request, call.reply) == (outer.request, outer.reply):
+            finding = replace(finding, lane=call.receiver, call=call, calls=[*finding.calls, call])
+            finding.seen += f"; that answer came from {call.receiver}"
+    return finding
 
 
 def ungrouped(error: BaseException) -> Iterator[BaseException]:

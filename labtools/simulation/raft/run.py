@@ -196,7 +196,8 @@ class Run(Observer, Router):
         self.scheduler.stop()
 
     def _violate(self, violation: Violation) -> None:
-        self._find(findings.of_violation(violation))
+        finding = findings.of_violation(violation)
+        self._find(findings.behind_forwarding(finding, self.calls.of.values()))
 
     def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
         if task.process.is_dead:

@@ -23,7 +23,7 @@ WIDTH = 100
 _ROWS = 34  # The heading and the command take the rest of 40.
 _DETAILS = 14  # of those rows, at most
 _CODE_SHARE = 0.55  # of the rows for events and lines, that the lines may take in any case
-_FOR_CAUSES = 3  # rows that are kept for the calls that the lines deal with
+_FOR_CAUSES = 4  # rows that are kept for the calls that the lines deal with, and for context
 _MOST_LINES = 24  # the best of the causes; the others are not shown even if there is room
 _RACES = 3  # the likeliest, that are put to the test
 _RACE_LINES = 12
@@ -60,7 +60,12 @@ class Screen:
     def with_races(self) -> dict[Suspicion, list[str]]:
         """Return the rows with the table of each possible race, the likeliest first."""
         screens: dict[Suspicion, list[str]] = {}
-        for race in races.find(self._run.trace, self._causes):
+        found = races.find(self._run.trace, self._causes)
+        if self._finding.is_standstill:  # Its replays take long.
+            found = [race for race in found if Suspicion.of(race).has_pause][:1]
+        elif self._finding.is_hang:  # A deadlock shows its threads itself.
+            found = []
+        for race in found:
             suspicion = Suspicion.of(race)
             if suspicion not in screens and len(screens) < _RACES:
                 ranked = races.ranked(race, self._causes)[:_RACE_LINES]
@@ -69,11 +74,15 @@ class Screen:
 
     def _rows(self, ranked: list[Step], rows_of: Callable[[list[Step]], list[str]]) -> list[str]:
         room = _ROWS - len(self._verdict)
-        bare_story = _rows_of(events_of(self._finding, self._run, []), left_out=0)
+        bare_events = events_of(self._finding, self._run, [], set())
+        bare_story = _rows_of(
+            [event for event in bare_events if event.weight > Weight.CONTEXT], left_out=0
+        )
         for_code = max(room - len(bare_story) - _FOR_CAUSES, room * _CODE_SHARE)
         steps = excerpts.fitting(ranked, lambda steps: len(rows_of(steps)) <= for_code)
         code = rows_of(steps) if steps else []
-        story = _story(events_of(self._finding, self._run, steps), room - len(code))
+        events = events_of(self._finding, self._run, steps, self._causes.topical)
+        story = _story(events, room - len(code))
         copy = str(self._run.world.folder)
         return [_cut(plain(row.replace(copy, "."))) for row in story + self._verdict + code]
 
@@ -101,8 +110,10 @@ def _table(race: races.Race, steps: list[Step]) -> list[str]:
 def _hints(run: TracedRun, finding: Finding) -> list[str]:
     rows = [f"  {warning}" for warning in list(run.warnings.values())[:_WARNINGS]]
     gaps = list(run.unwritten)[:1]
-    needs_no_fault = all(fault.kind == REQUEST for fault in run.faults.happened)
-    if gaps or finding.is_unfinished or needs_no_fault or _has_open_todo(run):
+    is_basic = not finding.requirement and all(
+        fault.kind == REQUEST for fault in run.faults.happened
+    )
+    if gaps or finding.is_unfinished or is_basic or not run.faults.happened or _has_open_todo(run):
         rows += _paragraph(" ".join([*gaps, CHECK_FIRST]))
     return rows
 

@@ -34,12 +34,13 @@ class Standstill:
             "a leader that a majority follows",
             "there is none",
         )
-        finding.details = self._last_requests()
         votes = self._last_round(VOTE)
         beats = self._last_round(APPEND)
         if self._is_recent(votes):
             self._explain_election(finding, votes)
-        elif self._is_recent(beats):
+            return finding
+        finding.details = self._last_requests()
+        if self._is_recent(beats):
             finding.seen = f"no majority follows the heartbeats of {beats[0].sender}"
             _show_round(finding, beats, "term")
         elif votes:
