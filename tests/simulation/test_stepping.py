@@ -357,3 +357,34 @@ def test_a_bad_request_is_refused_and_loses_no_step(step, action, request_, erro
     assert error in run.refuses(action, **request_)
     run.do("go", index=99)
     assert run.roles()[0] == "leader 1"
+
+
+@slow
+def test_heal_says_which_fault_ends(step):
+    run = step(plain_folder(6))
+    run.isolate(2)
+    run.do("cut")
+    run.do("cut", one="server 0", other="server 1")
+    run.do("lose", one="server 1", amount=30)
+    run.do("delay", amount=50)
+    run.do("heal", fault="no calls to or from server 2")
+    assert run.text("story") == "You end the isolation of server 2."
+    run.heal()
+    assert run.text("story") == (
+        "You end the cut of all links. You end the cut between server 0 and server 1."
+        " You end the 30 % loss to or from server 1. You end the 50 ms delay on any link."
+    )
+
+
+@slow
+def test_heal_also_ends_a_cut_of_a_seed(step):
+    for seed in range(1, 20):
+        run = step(plain_folder(6), "--seed", seed)
+        for index in range(0, run.do("view")["count"], 20):
+            run.do("go", index=index)
+            if run.text("faults"):
+                run.heal()
+                assert run.text("story").startswith("You end the cut that separates server")
+                assert not run.text("faults")
+                return
+    pytest.fail("none of these seeds has a cut")

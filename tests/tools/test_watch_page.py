@@ -48,6 +48,7 @@ def test_a_leader_is_isolated_and_steps_down_when_that_is_healed(open_page):
     page.run.client(int(leader[-1])).send("getleader")
     page.shows("#rows", "GetLeader reply")  # The client still reaches it.
     page.click("Heal")
+    page.shows("#rows", f"you end the isolation of {leader}")
     page.shows("#state", rf"{leader} follower term \d+ follows")
     assert not page.text("#faults") and not page.text("#findings")
 

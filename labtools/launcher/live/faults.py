@@ -14,6 +14,7 @@ class Disturbance(NamedTuple):
     """A fault of the calls of all programs, of one, or between two."""
 
     text: str
+    name: str  # as "the cut between server 0 and server 1"
     ends: frozenset[str]
     loss: float = 0.0  # the share of the messages
     delay: float = 0.0  # s
@@ -31,13 +32,22 @@ def disturbance(kind: str, ends: list[str], amount: object, names: dict[str, str
     """
     if len(set(ends)) < len(ends):
         raise ValueError("a link needs two different programs")
-    place = _place([name for lane, name in names.items() if lane in ends])
+    programs = [name for lane, name in names.items() if lane in ends]
+    place = _place(programs)
     if kind == "delay":
         ms = _number(amount, _LONGEST_DELAY, "a delay is from 1 to {} ms")
-        return Disturbance(f"{ms:g} ms delay {place}", frozenset(ends), delay=ms / 1000)
+        text = f"{ms:g} ms delay {place}"
+        return Disturbance(text, f"the {text}", frozenset(ends), delay=ms / 1000)
     share = 100 if kind == "cut" else _number(amount, 100, "a loss is from 1 to {} %")
-    text = f"no calls {place}" if share == 100 else f"{share:g} % loss {place}"
-    return Disturbance(text, frozenset(ends), loss=share / 100)
+    if share == 100:
+        return Disturbance(f"no calls {place}", _name_of_cut(programs), frozenset(ends), loss=1.0)
+    text = f"{share:g} % loss {place}"
+    return Disturbance(text, f"the {text}", frozenset(ends), loss=share / 100)
+
+
+def healing(name: str) -> str:
+    """Say that a fault ends. Calls may still fail, since another fault may cover its links."""
+    return f"you end {name}"
 
 
 class Faults:
@@ -45,6 +55,7 @@ class Faults:
 
     def __init__(self, scene: Scene, programs: Programs) -> None:
         self.active: dict[str, Fault] = {}
+        self._names: dict[str, str] = {}  # by description
         self._scene = scene
         self._programs = programs
         scene.network = Network("", tell=lambda text: None)  # These have their own descriptions.
@@ -59,6 +70,7 @@ class Faults:
         if asked.text in self.active:
             return
         self._scene.trace.fault(GRADER, asked.text)
+        self._names[asked.text] = asked.name
         network = self._scene.network
         if asked.delay:
             self.active[asked.text] = network.delay(asked.delay, asked.applies)
@@ -70,7 +82,8 @@ class Faults:
         healed = [description for description in self.active if text in ("", description)]
         for description in healed:
             self.active.pop(description).lift()
-            self._scene.trace.fault(GRADER, f"healed: {description}")
+            name = self._names.pop(description)
+            self._scene.trace.fault(GRADER, healing(name))
         if not self.active:
             self._scene.network.heal()  # It drops the rules of the lifted faults.
 
@@ -84,6 +97,12 @@ def _place(names: list[str]) -> str:
     if len(names) == 2:
         return f"between {names[0]} and {names[1]}"
     return f"to or from {names[0]}" if names else "on any link"
+
+
+def _name_of_cut(names: list[str]) -> str:
+    if len(names) == 2:
+        return f"the cut {_place(names)}"
+    return f"the isolation of {names[0]}" if names else "the cut of all links"
 
 
 def _number(amount: object, most: int, rule: str) -> float:

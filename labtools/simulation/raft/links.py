@@ -4,6 +4,7 @@ import zlib
 from dataclasses import dataclass, field
 from functools import partial
 
+from labtools.common.words import listed
 from labtools.records.batch import CLIENT
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.chance import Fault, Faults
@@ -27,6 +28,10 @@ class Cut:
     lanes: list[str]
     others: list[str]
     fault: Fault
+
+    @property
+    def name(self) -> str:
+        return f"the cut that separates {listed(self.lanes)} from {listed(self.others)}"
 
     def separates(self, call: Call) -> bool:
         if call.sender in self.lanes:

@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from labtools.common.words import counted
-from labtools.launcher.live.faults import Disturbance
+from labtools.launcher.live.faults import Disturbance, healing
 from labtools.launcher.live.request_form import TIMEOUT
 from labtools.records.batch import CLIENT
 from labtools.rules.task import APPEND, VOTE
@@ -131,13 +131,14 @@ class Controls:
 
     def heal(self, text: str) -> None:
         """End the fault with this description; without one, all."""
-        chosen = [fault for fault in self._run.fault_texts() if text in ("", fault)]
-        for healed in chosen:
-            self._flights.disturbances.pop(healed, None)
-            cuts = [cut for cut in self._run.links.cuts if cut.fault.text == healed]
-            for cut in cuts:
+        for disturbance in list(self._flights.disturbances.values()):
+            if text in ("", disturbance.text):
+                del self._flights.disturbances[disturbance.text]
+                self._note("fault", "", healing(disturbance.name))
+        for cut in list(self._run.links.cuts):
+            if text in ("", cut.fault.text):
                 self._run.links.heal(cut)
-            self._note("fault", "", f"healed: {healed}")
+                self._note("fault", "", healing(cut.name))
 
     def send(self, lane: str, path: str, data: bytes) -> None:
         """Make a client's call, which meets no fault and takes no time on its way."""
