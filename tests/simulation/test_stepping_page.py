@@ -51,7 +51,7 @@ class SteppedPage(Page):
             field.send_keys(text)
 
     def press(self, *keys):
-        self.browser.find_element("tag name", "body").send_keys(*keys)
+        self.browser.switch_to.active_element.send_keys(*keys)
 
     def all_text(self):
         return self.text("header, #story, main, aside")
@@ -132,6 +132,43 @@ def test_play_moves_time_at_the_chosen_speed_until_it_is_paused(browser, step):
     stopped = page.all_text()
     pass_time(0.5)
     assert page.all_text() == stopped
+
+
+def test_after_the_last_message_or_fault_the_focus_is_on_no_other_button(browser, step, keys):
+    page = SteppedPage(browser, step(plain_folder(6)))
+    page.perform([("time out", 0), *[("deliver",)] * 4])
+    assert page.value("document.activeElement.id") == "flights"
+    page.press(keys.ENTER, "1")
+    page.shows("#count", "2")
+    page.press(keys.TAB, keys.ENTER)
+    page.shows("#story", "gets RequestVote from server 1")
+    assert not page.text("#faults")
+    page.perform([("isolate", 0), ("heal",)])
+    assert page.value("document.activeElement.id") == "faults"
+
+
+def test_space_plays_and_pauses_and_does_not_press_the_focused_button(browser, step):
+    page = SteppedPage(browser, step(plain_folder(6)))
+    for selector in "#network button", "#play", "#slider":
+        page.value(f"document.querySelector('{selector}').focus()")
+        for label in "Pause", "Play":
+            page.press(" ")
+            assert page.text("#play") == label
+    page.perform([("time out", 0)])
+    assert not page.text("#faults")
+
+
+def test_a_question_mark_lists_the_keys_but_a_field_takes_any_key(browser, step, keys):
+    page = SteppedPage(browser, step(plain_folder("6b")))
+    for closing_key in "?", keys.ESCAPE:
+        page.press("?")
+        assert "0 to 2Time out" in page.text(":popover-open")
+        page.press(closing_key)
+        assert not page.text(":popover-open")
+    field = browser.find_element("css selector", "#request input:enabled")
+    field.send_keys("a b?")
+    assert field.get_property("value") == "a b?"
+    assert page.text("#play, :popover-open") == "Play"
 
 
 def test_the_buttons_of_a_message_hold_deliver_and_drop_it(browser, step):

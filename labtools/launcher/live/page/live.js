@@ -54,8 +54,10 @@ function redraw(part, html) {
   part.innerHTML = html;
   for (const select of part.querySelectorAll("select")) select.value = chosen[select.id] ?? select.value;
   if (place < 0) return;
-  const successor = controls()[place] ?? controls()[0] ?? document.querySelector("#network button");
-  successor?.focus();
+  // A part without controls takes the focus itself: Tab goes on from there, and Enter does nothing.
+  part.tabIndex = -1;
+  const successor = controls()[place] ?? controls()[0] ?? part;
+  successor.focus();
 }
 
 function drawParts(parts) {

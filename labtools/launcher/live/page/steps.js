@@ -49,9 +49,9 @@ export function enableSteps(go) {
     const key = event.key.length === 1 ? event.key.toLowerCase() : shift + event.key;
     if (key === "s" || key === "f") return changeSpeed(key === "f" ? 1 : -1);
     const buttons = [...document.querySelectorAll("[data-key]")];
-    const button = buttons.find(({ dataset }) => dataset.key === key);
+    const button = key === " " ? play : buttons.find(({ dataset }) => dataset.key === key);
     if (!button) return;
-    event.preventDefault();
+    event.preventDefault(); // Otherwise Space would also press the button that has the focus.
     // A key that is held down must not queue moves that go on after it is released.
     if (!(event.repeat && (isMoving || !button.dataset.to))) button.click();
   }
