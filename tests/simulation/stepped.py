@@ -8,7 +8,7 @@ from labtools.catalog import ROOT
 from tests.support.watch_page import Served
 
 DELIVER_ALL = ("deliver all",)
-# The exercise of lab 6b. It ends with the heartbeats of server 2, if that has won term 4.
+# Figure 8 for the plain solution. It ends with the heartbeats of server 2, if that has won term 4.
 FIGURE_8 = [
     *(("time out", 0), DELIVER_ALL, ("write", 0, "x", "1")),
     *(("time out", 2), DELIVER_ALL, ("write", 2, "x", "2"), ("isolate", 2)),
@@ -16,6 +16,14 @@ FIGURE_8 = [
     ("heal",),
     *(("time out", 2), DELIVER_ALL) * 3,
 ]
+
+
+def renamed(folder):
+    """Give the starter's variables other names."""
+    for path in folder.glob("*.py"):
+        text = path.read_text().replace("current_term", "epoch").replace("self.log", "self.journal")
+        path.write_text(text)
+    return folder
 
 
 class Stepped(Served):
@@ -50,10 +58,12 @@ class Stepped(Served):
     def write(self, number, key, value):
         return self.call(number, "SetVal", key=key, value=value)
 
+    def html(self, part):
+        return self.do("view")["parts"][part]
+
     def messages(self):
         """Return the numbers of the messages in flight."""
-        flights = self.do("view")["parts"]["flights"]
-        return re.findall(r'"deliver" data-message="(\d+)"', flights)
+        return re.findall(r'"deliver" data-message="(\d+)"', self.html("flights"))
 
     def roles(self):
         """Return each server's role and term, as in "leader 2"."""

@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.grading.common.files import digest
 from tests.simulation.planted import CASES, UNTIL_FOUND, edited, options_in, planted, simulate
-from tests.simulation.stepped import FIGURE_8
+from tests.simulation.stepped import FIGURE_8, renamed
 from tests.support.edits import change
 from tests.support.live_page import do
 
@@ -34,14 +34,6 @@ OTHER_TIMERS = {
                 threading.Condition(self.lock).wait_for(lambda: False, 0.02)
 """,
 }
-
-
-def renamed(folder):
-    """Give the starter's variables other names."""
-    for path in folder.glob("*.py"):
-        text = path.read_text().replace("current_term", "epoch").replace("self.log", "self.journal")
-        path.write_text(text)
-    return folder
 
 
 def test_a_vote_is_split_and_going_back_begins_a_future_with_a_leader(step):
