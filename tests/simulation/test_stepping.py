@@ -7,6 +7,7 @@ import pytest
 
 from labtools.catalog import plain_folder
 from labtools.grading.common.files import digest
+from labtools.simulation.raft.options import parse_args
 from tests.simulation.planted import CASES, UNTIL_FOUND, edited, options_in, planted, simulate
 from tests.simulation.stepped import FIGURE_8, renamed
 from tests.support.edits import change
@@ -380,3 +381,37 @@ def test_heal_also_ends_a_cut_of_a_seed(step):
                 assert not run.text("faults")
                 return
     pytest.fail("none of these seeds has a cut")
+
+
+@slow
+def test_without_a_folder_five_servers_of_our_6b_need_three_votes(step):
+    run = step("-n", 5)
+    assert "our plain solution of lab 6b" in run.script.transcript()
+    run.time_out(4)
+    for expected in "candidate 1", "leader 1":
+        run.do("deliver", message=run.messages()[0])
+        run.do("deliver", message=run.messages()[-1])
+        assert run.roles()[4] == expected
+    run.press("kill", 3)
+    run.press("restart", 3)
+    run.write(4, "x", "1")
+    run.elect(4)
+    assert run.text("state").count("x 1") == 5
+
+
+@pytest.mark.parametrize("options", [[], ["--watch", "--seed", "0"]])
+def test_a_search_and_its_seeds_keep_their_lab_and_their_sizes(options, capsys):
+    assert parse_args(options).lab is None
+    with pytest.raises(SystemExit):
+        parse_args([*options, "-n", "5"])
+    assert "-n is for --watch without --seed" in capsys.readouterr().err
+
+
+@slow
+def test_five_servers_are_offered_only_if_they_read_their_addresses(step, tmp_path):
+    assert "--watch -n 5" in step(plain_folder(6)).script.transcript()
+    reads = 'Path("config.conf").read_text("utf-8-sig", "replace").splitlines()'
+    built_in = '[f"{number} 127.0.0.1 {50000 + number}" for number in range(3)]'
+    folder = edited(tmp_path, 6, ("server.py", reads, built_in))
+    assert "-n 5" not in step(folder).script.transcript()
+    assert "needs servers that read config.conf" in simulate(folder, "--watch", "-n", 5).stderr

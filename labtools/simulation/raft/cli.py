@@ -9,6 +9,7 @@ import signal
 import sys
 import tempfile
 import textwrap
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -21,7 +22,7 @@ from labtools.common.words import counted, plain, typed
 from labtools.launcher.lab_folder import NotRunnable
 from labtools.simulation.debugger import QUIT
 from labtools.simulation.raft import trial as real_servers
-from labtools.simulation.raft.lab import Lab
+from labtools.simulation.raft.lab import USUAL_SIZE, Lab
 from labtools.simulation.raft.options import (
     command,
     command_to_go_on,
@@ -117,12 +118,19 @@ def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Simplified:
     return Simplified(plan, has_given_up=False)
 
 
+def _plan_of_size(search: Search, size: int) -> Plan:
+    if size not in search.habits.sizes:
+        raise NotRunnable(f"-n {size} needs servers that read config.conf, so leave it out")
+    plan = search.plan_without_faults()
+    mix = replace(plan.mix, size=size)
+    return replace(plan, mix=mix)
+
+
 def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Path) -> int:
     # These are imported here, since a search needs no page.
     from labtools.simulation.raft.stepping import session
     from labtools.simulation.raft.stepping.history import History
 
-    plan = search.plan_without_faults()
     until = 0.0
     if args.seed:
         plan = _plan_to_repeat(search, args).plan
@@ -132,6 +140,9 @@ def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Pa
             print(f"This run fails at {result.seconds:.3f} s. It breaks this rule: {result.rule}")
         else:
             _print_clean_run(result, args)
+    else:
+        plan = _plan_of_size(search, args.n or USUAL_SIZE)
+        _print_other_clusters(search, args)
     try:
         history = History(workers, plan, until)
     except WorkerEnded as ended:
@@ -156,6 +167,13 @@ def _tried(tally: Tally) -> str:
 
 def _path_of_script(lab: Lab, folder: Path) -> Path:
     return folder / os.path.relpath(lab.home / lab.script, folder.resolve())
+
+
+def _print_other_clusters(search: Search, args: argparse.Namespace) -> None:
+    if not args.folder:
+        print(f"This is our plain solution of lab {args.lab}. --lab chooses 6, 6b or 6c.")
+    if not args.n and search.habits.reads_config:
+        print(f"For five servers: {command(args, '--watch', '-n', '5')}")
 
 
 def _print_clean_run(result: Result, args: argparse.Namespace) -> None:

@@ -10,6 +10,7 @@ from labtools.common.arguments import Parser
 from labtools.common.words import typed
 from labtools.launcher.cli import PAGES
 from labtools.simulation.chance import NAME_LENGTH, Seed
+from labtools.simulation.raft.lab import SIZES, USUAL_SIZE
 from labtools.simulation.raft.run import Plan
 
 SECONDS = 20  # of a search, by default
@@ -52,7 +53,9 @@ def _parser() -> Parser:
         "lab6 --seconds 60",
     )
     add = parser.add_argument
-    default = " (default: our plain solution of lab 6)" if HAS_SOLUTIONS else ""
+    default = (
+        " (default: our plain solution of lab 6; 6b for --watch alone)" if HAS_SOLUTIONS else ""
+    )
     add("folder", nargs="?", type=Path, help=f"the folder with your server.py{default}")
     add(
         "--lab",
@@ -72,6 +75,7 @@ def _parser() -> Parser:
         action="store_true",
         help="step through a cluster in a browser; with --seed, through that run",
     )
+    add("-n", type=int, choices=SIZES, help=f"servers on that page (default: {USUAL_SIZE})")
     add(
         "--port",
         type=_port,
@@ -86,6 +90,17 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     """`shrinks` tells that the faults of a finding are not listed yet. `faults` is None for all."""
     parser = _parser()
     args = parser.parse_intermixed_args(argv)
+    _check(parser, args)
+    args.shrinks = args.faults is None
+    if args.faults == [_ALL_FAULTS]:
+        args.faults = None
+    # Lab 6 has no logs to show. But a seed repeats a run of a search, whose default is lab 6.
+    if args.watch and not (args.folder or args.lab or args.seed):
+        args.lab = "6b"
+    return args
+
+
+def _check(parser: Parser, args: argparse.Namespace) -> None:
     if args.others:
         parser.error("name only the folder; to name the lab too, add an option such as --lab 6c")
     if args.folder and args.folder.is_file():
@@ -100,10 +115,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         parser.error("--watch shows all calls and prints, so leave --verbose out")
     if args.start is not None and (args.seed or args.watch):
         parser.error("--start is for a search, so leave it out with --seed or --watch")
-    args.shrinks = args.faults is None
-    if args.faults == [_ALL_FAULTS]:
-        args.faults = None
-    return args
+    if args.n and (args.seed or not args.watch):
+        parser.error("-n is for --watch without --seed; each seed has its own number of servers")
 
 
 def command(args: argparse.Namespace, *options: str) -> str:
