@@ -99,6 +99,15 @@ def test_a_write_is_lost_by_figure_8_in_the_same_way_every_time(browser, step, t
     assert texts[0] == texts[1]
 
 
+def test_five_logs_fit_and_have_marks_at_the_leader_s_indexes(browser, step):
+    page = SteppedPage(browser, step("-n", 5))
+    one_round = [("time out", 4), ("deliver all",)]
+    page.perform([*one_round, *one_round, ("isolate", 0), ("write", 4, "x", "1"), *one_round])
+    column = "(cell) => cell.closest('table').rows[0].cells[cell.cellIndex].textContent"
+    assert page.value(f"[...document.querySelectorAll('.next')].map({column})") == list("2333")
+    assert page.value(f"[...document.querySelectorAll('.match')].map({column})") == list("1222")
+
+
 def test_keys_do_what_the_buttons_do(browser, step, keys):
     page = SteppedPage(browser, step(plain_folder(6)))
     moves = [

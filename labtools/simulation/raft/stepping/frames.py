@@ -42,6 +42,19 @@ class MessageView(NamedTuple):
     is_cut: bool  # Its link is cut now, so it would be lost.
 
 
+class PeerView(NamedTuple):
+    next_index: int
+    match_index: int
+
+
+class IndexesView(NamedTuple):
+    """What a leader knows of its peers' logs."""
+
+    leader: str
+    peers: dict[str, PeerView]  # by lane
+    is_read: bool  # from its variables
+
+
 class ChangeView(NamedTuple):
     lane: str
     name: str
@@ -66,6 +79,7 @@ class Frame:
     servers: dict[str, ServerView]
     is_read: bool  # The state of the servers is from their variables.
     logs: LogsView | None
+    indexes: IndexesView | None
     variables: dict[str, dict[str, str]]  # by lane and name
     messages: list[MessageView]
     faults: list[str]

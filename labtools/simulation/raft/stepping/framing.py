@@ -53,6 +53,7 @@ class Framer:
             servers=servers,
             is_read=run.states.is_read,
             logs=logs,
+            indexes=run.states.indexes(servers),
             variables={
                 lane: run.states.variables[lane].texts if states[lane] == "runs" else {}
                 for lane in lanes

@@ -162,6 +162,8 @@ class SteppedRun(Run):
             fate = story.TOO_LATE
         elif not message.is_reply and rpc.port not in self.world.network.listeners:
             fate = story.FAILED
+        elif message.is_reply:
+            self.states.inferred_indexes.see_reply(message.call)
         self.story.passes(message.packet, message.call, fate)
         self.world.network.arrive(message.packet)
 
@@ -178,6 +180,8 @@ class SteppedRun(Run):
     def _see_claim(self, lane: str, append: Append) -> None:
         super()._see_claim(lane, append)
         self.inferred.claim(lane, append)
+        if lane == append.call.sender:
+            self.states.inferred_indexes.see_request(append)
 
     # Processes
 

@@ -12,6 +12,8 @@ from labtools.launcher.live.raft_state import Servers
 from labtools.launcher.live.views import LogsView, LogView, ServerView, entry_box, side_by_side
 from labtools.simulation.modules.clocks import UPTIME
 from labtools.simulation.process import Process
+from labtools.simulation.raft.stepping.frames import IndexesView
+from labtools.simulation.raft.stepping.indexes import InferredIndexes, read_indexes
 from labtools.simulation.variables import Variables, attributes_of
 
 SUSPENDED = "suspended"
@@ -24,6 +26,7 @@ _CAPTION = "Logs, by index. Solid: the server has committed the entry. Dashed: n
 class States:
     def __init__(self, lanes: list[str], inferred: Servers) -> None:
         self.variables: dict[str, Variables] = {}  # of each lane's latest process
+        self.inferred_indexes = InferredIndexes()
         self._processes: dict[str, Process] = {}
         self._lanes = lanes
         self._inferred = inferred
@@ -31,6 +34,7 @@ class States:
     def add(self, process: Process) -> None:
         self._processes[process.name] = process
         self.variables[process.name] = Variables(process)
+        self.inferred_indexes.restart(process.name)
 
     @property
     def is_read(self) -> bool:
@@ -93,6 +97,20 @@ class States:
             return self._inferred.logs(_SHOWN)
         rows = {lane: log or LogView({}, 0) for lane, log in logs.items()}
         return side_by_side(rows, _SHOWN, _CAPTION, blank="")
+
+    def indexes(self, servers: dict[str, ServerView]) -> IndexesView | None:
+        """Return those of the running leader with the highest term."""
+        running = [lane for lane, process in self._processes.items() if not process.is_dead]
+        leaders = [lane for lane in running if servers[lane].role == "leader"]
+        if not leaders:
+            return None
+        leader = max(leaders, key=lambda lane: servers[lane].term)
+        attributes = self._starter_of(leader)
+        peers = read_indexes(attributes, leader, self._lanes)
+        if peers and _log_in(attributes):  # Another form of log may count from 0.
+            return IndexesView(leader, peers, is_read=True)
+        peers = self.inferred_indexes.of(leader, servers[leader].term)
+        return IndexesView(leader, peers, is_read=False) if peers else None
 
 
 def _log_in(attributes: dict[str, Any]) -> LogView | None:
