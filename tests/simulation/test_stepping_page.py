@@ -108,6 +108,15 @@ def test_five_logs_fit_and_have_marks_at_the_leader_s_indexes(browser, step):
     assert page.value(f"[...document.querySelectorAll('.match')].map({column})") == list("1222")
 
 
+def test_in_a_narrow_window_no_button_covers_the_state(browser, step):
+    page = SteppedPage(browser, step(plain_folder(6)))
+    for width in 400, 1000, 1366:
+        chromium.look(browser, width, 768)
+        state = page.value("document.querySelector('#state > table').getBoundingClientRect()")
+        buttons = page.value("document.querySelector('#programs').getBoundingClientRect()")
+        assert buttons["left"] >= state["right"] - 1 or buttons["top"] >= state["bottom"]
+
+
 def test_keys_do_what_the_buttons_do(browser, step, keys):
     page = SteppedPage(browser, step(plain_folder(6)))
     moves = [
