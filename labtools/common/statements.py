@@ -43,6 +43,7 @@ class Statement:
     numbers: range  # of its lines
     text: str  # in one line
     names: set[str]  # of all its variables, attributes and functions
+    calls: set[str]  # of those, the functions and methods that it calls
     reads: set[str]  # state
     aliased_reads: set[str]  # of those, what it reads only through a local: `request.term`
     writes: set[str]
@@ -112,6 +113,7 @@ def _statement(
         numbers,
         text,
         names={_state(part, ()) for part in parts} - {""},
+        calls={_state(part.func, ()) for part in parts if isinstance(part, ast.Call)} - {""},
         reads=reads,
         aliased_reads=reads - {_state(part, local) for part in read_directly},
         writes={_state(target, local) for target in changed} - {""},

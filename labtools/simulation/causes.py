@@ -23,7 +23,7 @@ _Links = Iterator[tuple[Step, float]]
 _MOST_STEPS = 400  # of a slice
 _MOST_RUNS = 4  # of one statement in it, so that a loop cannot fill it
 _LOOK_BACK = 200  # steps of one call of a function
-_CLASS = re.compile("[A-Z][a-z]")  # or an RPC
+_CLASS = re.compile("[A-Z][a-z]")  # as `State` in `State.leader`
 _EXITS = ast.Return, ast.Raise, ast.Break, ast.Continue
 # The lengths of links.
 _CALLER = 0.15
@@ -33,8 +33,15 @@ _LOCAL = 0.2  # to the line that has set a local variable, or has returned a res
 _NEIGHBOUR = 1.0  # to any other line before it in its turn
 _TOPIC = 0.3  # to the line that has set a variable that the finding is about
 _VARIABLE = 1.0  # any other variable
-_HISTORY = 0.8  # is added from a change of a variable to its change in an earlier turn
+_HISTORY = 0.6  # is added from a change of a variable to its change in an earlier turn
 _CLOCK = 3.0  # a time, a timer or a lock
+# What a step gains in rank, in the same unit.
+_DECIDES = 0.5  # It has set what another step of the slice reads, or has let that step run.
+_COMPUTES = 0.7
+_USES_TOPIC = 0.5
+_SETS_TOPIC = 0.5
+_FEEDS_TOPIC = 0.9  # It has decided for a step that sets such a variable.
+_REPETITION = 0.2  # is lost for each factor of ten in the runs of its statement
 
 
 class Causes:
@@ -52,6 +59,8 @@ class Causes:
         self.timers = trace.clocks - self.topical
         self._turns = {step.turn for step in starts}
         self._deciding: set[Step] = set()  # that have set what the slice reads, or have let it run
+        self._setting: set[Step] = set()  # that have set a variable of the topic, and their callers
+        self._feeding: set[Step] = set()  # that have decided for one of those
         self._search(starts)
 
     def ranked(self) -> list[Step]:
@@ -79,13 +88,19 @@ class Causes:
         for earlier, length in _earlier_in_function(step):
             if length < _NEIGHBOUR:
                 self._deciding.add(earlier)
+                if step in self._setting:
+                    self._feeding.add(earlier)
             yield earlier, length
         if caller := step.frame.caller:
             is_old = caller.turn is not step.turn and caller is not step.turn.origin
             if not caller.statement.source.is_start:
                 yield caller, _VARIABLE if is_old else _CALLER
         if step.callee and step.callee.steps:
-            yield step.callee.steps[-1], _CALLEE if step.statement.kind is ast.Expr else _LOCAL
+            result = step.callee.steps[-1]
+            is_used = step.statement.kind is not ast.Expr
+            if is_used and (step in self._setting or step in self._feeding):
+                self._setting.add(result)
+            yield result, _LOCAL if is_used else _CALLEE
 
     def _links_to_setters(self, step: Step) -> _Links:
         reader = step
@@ -98,6 +113,8 @@ class Causes:
             if not changer:
                 continue
             self._deciding.add(changer)
+            if name in self.topical:
+                self._setting.update(itertools.islice(changer.stack(), 2))
             is_history = name in step.writes and changer.turn is not step.turn
             length = self.length_of(name) + is_history * _HISTORY
             yield changer, length
@@ -122,7 +139,7 @@ class Causes:
     def _rank(self, step: Step) -> float:
         if not self.distances[step]:
             return -math.inf
-        repetition = math.log10(self._trace.counts[step.statement]) / 5
+        repetition = _REPETITION * math.log10(self._trace.counts[step.statement])
         return self.distances[step] + repetition - self._merit(step)
 
     def _merit(self, step: Step) -> float:
@@ -130,30 +147,25 @@ class Causes:
         source = step.statement.source
         changing = self._trace.changing
         local_names = source.names - source.reads - source.writes - {"self"}
-        names = local_names | step.reads | step.writes
         has_input = local_names or step.reads & changing or step.callee
         if (
             step.statement.kind is ast.If and not has_input
         ):  # It goes the same way in the whole run.
             return -1.0
-        merit = 0.0
-        if step in self._deciding or (step.changes and step.turn in self._turns):
-            merit += 0.6
-        if source.weight == 2:
-            merit += 0.5
-        if step.turn in self._turns:
-            merit += 0.3
-        if names & self.topical:
-            merit += 0.7
-        elif names & self.timers:
-            merit -= 1.0
-        if source.is_start and step.writes & changing:  # a first value, such as 0
-            merit -= 0.7
-        return merit
+        is_in_start_turn = step.turn in self._turns
+        is_on_topic = bool((step.reads | step.writes | source.local_writes) & self.topical)
+        is_about_time = not is_on_topic and bool(source.names & self.timers)
+        is_first_value = source.is_start and bool(step.writes & changing)
+        merit = _DECIDES * (step in self._deciding or (is_in_start_turn and bool(step.changes)))
+        merit += _COMPUTES * (source.weight == 2)
+        merit += _USES_TOPIC * is_on_topic
+        merit += _SETS_TOPIC * (step in self._setting)
+        merit += _FEEDS_TOPIC * (step in self._feeding)
+        return merit - is_about_time - is_first_value
 
 
 def _names_on(topic: str, trace: Trace) -> set[str]:
-    """Return the names of the variables and functions that a pattern stands for."""
+    """Return the names of the variables that a pattern stands for."""
     pattern = re.compile(topic or "(?!)", re.IGNORECASE)
     names = {FILES}.union(*(statement.source.names for statement in trace.counts))
     topical = {name for name in names if pattern.search(name) and not _CLASS.match(name)}

@@ -68,9 +68,10 @@ class Step:
     @property
     def reads(self) -> set[str]:
         source = self.statement.source
-        # `request.term` is not the variable `term`.
-        reads = source.reads - (source.aliased_reads & self.process.program.message_fields)
-        return reads | {FILES} if source.names & _READS_FILES else reads
+        # `request.term` is not the variable `term`, nor is `peers.values()` the variable `values`.
+        fields = source.aliased_reads & self.process.program.message_fields
+        reads = source.reads - fields - source.calls
+        return reads | {FILES} if source.calls & _READS_FILES else reads
 
     @property
     def writes(self) -> set[str]:

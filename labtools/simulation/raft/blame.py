@@ -9,6 +9,7 @@ from labtools.simulation.network import Rpc
 from labtools.simulation.raft.cluster import CRASH
 from labtools.simulation.raft.findings import Finding
 from labtools.simulation.raft.traced import TracedRun
+from labtools.simulation.statements import FILES
 from labtools.simulation.steps import ORDER, Step, Trace, Turn, latest_first
 
 _EVIDENCE = 0.6  # the distance of a step that has dealt with another call of the finding
@@ -22,7 +23,7 @@ _VOTES = f"vote|majority|quorum|{_ROLE}"
 _LOG = "log|entr"
 _COMMIT = "commit|match|majority|quorum"
 _STORE = "commit|appl|val|store|data"
-_DISK = "file|save|persist"
+_DISK = f"{FILES}|save|persist"
 _TOPICS = {
     Requirement.STALE_TERM: "term",
     Requirement.HIGHER_TERM: f"term|{_ROLE}",
@@ -44,7 +45,7 @@ _TOPICS = {
     Requirement.SAVED_LOG: _LOG,
     Requirement.CONFIRM_BY_MAJORITY: "confirm|majority|quorum",
     Requirement.CONFIRM_AFTER_COMMIT: "confirm|commit",
-    Requirement.LINEARIZABLE: "val|store|data|session|result|sequence",
+    Requirement.LINEARIZABLE: "values|store|session|result|sequence",
 }
 
 
@@ -80,8 +81,8 @@ def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
         if call.sender in finding.lanes:
             yield from _of_sender(rpc, distance, turns, run)
     if finding.is_quiet:
-        for turn in _last_turns(finding.lane, turns, run.trace):
-            yield from _of_turns([turn], _EVIDENCE / 2)
+        for age, turn in enumerate(_last_turns(finding.lane, turns, run.trace)):
+            yield from _of_turns([turn], (age + 0.1) * _EVIDENCE)
 
 
 def _last_step(finding: Finding, trace: Trace) -> Step | None:
