@@ -31,6 +31,7 @@ from labtools.simulation.raft.options import (
 )
 from labtools.simulation.raft.preparing import prepare
 from labtools.simulation.raft.real_cluster import Failure
+from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.raft.screen import WIDTH
 from labtools.simulation.raft.search import CannotSimulate, Search, Tally
