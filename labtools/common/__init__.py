@@ -1,1 +1,1 @@
-"""Helpers that the tools and the tests share: processes, ports, waiting and the command line."""
+"""Helpers that the tools and the tests share: processes, ports, sources and the command line."""

@@ -13,7 +13,8 @@ The numbers are the requirements of the tasks.
 
 Lab 6 and later (elections.py, raft_terms.py)
     Judged: stale and higher terms (R3), votes (R4), majorities (R8), and one leader in a term
-    (R10). Only with exact times: a leader that goes on though it has seen a higher term.
+    (R10). Only with exact times: a leader that goes on though it has seen a higher term, in its old
+    term or in that one; a stale request that a candidate or a leader grants.
     Not judged: the terms before a restart, except in lab 6c; a RequestVote with a flag for a
     pre-vote.
 

@@ -16,10 +16,11 @@ This folder knows nothing of Raft. From the bottom up:
     chance.py      the choices of a run, and the names of its faults
     pauses.py      holds threads up between two statements
     deadlocks.py   finds threads that can never go on
-    steps.py       the statements that a run has executed, and a table of them
-    races.py       shows what other threads did during a pause
-    awaits.py      shows what other tasks did during an await
-    shrinking.py   takes away the faults that a finding does not need
+    steps.py       the trace of a run: its statements, their callers, and what they have changed
+    causes.py      the steps of a trace that have led to a wrong one
+    races.py       the places in a trace where two threads or tasks have got in each other's way
+    excerpts.py    such steps as rows of text
+    shrinking.py   chooses the faults to try a run without
     debugger.py    `breakpoint()` in a simulated thread
     workers.py     real processes that do the runs
     watchdog.py    ends a worker that hangs

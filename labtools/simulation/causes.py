@@ -12,6 +12,7 @@ import heapq
 import itertools
 import math
 import re
+from collections import Counter
 from collections.abc import Iterator
 
 from labtools.simulation.statements import FILES, Statement
@@ -40,7 +41,9 @@ _DECIDES = 0.5  # It has set what another step of the slice reads, or has let th
 _COMPUTES = 0.7
 _USES_TOPIC = 0.5
 _SETS_TOPIC = 0.5
+_LAST_SETTER = 1.0
 _FEEDS_TOPIC = 0.9  # It has decided for a step that sets such a variable.
+_SAME_GUARD = 0.5  # is lost for each nearer condition on the same variables
 _REPETITION = 0.2  # is lost for each factor of ten in the runs of its statement
 
 
@@ -65,7 +68,20 @@ class Causes:
 
     def ranked(self) -> list[Step]:
         """Return the steps that are worth showing, the best first."""
-        return sorted(filter(self._is_informative, self.distances), key=self._rank)
+        ranks = {step: self._rank(step) for step in self.distances if self._is_informative(step)}
+        explained: set[str] = set()
+        guards: Counter[frozenset[str]] = Counter()
+        for step in sorted(ranks, key=self.distances.__getitem__):
+            # The last setter of each variable of the topic matters more than an earlier one.
+            if step in self._setting and (names := (step.changes & self.topical) - explained):
+                explained |= names
+                ranks[step] -= _LAST_SETTER
+            # Many programs check their role in each function.
+            if step.statement.kind is ast.If and not _local_names(step):
+                guarded = frozenset(step.reads & self._trace.changing)
+                ranks[step] += _SAME_GUARD * guards[guarded]
+                guards[guarded] += 1
+        return sorted(ranks, key=ranks.__getitem__)
 
     def _search(self, starts: Distances) -> None:
         heap = sorted((distance, step.number) for step, distance in starts.items())
@@ -98,6 +114,8 @@ class Causes:
         if step.callee and step.callee.steps:
             result = step.callee.steps[-1]
             is_used = step.statement.kind is not ast.Expr
+            if is_used:
+                self._deciding.add(result)
             if is_used and (step in self._setting or step in self._feeding):
                 self._setting.add(result)
             yield result, _LOCAL if is_used else _CALLEE
@@ -146,12 +164,9 @@ class Causes:
         """Tell how likely a step is to hold a bug, in the unit of distances."""
         source = step.statement.source
         changing = self._trace.changing
-        local_names = source.names - source.reads - source.writes - {"self"}
-        has_input = local_names or step.reads & changing or step.callee
-        if (
-            step.statement.kind is ast.If and not has_input
-        ):  # It goes the same way in the whole run.
-            return -1.0
+        has_input = _local_names(step) or step.reads & changing or step.callee
+        if step.statement.kind is ast.If and not has_input:
+            return -1.0  # It goes the same way in the whole run.
         is_in_start_turn = step.turn in self._turns
         is_on_topic = bool((step.reads | step.writes | source.local_writes) & self.topical)
         is_about_time = not is_on_topic and bool(source.names & self.timers)
@@ -162,6 +177,11 @@ class Causes:
         merit += _SETS_TOPIC * (step in self._setting)
         merit += _FEEDS_TOPIC * (step in self._feeding)
         return merit - is_about_time - is_first_value
+
+
+def _local_names(step: Step) -> set[str]:
+    source = step.statement.source
+    return source.names - source.reads - source.writes - {"self"}
 
 
 def _names_on(topic: str, trace: Trace) -> set[str]:

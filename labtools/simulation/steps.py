@@ -245,7 +245,7 @@ class Trace:
         values = self.variables[process].read(wanted) if wanted else {}
         self._misses.update((process, name) for name in wanted - values.keys())
         self.clocks |= {name for name, value in values.items() if not value.is_data}
-        texts = {name: value.text for name, value in values.items() if value.is_data}
+        texts = {name: value.text for name, value in values.items() if value.text}
         open_writes = self._open_writes[process]
         for name in texts.keys() & open_writes.keys():
             writer, old_text = open_writes[name]

@@ -35,7 +35,7 @@ def test_a_check_before_an_await_is_found_and_shown_and_repeats_with_prints(tmp_
     found = simulate(folder, *UNTIL_FOUND)
     assert found.stdout.startswith("FAIL  A server votes once in a term (R4 of lab 6), after ")
     table = r"Two tasks of .*self.voted_for in .*await asyncio.sleep\(0\)\n +\(awaits\)\n"
-    assert re.search(rf"{table}( +\d+  self.voted_for = candidate .*\n){{2}}", found.stdout, re.S)
+    assert re.search(rf"{table}(.*\d+  self.voted_for = candidate ){{2}}", found.stdout, re.S)
 
     add_prints(folder / "server.py")
     again = simulate(folder, *options_in(found.stdout))

@@ -141,12 +141,12 @@ def test_a_seed_alone_is_shrunk_again_to_the_same_faults(tmp_path):
         (
             6,
             ("server.py", "len(addresses) // 2 + 1", "len(addresses) + 1"),
-            "A majority elects a leader.*Server 2 has last sent RequestVote.*without any fault",
+            "A majority elects a leader.*has got (\\d) of \\1 votes.*without any fault",
         ),
         (
             "6c",
             ("server.py", "        os.fsync(file.fileno())\n", ""),
-            "loses? (its|their) power.*unsynced changes to state.json are lost",
+            "loses? (its|their) power.*unsynced changes to state.json.*lost",
         ),
     ],
     ids=[

@@ -2,9 +2,11 @@
 
 import ast
 
+import pytest
+
 from labtools.simulation.chance import Faults, Seed
 from labtools.simulation.scheduler import Scheduler
-from labtools.simulation.shrinking import Attempt, shrink
+from labtools.simulation.shrinking import Shrinker
 from labtools.simulation.statements import add_hooks
 
 BEFORE = '''
@@ -63,7 +65,9 @@ def step(self):
 def test_a_fault_that_is_taken_away_leaves_the_others_where_they_were():
     def names(allowed):
         faults = Faults(Seed(7), Scheduler(), allowed)
-        drawn = [faults.draw(0.5, "loss", faults.occasion("link")[0]) for _ in range(40)]
+        drawn = [
+            faults.draw(0.5, "loss", faults.occasion("link")[0], place="link") for _ in range(40)
+        ]
         return [fault.name if fault else None for fault in drawn]
 
     all_names = names(None)
@@ -71,27 +75,46 @@ def test_a_fault_that_is_taken_away_leaves_the_others_where_they_were():
     assert names(others) == [None if name == first else name for name in all_names]
 
 
-def test_a_variant_of_a_seed_singles_out_a_part_of_what_its_parent_does():
+def test_a_variant_has_the_slow_statements_of_its_family_but_other_faults():
     def chosen(seed):
-        return {number for number in range(200) if Seed(seed).chooses(0.5, str(number))}
+        return {number for number in range(200) if seed.chooses(0.5, str(number))}
 
-    assert set() < chosen("14.3.8") < chosen("14.3") < chosen("14")
+    def drawn(seed):
+        faults = Faults(seed, Scheduler(), None)
+        return {number for number in range(200) if faults.draw(0.5, "loss", number, place="link")}
+
+    variant = Seed("14.3").variant(8)
+    assert str(variant) == "14.8"
+    assert chosen(variant) == chosen(Seed(14)) != chosen(Seed(15))
+    assert drawn(variant) != drawn(Seed(14))
+
+
+def test_a_run_with_only_some_sites_repeats_by_the_names_of_its_faults():
+    def happened(allowed, sites):
+        faults = Faults(Seed(7), Scheduler(), allowed, sites)
+        for number in range(40):
+            faults.draw(0.5, "loss", number, place=f"link {number % 2}")
+        return {fault.name: fault.site for fault in faults.happened}
+
+    limited = happened(None, {"loss: link 1"})
+    assert set(limited.values()) == {"loss: link 1"}
+    assert happened(limited, None) == limited
 
 
 FAULTS = {f"fault {number}": ("loss", "pause")[number % 2] for number in range(100)}
-NEEDED = ["fault 3", "fault 41", "fault 42"]
 
 
-def attempt(kept):
-    if not set(NEEDED) <= set(kept):
-        return Attempt(None, steps=1)
-    return Attempt({name: FAULTS[name] for name in kept}, steps=1)
-
-
-def test_shrinking_keeps_just_the_faults_that_are_needed():
-    assert shrink(FAULTS, attempt, budget=1000) == NEEDED
-
-
-def test_shrinking_that_runs_out_of_work_returns_faults_that_still_fail():
-    kept = shrink(FAULTS, attempt, budget=15)
-    assert set(NEEDED) < set(kept) < set(FAULTS)
+@pytest.mark.parametrize(
+    ("needed", "most_tries"),
+    [([], 1), (["fault 99"], 2), (["fault 0"], 15), (["fault 3", "fault 41", "fault 42"], 50)],
+)
+def test_shrinking_keeps_just_the_faults_that_are_needed(needed, most_tries):
+    shrinker = Shrinker(FAULTS)
+    tries = []
+    for kept in iter(shrinker.next_try, None):
+        tries.append(kept)
+        if set(needed) <= set(kept):
+            fewest = kept
+            shrinker.accept({name: FAULTS[name] for name in kept})
+    assert fewest == needed
+    assert len(tries) <= most_tries

@@ -1,5 +1,6 @@
 """Each kind of aimed fault finds a bug that needs it. The benchmark search.py has all the bugs."""
 
+import math
 import re
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from labtools.simulation.chance import Seed
 from labtools.simulation.raft.lab import SIZES, USUAL_SIZE
 from labtools.simulation.raft.mix import mix_of
+from labtools.simulation.raft.simplifying import simplify
 from tests.grading.zoo import specimens
 from tests.simulation.bugs import HARMLESS, all_bugs
 from tests.simulation.planted import edited, searching
@@ -23,7 +25,7 @@ def finding_in(folder, spare):
     with searching(folder, spare) as search:
         found = search.find(1, lambda: search.tally.runs < MOST_RUNS)
         assert found
-        shown = search.show(search.shrink(found))
+        shown = search.show(simplify(search, found, keeps_seed=True, seconds=math.inf).plan)
     return " ".join(" ".join([shown.rule, *shown.rows]).split())
 
 

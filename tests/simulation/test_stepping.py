@@ -225,7 +225,7 @@ def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, 
     assert "fault" not in re.findall(r'class="event (\w+)', run.do("view")["rows"])
     fails = re.search(r"At ([\d.]+ s) this run fails", run.text("story"))[1]
     printed = re.search(r"This run fails at ([\d.]+) s", run.script.transcript())[1]
-    assert 0 <= float(fails[:-2]) - float(printed) < 0.003  # The page names the end of the step.
+    assert fails == f"{printed} s"
     while not run.do("go", seconds=1)["stops"]:
         pass
     assert seen in run.text("findings")

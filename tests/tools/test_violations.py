@@ -62,3 +62,82 @@ def test_a_stale_read_is_the_fault_of_the_server_that_has_answered_it(cluster, k
     cluster.append(0, 1, term=1)
     cluster.answer(read, confirmed=True)
     assert cluster.found() == ("6c", Requirement.LINEARIZABLE, "server 0", read)
+
+
+def entries(*terms):
+    return [{"term": term} for term in terms]
+
+
+def test_a_second_vote_for_a_stale_term_breaks_the_rule_of_terms_first(cluster):
+    cluster.vote(0, 2, term=1)
+    stale = cluster.answer(cluster.ask_for_vote(1, 2, term=1), term=2, result=True)
+    assert cluster.found() == ("6", Requirement.STALE_TERM, "server 2", stale)
+
+
+def test_a_candidate_is_wrong_to_follow_the_leader_of_an_earlier_term(cluster):
+    cluster.vote(0, 1, term=1)
+    cluster.ask_for_vote(2, 1, term=2, is_lost=True)
+    stale = cluster.answer(cluster.send(0, 2, term=1), term=2, success=True)
+    assert cluster.found() == ("6", Requirement.STALE_TERM, "server 2", stale)
+
+
+def test_a_heartbeat_that_came_before_a_candidacy_may_get_true_after_it(cluster):
+    cluster.vote(0, 1, term=1)
+    heartbeat = cluster.send(0, 2, term=1)
+    cluster.ask_for_vote(2, 1, term=2, is_lost=True)
+    cluster.answer(heartbeat, term=1, success=True)
+    assert not cluster.violations
+
+
+@pytest.mark.parametrize("is_from_reply", [False, True])
+def test_a_leader_that_leads_a_term_of_another_is_shown_where_it_took_it(cluster, is_from_reply):
+    cluster.vote(0, 1, term=1)
+    cluster.append(0, 1, term=1)
+    if is_from_reply:
+        cause = cluster.answer(cluster.send(0, 2, term=1), term=2, success=False)
+    else:
+        cause = cluster.vote(2, 0, term=2)
+    heartbeat = cluster.append(0, 1, term=2)
+    assert cluster.found() == ("6", Requirement.STEP_DOWN, "server 0", heartbeat)
+    assert cause in cluster.violations[0].evidence
+
+
+@pytest.mark.parametrize(
+    ("between", "requirement"),
+    [
+        ("nothing", Requirement.PREVIOUS_ENTRY),
+        ("a shorter request", Requirement.KEEP_CONFIRMED),
+        ("a restart", Requirement.SAVED_LOG),
+        ("a restart and the same request", Requirement.PREVIOUS_ENTRY),
+    ],
+)
+def test_the_refusal_of_a_confirmed_entry_is_named_by_what_came_between(
+    cluster, between, requirement
+):
+    cluster.vote(0, 1, term=1)
+    cluster.append(0, 1, term=1, entries=entries(1))
+    cluster.append(0, 1, term=1, after=(1, 1), entries=entries(1))
+    if "shorter" in between:
+        cluster.append(0, 1, term=1)
+    if "restart" in between:
+        cluster.restart(1)
+    if "same" in between:
+        cluster.append(0, 1, term=1, after=(1, 1), entries=entries(1))
+    refused = cluster.answer(cluster.send(0, 1, term=1, after=(1, 1)), term=1, success=False)
+    assert cluster.found()[1:] == (requirement, "server 1", refused)
+
+
+def test_a_lost_entry_is_the_fault_of_the_voter_that_has_had_it(cluster):
+    cluster.vote(0, 1, term=1)
+    cluster.write(0, "a", "x")
+    cluster.append(0, 1, term=1, after=(1, 1), commit=1)
+    cluster.restart(0)
+    vote = cluster.vote(2, 0, term=2)
+    cluster.send(2, 0, term=2, entries=entries(2))
+    assert cluster.found() == ("6b", Requirement.KEEP_COMMITTED, "server 0", vote)
+
+
+def test_a_commit_in_the_first_request_of_a_run_is_the_fault_of_its_leader(cluster):
+    cluster.vote(0, 1, term=1)
+    request = cluster.send(0, 1, term=1, entries=entries(1), commit=1)
+    assert cluster.found() == ("6b", Requirement.COMMIT_BY_MAJORITY, "server 0", request)

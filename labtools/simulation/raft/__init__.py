@@ -12,14 +12,19 @@ workload.py     decides when the clients do that
 attacks.py      aims these faults at leaders
 crashes.py      aims crashes at promises and at saves
 findings.py     broken rules and exceptions, in words
-hangs.py        deadlocks and clusters that do not recover, in words
+hangs.py        deadlocks and blocked threads, in words
+standstills.py  clusters that do not recover, in words
 recovery.py     the end of a run, with at most one silent server
 run.py          one run, from the start to its verdict
 rehearsal.py    a first run that shows whether the program starts, and which lab it is
 traced.py       a run that notes each statement, for the screen
+experiments.py  replays that tell a race from a mere delay
+blame.py        the steps at which the search for a finding's causes starts
+events.py       the calls and faults that a screen lists
 screen.py       a finding in 40 rows
 runner.py       what a worker does
-search.py       many runs, and the shrinking of a finding
+search.py       many runs, on all workers
+simplifying.py  turns a failing run into one with few faults
 real_cluster.py three real servers, which must work too
 trial.py        runs those beside the search, and judges their failure
 stepping/       the page of --watch

@@ -61,7 +61,8 @@ class Cluster:
         victims = list(self.servers.values()) if hits_all else [self.servers[lane]]
         for server in victims:
             if not server.is_dead:
-                losses += self.kill(server, loses_power)
+                owner = f" of {server.name}" if hits_all else ""
+                losses += [file + owner for file in self.kill(server, loses_power)]
                 self._world.scheduler.after(downtime, partial(self.start, server.name))
         if hits_all:
             action = "all servers lose their power" if loses_power else "all servers are killed"

@@ -86,6 +86,7 @@ class Frame:
     reply: str  # a line for each of the user's last requests
     notes: list[str]
     findings: dict[str, ViolationView]
+    failed: float  # the time of the first of them
     end: str  # why the run cannot go on
 
     @property

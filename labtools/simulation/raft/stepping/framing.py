@@ -63,6 +63,7 @@ class Framer:
             reply=self._controls.reply,
             notes=self._notes(blocked, states),
             findings=run.verdicts.by_rule,
+            failed=run.verdicts.first_time,
             end=f"The simulation cannot go on: {refusal}." if refusal else "",
         )
         return self._last

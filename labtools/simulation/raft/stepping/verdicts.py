@@ -19,6 +19,7 @@ class Verdicts:
         # It is replaced, never changed, since frames share it.
         self.by_rule: dict[str, ViolationView] = {}
         self.first_cause = math.inf  # the time of the first event that the first finding needs
+        self.first_time = math.inf  # at which that finding was made
         self._story = story
         self._faults = faults
         self._scheduler = scheduler
@@ -45,6 +46,7 @@ class Verdicts:
         """Draw the new findings. The rules report one before its last message is in the story."""
         for rule, view, calls in self._new:
             if not self.by_rule:
+                self.first_time = self._scheduler.now
                 faults = [fault.time for fault in self._faults.happened if fault.text]
                 began = [call.began for call in calls]
                 self.first_cause = min([*faults, *began, self._scheduler.now])

@@ -1,0 +1,194 @@
+"""A screen shows the cause of its finding, and a race only if a replay has proven it."""
+
+import math
+import re
+
+import pytest
+
+from labtools.course.files import write_missing
+from labtools.course.starter import starter
+from labtools.simulation.chance import Seed
+from labtools.simulation.pauses import PAUSE
+from labtools.simulation.raft import cli
+from labtools.simulation.raft.simplifying import simplify
+from tests.simulation.planted import edited, options_in, searching, simulate, story
+from tests.simulation.test_search import BUGS, finding_in
+from tests.support.marks import next_stage
+
+RACE = "Two threads of"
+CHECK_FIRST = "go on with `labs check` first"
+LATE_VOTE = "server.py", "if request.term == self.current_term:", "if reply.term:"
+STALE_VOTE = "server.py", "request.term == self.current_term and is_free", "is_free"
+CLEARED_VOTE = "server.py", 'print("Votes received")', "self.voted_for = None"
+STAYS_LEADER = (
+    "server.py",
+    "            self.observe(request.term)\n            is_free",
+    "            if request.term > self.current_term:\n"
+    "                self.current_term, self.voted_for = request.term, None\n"
+    '                self.state = self.state.replace("candidate", "follower")\n'
+    "            is_free",
+)
+KEPT_VOTE = "server.py", "term, None, None", "term, self.voted_for, None"
+IDLE_THREADS = (
+    "server.py",
+    "    def run(self) -> None:\n",
+    "    def idle(self):\n"
+    "        while True:\n"
+    "            threading.Event().wait(0.5)\n"
+    "    def run(self):\n"
+    "        for _ in range(8):\n"
+    "            threading.Thread(target=self.idle, daemon=True).start()\n",
+)
+UNLOCKED_SAVE = (
+    "server.py",
+    "            self.save()\n            return receipt",
+    "        self.save()\n        return receipt",
+)
+FORWARDING = "return leader.SetVal(request, COMMIT_TIMEOUT + 1) if leader else pb.SetValReply()"
+
+
+def screen_of(tmp_path, lab, *edits):
+    return finding_in(edited(tmp_path, lab, *edits), tmp_path / "spare")
+
+
+def test_a_leader_that_stays_is_shown_the_call_and_the_line_that_gave_it_its_term(tmp_path):
+    screen = screen_of(tmp_path, 6, STAYS_LEADER)
+    guilty, term = re.search(r"Seen: (server \d) has led .* seen term (\d+)", screen).groups()
+    assert screen.startswith("A higher term makes a leader a follower (R3 of lab 6)")
+    assert re.search(rf"asks {guilty}( again)?: RequestVote\(term={term}\)", screen)
+    assert re.search(rf"> [\d.]+ s {guilty} asks server \d: AppendEntries\(term={term}\)", screen)
+    assert f"= request.term, None # now current_term={term}" in screen
+    assert 'if self.state == "leader": (in tick) # yes' in screen
+
+
+@next_stage
+def test_a_leader_without_a_majority_is_shown_the_late_vote_that_it_has_counted(tmp_path):
+    screen = screen_of(tmp_path, 6, LATE_VOTE)
+    guilty = re.search(r"Seen: (server \d) leads", screen)[1]
+    voter, sent = re.search(
+        rf"{guilty} gets the reply that (.{{8}}) sent at (\S+)", screen
+    ).groups()
+    assert re.search(rf"{sent} s {voter} answers RequestVote of {guilty}: \S+ result=True", screen)
+    assert re.search(r"the reply of server \d to RequestVote: .* self.votes.add\(voter\)", screen)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("edit", [pytest.param(CLEARED_VOTE, marks=pytest.mark.ci), LATE_VOTE])
+def test_a_bug_under_the_lock_is_no_race_though_a_pause_brings_it_about(tmp_path, edit):
+    with searching(edited(tmp_path, 6, edit), tmp_path / "spare") as search:
+        plans = (search.plan(Seed(number)) for number in range(1, 2000))
+        results = (search.play(plan) for plan in plans if plan.mix.pausing.share)
+        failed = (result for result in results if result.rule)
+        for _ in range(3):
+            shown = search.show(next(failed).plan)
+            assert any(site.startswith(PAUSE) for site in shown.faults.values())
+            assert RACE not in "".join(shown.rows)
+
+
+@next_stage
+def test_threads_that_get_in_each_other_s_way_are_no_race_if_the_finding_stays(tmp_path):
+    no_lock = "server.py", "threading.RLock()", "threading.Semaphore(1000)"
+    always_free = (
+        "server.py",
+        "self.voted_for in (None, request.candidate_id)",
+        "self.voted_for != 9",
+    )
+    with searching(edited(tmp_path, 6, no_lock, always_free), tmp_path / "spare") as search:
+        plans = (search.plan(Seed(number)) for number in range(1, 60))
+        results = [search.play(plan) for plan in plans if plan.mix.pausing.share]
+        second_votes = [result for result in results if "votes once" in result.rule]
+        assert len(second_votes) > 5
+        for result in second_votes:
+            screen = "\n".join(search.show(result.plan).rows)
+            assert RACE not in screen, screen
+
+
+@next_stage
+def test_two_threads_that_save_one_file_get_their_table_beside_the_stack_trace(tmp_path):
+    screen = screen_of(tmp_path, "6c", UNLOCKED_SAVE)
+    both_rename = r"(.*\d+ draft.replace\(path\)){2}"
+    assert re.search(f"FileNotFoundError.*Stack trace.*{RACE}{both_rename}", screen), screen
+
+
+@next_stage
+@pytest.mark.parametrize(
+    ("lab", "edit", "shown"),
+    [
+        (6, STALE_VOTE, r"A stale term .*R3 of lab 6.* result = is_free"),
+        (6, CLEARED_VOTE, r"A server votes once .* self.voted_for = None \(in lead\)"),
+        (
+            "6b",
+            ("server.py", "self.log[previous].term !=", "self.log[-1].term !="),
+            r"A follower checks the previous entry \(R7 of lab 6b.* self.log\[-1\].term !=",
+        ),
+    ],
+)
+def test_the_first_broken_rule_is_named_with_the_faulty_line(tmp_path, lab, edit, shown):
+    screen = screen_of(tmp_path, lab, edit)
+    assert re.match(shown, screen), screen
+    assert CHECK_FIRST not in screen
+
+
+@next_stage
+def test_refused_votes_are_shown_and_idle_threads_are_not(tmp_path):
+    screen = screen_of(tmp_path, 6, KEPT_VOTE, IDLE_THREADS)
+    assert re.search(r"RequestVote\S+ and gets \S+ result=False.*A guess.*is_free =", screen), (
+        screen
+    )
+    assert "wait" not in screen
+
+
+@pytest.mark.slow
+def test_a_follower_that_passes_a_wrong_answer_on_is_not_blamed(tmp_path):
+    bug = BUGS["6b zoo: a leader puts a new entry right after the commit index"]
+    with searching(bug.plant(tmp_path), tmp_path / "spare") as search:
+        results = (search.show(search.plan(Seed(number))) for number in range(1, 200))
+        screens = (" ".join(" ".join(result.rows).split()) for result in results)
+        screen = next(screen for screen in screens if "that answer came from" in screen)
+    leader = re.search(r"that answer came from (server \d)", screen)[1]
+    assert re.search(rf"> \S+ s {leader} answers SetVal of server.* that {leader} ran", screen)
+
+
+@next_stage
+def test_a_handler_that_always_raises_needs_one_request(tmp_path):
+    edit = "server.py", 'print("Command from client: getleader")', "self.leader"
+    with searching(edited(tmp_path, "6", edit), tmp_path / "spare") as search:
+        simple = simplify(search, search.find(1, lambda: True), seconds=math.inf)
+    assert (len(simple.plan.allowed), simple.has_given_up) == (1, False)
+
+
+@next_stage
+def test_shrinking_that_gives_up_says_so_and_lists_all_faults(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(cli, "simplify", lambda search, found: simplify(search, found, seconds=0))
+    monkeypatch.setattr(cli.system, "on_stop", lambda handler: None)
+    folder = BUGS["6b zoo: cuts the log at every request"].plant(tmp_path)
+    assert cli.main([str(folder), "--seconds", "250"]) == 1
+    screen = capsys.readouterr().out
+    assert "Shrinking has run out of time" in screen
+    assert len(screen.splitlines()) <= 40
+    assert story(simulate(folder, *options_in(screen)).stdout) == story(screen)
+
+
+@next_stage
+def test_a_gap_in_a_handler_is_named_by_its_line(tmp_path):
+    folder = edited(tmp_path, "6b", ("server.py", FORWARDING, "raise NotImplementedError"))
+    with searching(folder, tmp_path / "spare") as search:
+        assert not search.find(1, lambda: not search.tally.remarks)
+    (remark,) = search.tally.remarks
+    assert re.match(
+        rf"SetVal has raised NotImplementedError at server.py:\d+.*{CHECK_FIRST}", remark
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("gap", ["raise NotImplementedError", "pass"])
+def test_a_finding_in_work_with_an_open_gap_points_to_labs_check(tmp_path, gap):
+    todo = f"# TODO milestone 3: draw a new timeout.\n                {gap}\n"
+    edit = "server.py", 'self.become("follower")\n                self.draw_timeout()\n', todo
+    assert CHECK_FIRST in screen_of(tmp_path, 6, edit)
+
+
+@pytest.mark.slow
+def test_a_starter_points_to_labs_check(tmp_path):
+    write_missing(starter(6), tmp_path / "lab")
+    assert CHECK_FIRST in finding_in(tmp_path / "lab", tmp_path / "spare")
