@@ -59,7 +59,7 @@ class Causes:
         self.distances: Distances = {}
         self._trace = trace
         self.topical = _names_on(topic, trace)
-        self.timers = trace.clocks - self.topical
+        self._timers = trace.clocks - self.topical
         self._turns = {step.turn for step in starts}
         self._deciding: set[Step] = set()  # that have set what the slice reads, or have let it run
         self._setting: set[Step] = set()  # that have set a variable of the topic, and their callers
@@ -169,7 +169,7 @@ class Causes:
             return -1.0  # It goes the same way in the whole run.
         is_in_start_turn = step.turn in self._turns
         is_on_topic = bool((step.reads | step.writes | source.local_writes) & self.topical)
-        is_about_time = not is_on_topic and bool(source.names & self.timers)
+        is_about_time = not is_on_topic and bool(source.names & self._timers)
         is_first_value = source.is_start and bool(step.writes & changing)
         merit = _DECIDES * (step in self._deciding or (is_in_start_turn and bool(step.changes)))
         merit += _COMPUTES * (source.weight == 2)

@@ -81,7 +81,7 @@ class Faults:
     """Decides which faults happen, and lists them.
 
     Args:
-        allowed: if given, the names of the only ones that may.
+        allowed: if given, the names of the only ones that may, or the `mask` of an earlier run.
         sites: if given, the only ones at which they may.
     """
 
@@ -89,15 +89,19 @@ class Faults:
         self,
         seed: Seed,
         scheduler: Scheduler,
-        allowed: Collection[str] | None,
+        allowed: Collection[str] | int | None,
         sites: Collection[str] | None = None,
     ) -> None:
         self.seed = seed
         self.chance = Chance(seed)
         self.happened: list[Fault] = []
+        self.mask = (
+            0  # a bit for each fault that was drawn, in their order: whether it has happened
+        )
         self.are_over = False
         self._scheduler = scheduler
-        self._allowed = None if allowed is None else frozenset(allowed)
+        self._allowed = frozenset(allowed) if isinstance(allowed, Collection) else allowed
+        self._drawn = 0
         self._sites = sites
         self._counts: dict[str, int] = {}
         self._taken = 0
@@ -127,13 +131,21 @@ class Faults:
         """Return a fault if it is to happen now."""
         if self.are_over or not probability or self.chance.number(kind, *key) >= probability:
             return None
+        bit = 1 << self._drawn
+        self._drawn += 1
         site = f"{kind}: {place}"
         if self._sites is not None and site not in self._sites:
             return None
         digest = self.chance.digest("name", kind, *key)
         name = base64.b32encode(digest[:5]).decode().lower()[:NAME_LENGTH]
-        if self._allowed is not None and name not in self._allowed:
+        if not self._allows(name, bit):
             return None
+        self.mask |= bit
         fault = Fault(name, kind, site, self._scheduler.now, Chance(name))
         self.happened.append(fault)
         return fault
+
+    def _allows(self, name: str, bit: int) -> bool:
+        if isinstance(self._allowed, int):
+            return bool(self._allowed & bit)
+        return self._allowed is None or name in self._allowed

@@ -9,7 +9,7 @@ from grpc import StatusCode
 from labtools.simulation.races import Race
 from labtools.simulation.steps import ORDER, Step, Turn, title_of
 
-_COLUMN = 24  # where the second thread's lines begin, at least
+_COLUMN = 29  # where the second thread's lines begin
 _JOINTS = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")  # the blanks where lines were joined
 _LONGEST_VALUE = 36  # characters
 _AT_ONCE = 0.002  # s within which a new thread only goes on with the work of its starter
@@ -60,22 +60,37 @@ def listing(steps: list[Step], width: int) -> list[str]:
 
 def table(race: Race, steps: list[Step], width: int) -> list[str]:
     """Return these steps of a race in a column for each thread."""
-    last, resumed = race.gap
-    left = _title(race.turn)
-    column = max(_COLUMN, len(left) + 3)
+    last, _ = race.gap
     names_files = len(files_of(steps)) > 1
-    gap = "(awaits)" if race.turn.activity.noun == "task" else "(has to wait)"
-    if resumed.pause:
-        gap = f"(paused for {resumed.pause * 1000:.0f} ms)"
+    of_starter: list[str] = []
     above: list[str] = []
     below: list[str] = []
     previous = None
     for step in steps:
-        is_other = step in race.meanwhile
-        rows = above if step.number <= last.number else below
-        rows += _rows_of(step, previous, _COLUMN if is_other else 0, width, names_files)
+        rows = below
+        if step.number <= last.number:
+            rows = above if step.turn is race.turn else of_starter
+        indent = _COLUMN if step in race.meanwhile else 0
+        rows += _rows_of(step, previous, indent, width, names_files)
         previous = step
-    return [f"{left:<{column}}{_title(race.other)}", *above, gap, *below]
+    if of_starter:
+        of_starter.append("(the thread that ran those lines now starts this one)")
+    left = _title(race.turn)
+    right = _title(race.other)
+    titles = [f"{left:<{_COLUMN}}{right}"]
+    if len(left) + 2 > _COLUMN:
+        titles = [left, " " * _COLUMN + right]
+    return [*titles, *of_starter, *above, _gap_in_words(race), *below]
+
+
+def _gap_in_words(race: Race) -> str:
+    last, resumed = race.gap
+    if race.has_pause:
+        return f"(paused for {resumed.pause * 1000:.0f} ms)"
+    if race.turn.activity.noun == "task":
+        return "(awaits)"
+    has_got_lock = resumed.has_lock and not last.has_lock
+    return "(waits for the lock)" if has_got_lock else "(the other thread runs meanwhile)"
 
 
 def _goes_on(step: Step, previous: Step) -> bool:
@@ -101,7 +116,7 @@ def _title(turn: Turn) -> str:
 def _rows_of(
     step: Step, previous: Step | None, indent: int, width: int, names_files: bool
 ) -> list[str]:
-    """Return a step in one row, or in two if it is long."""
+    """Return a step in one row, or in several if it is long."""
     statement = step.statement
     place = f"{statement.file}:{statement.line}" if names_files else f"{statement.line:>3}"
     margin = f"{' ' * indent}{place}  "
@@ -119,13 +134,13 @@ def _rows_of(
         width,
         initial_indent=margin,
         subsequent_indent=" " * (len(margin) + 4),
-        max_lines=2,
+        max_lines=3,
         placeholder=" ...",
         break_on_hyphens=False,
     )
     if len(rows[-1] + outcome) <= width:
         rows[-1] += outcome
-    elif statement.branch:
+    elif not set(outcome) & set("[{"):  # A list is not worth a row of its own.
         rows.append(" " * len(margin) + outcome)
     return rows
 

@@ -4,6 +4,7 @@ A race needs a pause at one certain place. So each run has a few slow statements
 are paused often, and all others cost nothing.
 """
 
+from collections import defaultdict
 from typing import NamedTuple
 
 from labtools.simulation.chance import Faults
@@ -38,6 +39,7 @@ class Pauses:
         for statement in program.statements:
             if not statement.function.endswith("__init__"):
                 self._changing |= statement.direct_writes
+        self._ends: dict[str, dict[str, float]] = defaultdict(dict)  # by process and site
         self._faults = faults
         self._pausing = pausing
         self._slow_in: dict[Process, set[Statement]] = {}
@@ -72,7 +74,13 @@ class Pauses:
             f"{task.process.name} pauses {paused} for {seconds * 1000:.0f} ms in"
             f" {statement.function}, before {statement.file}:{statement.line}"
         )
+        self._ends[task.process.name][fault.site] = fault.time + seconds
         return seconds
+
+    def last_sites(self, process: str) -> list[str]:
+        """Return the sites at which a process was paused, that with the latest end first."""
+        ends = self._ends[process]
+        return sorted(ends, key=ends.__getitem__, reverse=True)
 
     def _is_exposed(self, task: Task, statement: Statement) -> bool:
         """Tell whether a thread uses changing variables without a lock, or is between two locks."""

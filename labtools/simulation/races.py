@@ -17,6 +17,7 @@ Conflicts = dict[Step, set[str]]  # steps, each with the variables that the othe
 
 _AROUND = 60  # steps of a turn on each side of a gap, among which conflicts are looked for
 _PER_VARIABLE = 3  # times as much weight has the contested variable as the place of a step
+_SPREAD = 5.0  # by which a conflict in a table may be further away than the nearest of its part
 _FAR = 5.0  # the distance of a step that is no cause of the finding
 
 
@@ -35,6 +36,10 @@ class Race(NamedTuple):
         return next(iter(self.meanwhile)).turn
 
     @property
+    def has_pause(self) -> bool:
+        return self.gap[1].pause > 0
+
+    @property
     def parts(self) -> tuple[Conflicts, ...]:
         return self.before, self.meanwhile, self.after
 
@@ -44,12 +49,19 @@ def find(trace: Trace, causes: Causes) -> list[Race]:
     processes = {step.process for step in causes.distances}
     turns = (turn for turn in reversed(trace.turns) if turn.activity.process in processes)
     races = (race for turn in turns for race in _races_in(turn, trace))
-    relevant = [race for race in races if causes.distances.keys() & {*race.meanwhile, *race.after}]
+    relevant = [race for race in races if _is_relevant(race, causes)]
 
     def distance_of(race: Race) -> float:
         return sum(min(_distances(part, causes).values()) for part in race.parts)
 
     return sorted(relevant, key=distance_of)
+
+
+def _is_relevant(race: Race, causes: Causes) -> bool:
+    if causes.distances.keys().isdisjoint([*race.meanwhile, *race.after]):
+        return False
+    # Without a pause, threads take turns all the time, and mostly to no effect.
+    return race.has_pause or any(names & causes.topical for names in race.after.values())
 
 
 def ranked(race: Race, causes: Causes) -> list[Step]:
@@ -60,7 +72,7 @@ def ranked(race: Race, causes: Causes) -> list[Step]:
         distances = _distances(part, causes)
         nearest: dict[Statement, Step] = {}
         for step in sorted(part, key=distances.__getitem__):
-            if not nearest or not part[step] <= causes.timers:
+            if distances[step] <= min(distances.values()) + _SPREAD:
                 nearest.setdefault(step.statement, step)
         parts.append(nearest.values())
     by_turns = itertools.chain(*itertools.zip_longest(*parts))
@@ -76,8 +88,8 @@ def _distances(conflicts: Conflicts, causes: Causes) -> Distances:
 
 
 def _races_in(turn: Turn, trace: Trace) -> Iterator[Race]:
-    # A thread may act on what the one that has started it has checked.
-    origin = turn.origin
+    # A late thread may act on what the one that has started it has checked.
+    origin = turn.origin if any(step.pause for step in turn.steps) else None
     prelude = origin.turn.steps[: origin.turn.steps.index(origin) + 1] if origin else []
     steps = prelude + turn.steps
     for index in range(max(len(prelude), 1), len(steps)):
@@ -111,7 +123,8 @@ def _other_turns(steps: list[Step], turn: Turn) -> list[list[Step]]:
     by_turn = defaultdict(list)
     for step in steps:
         is_alike = step.turn.activity.noun == turn.activity.noun
-        if is_alike and step.process is turn.activity.process:
+        is_new = step.statement.function == "__init__"  # No other thread has that object yet.
+        if is_alike and not is_new and step.process is turn.activity.process:
             by_turn[step.turn].append(step)
     return list(by_turn.values())
 

@@ -53,6 +53,7 @@ class Step:
     frame: Frame
     turn: Turn
     time: float
+    has_lock: bool
     number: int = -1  # its index in the trace
     pause: float = 0.0  # s for which its thread was paused just before it
     is_taken: bool = False  # of an `if`: its branch has begun
@@ -156,7 +157,7 @@ class Trace:
                 caller.callee = frame
         elif frame.steps and frame.steps[-1].statement.branch is statement:
             frame.steps[-1].is_taken = True
-        self._last[activity] = Step(statement, frame, turn, task.scheduler.now)
+        self._last[activity] = Step(statement, frame, turn, task.scheduler.now, task.locks > 0)
         return self._last[activity]
 
     def add(self, step: Step, now: float) -> None:

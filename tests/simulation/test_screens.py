@@ -55,7 +55,7 @@ def test_a_leader_that_stays_is_shown_the_call_and_the_line_that_gave_it_its_ter
     screen = screen_of(tmp_path, 6, STAYS_LEADER)
     guilty, term = re.search(r"Seen: (server \d) has led .* seen term (\d+)", screen).groups()
     assert screen.startswith("A higher term makes a leader a follower (R3 of lab 6)")
-    assert re.search(rf"asks {guilty}( again)?: RequestVote\(term={term}\)", screen)
+    assert re.search(rf" {guilty}: RequestVote\(term={term}\)", screen)
     assert re.search(rf"> [\d.]+ s {guilty} asks server \d: AppendEntries\(term={term}\)", screen)
     assert f"= request.term, None # now current_term={term}" in screen
     assert 'if self.state == "leader": (in tick) # yes' in screen
@@ -164,8 +164,9 @@ def test_shrinking_that_gives_up_says_so_and_lists_all_faults(tmp_path, monkeypa
     folder = BUGS["6b zoo: cuts the log at every request"].plant(tmp_path)
     assert cli.main([str(folder), "--seconds", "250"]) == 1
     screen = capsys.readouterr().out
-    assert "Shrinking has run out of time" in screen
+    assert "Shrinking has given up" in screen
     assert len(screen.splitlines()) <= 40
+    assert len(" ".join(options_in(screen))) <= 80
     assert story(simulate(folder, *options_in(screen)).stdout) == story(screen)
 
 

@@ -98,8 +98,8 @@ def _last_step(finding: Finding, trace: Trace) -> Step | None:
 
 
 def _inputs_of(step: Step) -> set[str]:
-    """Return the variables that a step reads, also by way of the local ones of its function."""
-    inputs = set(step.reads)
+    """Return the variables that a step uses, also by way of the local ones of its function."""
+    inputs = step.reads | step.writes
     for earlier in latest_first(step.frame.steps, step):
         if earlier.statement.source.local_writes & step.statement.source.names:
             inputs |= earlier.reads

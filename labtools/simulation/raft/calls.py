@@ -193,9 +193,12 @@ def _value_in_words(value: object) -> str:
 
 def request_in_words(call: Call) -> str:
     assert call.request
-    again = " again" if call.is_copy else ""
     request = f"{call.method.name}({brief(call.request, call.sender)})"
-    return f"{display_name(call.sender)} asks {call.receiver}{again}: {request}"
+    if call.is_copy:
+        return (
+            f"a copy of a request of {display_name(call.sender)} goes to {call.receiver}: {request}"
+        )
+    return f"{display_name(call.sender)} asks {call.receiver}: {request}"
 
 
 def reply_in_words(call: Call) -> str:

@@ -179,7 +179,8 @@ def _print_other_clusters(search: Search, args: argparse.Namespace) -> None:
 
 def _print_clean_run(result: Result, args: argparse.Namespace) -> None:
     print(f"This run shows nothing wrong in its {result.seconds:.1f} s of virtual time.")
-    if absent := set(args.faults or ()) - result.faults.keys():
+    names = args.faults if isinstance(args.faults, list) else []
+    if absent := set(names) - result.faults.keys():
         print(f"These faults have not come up in it: {','.join(sorted(absent))}.")
     print("If a finding has printed this command, it no longer gives the run of that finding.")
     print("An edit, or another release of labs, can change a run while the bug is still there.")
@@ -193,9 +194,9 @@ def _print_finding(
         print()
     print(f"FAIL  {result.rule}{after}"[:WIDTH], "", *result.rows, "", sep="\n")
     if simple.has_given_up:
-        print("Shrinking has run out of time, so this finding may not need all of its faults.")
+        print("Shrinking has given up. The bug may need fewer faults than this run has.")
     print("The same run again, also with a breakpoint(), --verbose, or --watch to step through it:")
-    print(command_to_repeat(result.plan, args), flush=True)
+    print(command_to_repeat(result.plan, args, result.mask), flush=True)
 
 
 def _print_failure(failure: Failure, args: argparse.Namespace) -> None:

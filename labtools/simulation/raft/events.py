@@ -57,7 +57,8 @@ def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) 
     wrong = max(events, key=lambda event: event.weight)
 
     for time, lane, term in run.leaders[-_LEADERS:]:
-        events.append(Event(time, f"{lane} leads term {term}", Weight.CONTEXT))
+        weight = Weight.FAULT if lane == finding.lane else Weight.CONTEXT
+        events.append(Event(time, f"{lane} leads term {term}", weight))
     for fault in run.faults.happened:
         if fault.text and not any(_is_request_of(call, fault) for call in calls):
             weight = Weight.CRASH if fault.kind == CRASH else Weight.FAULT

@@ -2,6 +2,9 @@
 
 A pause does two things: it makes a thread late, and it lets other threads run meanwhile. Each
 replay keeps the first and prevents the second. A race is proven if the finding is gone in both.
+
+But a replay also moves later events, and prevents later races. So there is a control, which begins
+only after the race. In that one, the finding must stay.
 """
 
 from typing import Any, NamedTuple
@@ -21,14 +24,21 @@ class Suspicion(NamedTuple):
     lane: str
     noun: str  # of what has raced: "thread" or "task"
     began: float  # the earlier of the two turns
+    ended: float  # the later one
     has_pause: bool
 
     @classmethod
     def of(cls, race: Race) -> "Suspicion":
         activity = race.turn.activity
         began = min(race.turn.began, race.other.began)
+        ended = max(race.turn.steps[-1].time, race.other.steps[-1].time)
         has_pause = any(step.pause for step in race.turn.steps)
-        return cls(activity.process.name, activity.noun, began, has_pause)
+        return cls(activity.process.name, activity.noun, began, ended, has_pause)
+
+    @property
+    def afterwards(self) -> "Suspicion":
+        """That of the control, which leaves the race as it is."""
+        return self._replace(began=self.ended)
 
     @property
     def experiments(self) -> list[type["Experiment"]]:

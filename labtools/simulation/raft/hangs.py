@@ -1,5 +1,6 @@
 """Threads that do not go on: in a deadlock, or in a cluster that does not recover."""
 
+import math
 from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -78,7 +79,7 @@ def _state_of(task: Activity) -> str:
 
 
 def locked_calls(tasks: Iterable[Activity], program: Program) -> list[str]:
-    """Name a thread that waits for a reply while it holds a lock that another one needs."""
+    """Name a thread that waits for a reply while another one needs its lock, or its end."""
     for task in tasks:
         if not task.obstacle:
             continue
@@ -86,6 +87,13 @@ def locked_calls(tasks: Iterable[Activity], program: Program) -> list[str]:
             rpc = holder.last_call
             if rpc and rpc.outcome is None and holder.process is task.process and holder.stack():
                 subject = _name_of(holder)
+                if task.obstacle.taken == math.inf:  # It is no lock.
+                    return [
+                        f"{capitalized(_name_of(task))} {_state_of(task)}",
+                        *lines(task.stack()[-1:], program),
+                        f"That needs {subject}, whose {rpc.method} has no reply:",
+                        *lines(holder.stack()[-1:], program),
+                    ]
                 return [
                     f"{capitalized(subject)} keeps {task.obstacle.wanted} while its"
                     f" {rpc.method} has no reply:",

@@ -75,6 +75,7 @@ _PAUSINGS = (
     Pausing(0.1, 0.6, 0.6),
     Pausing(0.25, 0.3, 0.6),
 )
+_LONG_PAUSES = 0.15, 0.6  # s
 _AIMED_PAUSINGS = 2 * (
     Pausing(0.6, 0.5, 0.03, is_aimed=True),
     Pausing(0.8, 0.5, 0.15, is_aimed=True),
@@ -231,10 +232,18 @@ def mix_of(seed: Seed, lab: str, sizes: tuple[int, ...]) -> Mix:
     profile = _COMMON | profiles[(seed.number - 1) % len(profiles)]
     picked = {name: seed.family.pick(values, name) for name, values in profile.items()}
     mix = Mix(**picked)
+    if seed.is_variant:
+        mix = _varied(mix, Chance(seed))
     left_out = list(_LACKS[lab])
-    is_smaller = seed.is_variant and mix.size > USUAL_SIZE and Chance(seed).number("size") < 0.5
-    if is_smaller or mix.size not in sizes:
+    if mix.size not in sizes:
         left_out.append("size")
     if lab == "6":  # Without a log, a leader comes to none of the other moments.
         mix = replace(mix, moments=(ELECTED, ANY_TIME))
     return replace(mix, **{kind: getattr(Mix, kind) for kind in left_out})
+
+
+def _varied(mix: Mix, chance: Chance) -> Mix:
+    """A variant may have fewer servers, and pauses so long that one does the work of many."""
+    size = chance.pick((mix.size, min(mix.size, USUAL_SIZE)), "size")
+    longest = chance.pick((mix.pausing.longest, *_LONG_PAUSES), "longest pause")
+    return replace(mix, size=size, pausing=mix.pausing._replace(longest=longest))

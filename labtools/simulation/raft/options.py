@@ -1,6 +1,7 @@
 """The command line of `labs simulate`, and the commands that it prints."""
 
 import argparse
+import base64
 import math
 import re
 from pathlib import Path
@@ -16,6 +17,8 @@ from labtools.simulation.raft.run import Plan
 SECONDS = 20  # of a search, by default
 _NO_FAULTS = "none"
 _ALL_FAULTS = "all"
+_MASK = "0"  # begins a set of faults in base64; no name has this digit
+_MOST_NAMES = 9  # that fit into a row
 _LAST_PORT = 65535
 
 
@@ -31,7 +34,9 @@ def _first_seed(text: str) -> int:
     return int(text)
 
 
-def _fault_names(text: str) -> list[str]:
+def _fault_names(text: str) -> list[str] | int:
+    if re.fullmatch(rf"{_MASK}([\w-]{{4}})+", text, re.ASCII):
+        return int.from_bytes(base64.urlsafe_b64decode(text.removeprefix(_MASK)), "little")
     if text == _ALL_FAULTS:
         return [text]
     names = [] if text == _NO_FAULTS else text.split(",")
@@ -126,8 +131,21 @@ def command(args: argparse.Namespace, *options: str) -> str:
     return typed(["simulate", *folder, *lab, *options])
 
 
-def command_to_repeat(plan: Plan, args: argparse.Namespace) -> str:
-    faults = _ALL_FAULTS if plan.allowed is None else ",".join(plan.allowed) or _NO_FAULTS
+def _mask_as_text(mask: int) -> str:
+    size = 3 * (mask.bit_length() // 24 + 1)  # Three bytes make four characters, without padding.
+    return _MASK + base64.urlsafe_b64encode(mask.to_bytes(size, "little")).decode()
+
+
+def command_to_repeat(plan: Plan, args: argparse.Namespace, mask: int = 0) -> str:
+    """Return the command for a plan. The mask of its run stands in for a long list of faults."""
+    if plan.allowed is None:
+        faults = _ALL_FAULTS
+    elif isinstance(plan.allowed, int):
+        faults = _mask_as_text(plan.allowed)
+    else:
+        faults = ",".join(plan.allowed) or _NO_FAULTS
+        if mask and len(plan.allowed) > _MOST_NAMES:
+            faults = min(faults, _mask_as_text(mask), key=len)
     return command(args, "--seed", str(plan.seed), "--faults", faults)
 
 

@@ -129,6 +129,7 @@ class Recovery:
         finding.event = f"there has been no fault for {RECOVERY_TIMEOUT:.0f} s"
         if self._silent:
             finding.event = f"for {RECOVERY_TIMEOUT:.0f} s, only {self._silent} has been silent"
+        tasks.sort(key=lambda task: task.process.name != finding.lane)
         waits = hangs.locked_calls(tasks, program) or hangs.blocked(tasks, now - HANG, program)
         finding.details += waits + hangs.ended(self.endings, program)
         return finding

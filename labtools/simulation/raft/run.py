@@ -46,7 +46,7 @@ class Plan:
     seed: Seed
     mix: Mix
     habits: Habits
-    allowed: Collection[str] | None = None  # the faults that may happen; None for all
+    allowed: Collection[str] | int | None = None  # the faults that may happen; see `Faults`
     sites: Collection[str] | None = None  # at which they may; None for all
     most_faults: float = math.inf  # With more, the run ends without a verdict.
     is_hasty: bool = False  # A hang is judged too soon to be sure, which makes shrinking faster.

@@ -15,7 +15,7 @@ from labtools.simulation.chance import Seed
 from labtools.simulation.disk import Descriptors
 from labtools.simulation.program import Program
 from labtools.simulation.raft.calls import methods_of
-from labtools.simulation.raft.experiments import Experiment, Suspicion
+from labtools.simulation.raft.experiments import Experiment, OneAtATime, Suspicion
 from labtools.simulation.raft.lab import USUAL_SIZE, Habits, Lab
 from labtools.simulation.raft.mix import Mix
 from labtools.simulation.raft.rehearsal import Rehearsal
@@ -37,11 +37,16 @@ class Result:
     rule: str = ""  # that is broken, if any
     refusal: str = ""  # why the program cannot be simulated
     faults: dict[str, str] = field(default_factory=dict)  # the site of each, by its name
+    mask: int = 0  # the same faults; see `Faults`
+    last_pauses: list[str] = field(default_factory=list)  # of the guilty server: their sites
     lane: str = ""  # of the guilty server
     is_hang: bool = False
     is_standstill: bool = False
     remarks: list[str] = field(default_factory=list)  # on what the run could not judge
     rows: list[str] = field(default_factory=list)  # that explain a finding
+
+    def is_like(self, other: "Result") -> bool:
+        return (self.rule, self.lane) == (other.rule, other.lane)
 
 
 class Runner:
@@ -82,7 +87,7 @@ class Runner:
         with debugger.allowed(self._watchdog) if is_repeat else contextlib.nullcontext():
             result, rows_by_race = self._explain(kind, plan)
         for suspicion, rows in rows_by_race.items():
-            if all(self._mends(kind, suspicion, result) for kind in suspicion.experiments):
+            if self._proves(suspicion, result):
                 return replace(result, rows=rows)
         return result
 
@@ -102,14 +107,19 @@ class Runner:
             result.rows = screen.with_lines()
             return result, screen.with_races()
 
-    def _mends(self, kind: type[Experiment], suspicion: Suspicion, found: Result) -> bool:
-        """Tell whether an experiment gets past a finding without it."""
+    def _proves(self, suspicion: Suspicion, found: Result) -> bool:
+        """Tell whether a race is the cause of a finding; see experiments.py."""
+        for kind in suspicion.experiments:
+            result = self._try(kind, suspicion, found)
+            has_ended_early = result.rule and result.seconds <= found.seconds
+            if result.refusal or result.is_hang or has_ended_early or result.is_like(found):
+                return False
+        return self._try(OneAtATime, suspicion.afterwards, found).is_like(found)
+
+    def _try(self, kind: type[Experiment], suspicion: Suspicion, found: Result) -> Result:
         experiment = partial(kind, suspicion=suspicion)
         with self._played(experiment, found.plan, found.seconds + _LATER) as run:
-            if not run.finding:
-                return not run.world.refusal
-            is_same = (run.finding.rule, run.finding.lane) == (found.rule, found.lane)
-            return not is_same and not run.finding.is_hang and run.scheduler.now > found.seconds
+            return _result_of(run, found.plan)
 
     def _print(self, line: str) -> None:
         with self._watchdog.waiting_for_user(), contextlib.suppress(BrokenPipeError):
@@ -144,10 +154,12 @@ class Runner:
 def _result_of(run: Run, plan: Plan) -> Result:
     result = Result(plan, run.scheduler.now, refusal=run.world.refusal)
     result.faults = {fault.name: fault.site for fault in run.faults.happened}
+    result.mask = run.faults.mask
     result.remarks = run.remarks()
     if run.finding:
         result.rule = run.finding.rule
         result.lane = run.finding.lane
+        result.last_pauses = run.pauses.last_sites(run.finding.lane)
         result.is_hang = run.finding.is_hang
         result.is_standstill = run.finding.is_standstill
     return result

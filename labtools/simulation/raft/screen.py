@@ -62,7 +62,7 @@ class Screen:
         screens: dict[Suspicion, list[str]] = {}
         found = races.find(self._run.trace, self._causes)
         if self._finding.is_standstill:  # Its replays take long.
-            found = [race for race in found if Suspicion.of(race).has_pause][:1]
+            found = [race for race in found if race.has_pause][:1]
         elif self._finding.is_hang:  # A deadlock shows its threads itself.
             found = []
         for race in found:
@@ -104,7 +104,16 @@ def _table(race: races.Race, steps: list[Step]) -> list[str]:
         *_paragraph(f"{runners} run these lines of {files}, from the top down:"),
         *(f"    {row}" for row in excerpts.table(race, steps, WIDTH - 4)),
         "  This is a race: in a replay in which one runs after the other, the finding is gone.",
+        *_lone_lock(race, steps),
     ]
+
+
+def _lone_lock(race: races.Race, steps: list[Step]) -> list[str]:
+    left = {step.has_lock for step in steps if step.turn is race.turn}
+    right = {step.has_lock for step in steps if step.turn is race.other}
+    if len(left) != 1 or len(right) != 1 or left == right:
+        return []
+    return [f"  Only the thread on the {'left' if all(left) else 'right'} holds a lock there."]
 
 
 def _hints(run: TracedRun, finding: Finding) -> list[str]:

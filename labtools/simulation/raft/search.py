@@ -3,7 +3,7 @@
 import contextlib
 import itertools
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from operator import methodcaller
 
 from labtools.simulation.chance import Seed
@@ -17,7 +17,7 @@ _UPDATE = 0.2  # s between two looks at the time
 
 
 class CannotSimulate(Exception):
-    """The text says why. `plan` is the run that has shown it, unless that was the first."""
+    """The text says why. `plan` is the run that has shown it, if a command can repeat it."""
 
     def __init__(self, why: str, plan: Plan | None = None) -> None:
         super().__init__(why)
@@ -59,7 +59,7 @@ class Search:
             raise CannotSimulate(habits)
         self.habits = habits
 
-    def plan(self, seed: Seed, allowed: list[str] | None = None) -> Plan:
+    def plan(self, seed: Seed, allowed: list[str] | int | None = None) -> Plan:
         return Plan(seed, mix_of(seed, self.habits.lab, self.habits.sizes), self.habits, allowed)
 
     def plan_without_faults(self) -> Plan:
@@ -125,10 +125,13 @@ class Search:
             yield
         except WorkerEnded as ended:
             assert isinstance(ended.job, _Job)
-            raise CannotSimulate(self.lab.why_ended(ended.stack), ended.job.plan) from None
+            plan = ended.job.plan if ended.job.plan.sites is None else None
+            raise CannotSimulate(self.lab.why_ended(ended.stack), plan) from None
 
 
 def _checked(result: Result) -> Result:
     if result.refusal:
-        raise CannotSimulate(result.refusal, result.plan)
+        is_limited = result.plan.sites is not None  # No command can name sites.
+        plan = replace(result.plan, allowed=result.mask) if is_limited else result.plan
+        raise CannotSimulate(result.refusal, plan)
     return result

@@ -25,7 +25,11 @@ _SIMPLE = 3  # faults of a finding that needs no variants
 _FEW = 6  # faults, with which variants are given up after so many rounds without progress:
 _FRUITLESS = 2
 _MANY = 10  # faults, of which most are likely to be a prelude
-_KEPT_SITES = 0.75  # the share of such a run's sites that a variant has
+_OTHER_FAMILY = (
+    3  # One in so many of such a run's variants is a further seed of the search instead.
+)
+_KEPT_SITES = 0.8  # the share of a long run's sites, other than pauses, that a variant has
+_KEPT_PAUSES = 1, 2, 3, 5  # how many of its guilty server's last sites of pauses
 _MOST_FAULTS = 40  # of a variant; a longer one would not be worth its time
 _VARIANTS = 24  # in a round
 _MISSES = 10  # tries in a row that lose the finding, after which variants promise more
@@ -34,7 +38,7 @@ _SLACK = 0.5  # virtual s by which a finding may come later with other faults
 
 class Simplified(NamedTuple):
     plan: Plan  # which lists its faults
-    has_given_up: bool  # Time has run out before the run was tried without each of them.
+    has_given_up: bool  # Many are left, or the run was not tried without each of them.
 
 
 def simplify(
@@ -89,8 +93,8 @@ class _Simplifier:
         if not self._keeps_seed:
             best = self._best_variant(best)
         self._shrink(best)
-        plan = replace(best.result.plan, allowed=list(best.result.faults), is_hasty=False)
-        return Simplified(plan, has_given_up=not best.is_minimal)
+        plan = self._search.plan(best.result.plan.seed, list(best.result.faults))
+        return Simplified(plan, has_given_up=not best.is_minimal or len(best.result.faults) > _FEW)
 
     def _best_variant(self, best: _Candidate) -> _Candidate:
         self._shrink_a_little(best)
@@ -126,14 +130,10 @@ class _Simplifier:
 
     def _variant_of(self, model: Result, number: int) -> Plan:
         seed = model.plan.seed.variant(number)
-        sites: set[str] | None = set(model.faults.values())
-        if len(model.faults) > _MANY and number % 2:
-            # Its family may have far too many faults, so also go on with the search.
-            seed = Seed(self._found.plan.seed.number + (number + 1) // 2)
+        sites: set[str] | None = _sites_for(seed, model)
+        if len(model.faults) > _MANY and number % _OTHER_FAMILY == 0:
+            seed = Seed(self._found.plan.seed.number + number // _OTHER_FAMILY)
             sites = None
-        elif len(model.faults) > _MANY:
-            chance = Chance(seed)
-            sites = {site for site in model.faults.values() if chance.number(site) < _KEPT_SITES}
         plan = replace(self._search.plan(seed), sites=sites, is_hasty=model.plan.is_hasty)
         return replace(plan, most_faults=_MOST_FAULTS)
 
@@ -158,6 +158,17 @@ class _Simplifier:
 
     def _has_time(self, share: float = 1.0) -> bool:
         return self._stopwatch.read() < share * self._seconds
+
+
+def _sites_for(variant: Seed, model: Result) -> set[str]:
+    """Choose among the sites of a run. Of many pauses, the last ones are likeliest to matter."""
+    sites = set(model.faults.values())
+    if len(model.faults) <= _FEW:
+        return sites
+    chance = Chance(variant)
+    others = {site for site in sites if not site.startswith(PAUSE)}
+    kept = {site for site in others if chance.number(site) < _KEPT_SITES}
+    return kept.union(model.last_pauses[: chance.pick(_KEPT_PAUSES, "pauses")])
 
 
 def _is_simple(result: Result, fruitless: int) -> bool:
