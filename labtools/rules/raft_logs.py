@@ -148,14 +148,21 @@ class Logs:
             expected = _SAVES_LOG
         elif shortest and shortest.last_index < previous.index:
             evidence.insert(1, shortest.call)
-        elif previous.index <= confirmed.index - len(claim.entries):
-            # Its log has matched that far before, and no request since had a reason to cut it.
+        elif previous is not confirmed or self._has_had_before(lane, previous, claim):
+            # It was not the last entry to be stored, and no request since has ended before it.
             requirement = Requirement.PREVIOUS_ENTRY
             expected = "True from a follower whose entry at the previous index has the previous"
             expected += " term, also if more entries follow"
         else:
             expected += "; it then finds each of them as a previous entry (R7)"
         return Violation(requirement, lane, call, expected, seen, evidence)
+
+    def _has_had_before(self, lane: str, entry: Entry, claim: Append) -> bool:
+        """Tell whether a server has had an entry already when it accepted this request."""
+        claims = self._claims[lane]
+        earlier_term = max((term for term in claims if term < claim.term), default=0)
+        earlier_log = claims[earlier_term][0].back_to(entry.index - 1) if earlier_term else ()
+        return entry is claim.previous or entry in earlier_log
 
     def claim(self, lane: str, append: Append) -> None:
         """Note that a server has sent or accepted a request."""

@@ -27,7 +27,7 @@ _LOOK_BACK = 200  # steps of one call of a function
 _CLASS = re.compile("[A-Z][a-z]")  # as `State` in `State.leader`
 _EXITS = ast.Return, ast.Raise, ast.Break, ast.Continue
 # The lengths of links.
-_CALLER = 0.15
+_CALLER = 0.08
 _CALLEE = 0.6  # whose result is not used
 _CONDITION = 0.3  # that has let the step run
 _LOCAL = 0.2  # to the line that has set a local variable, or has returned a result
@@ -85,14 +85,16 @@ class Causes:
 
     def _search(self, starts: Distances) -> None:
         heap = sorted((distance, step.number) for step, distance in starts.items())
-        runs: dict[Statement, int] = {}
+        runs: Counter[tuple[Statement, ...]] = Counter()
         while heap and len(self.distances) < _MOST_STEPS:
             distance, number = heapq.heappop(heap)
             step = self._trace.steps[number]
-            count = runs.get(step.statement, 0)
-            if step in self.distances or count == _MOST_RUNS:
+            # One statement of a decorator calls many functions.
+            callees = step.callee.steps[:1] if step.callee else []
+            kind = tuple(other.statement for other in [step, *callees])
+            if step in self.distances or runs[kind] == _MOST_RUNS:
                 continue
-            runs[step.statement] = count + 1
+            runs[kind] += 1
             self.distances[step] = distance
             for cause, length in self._links(step):
                 heapq.heappush(heap, (distance + length, cause.number))
@@ -104,7 +106,7 @@ class Causes:
         for earlier, length in _earlier_in_function(step):
             if length < _NEIGHBOUR:
                 self._deciding.add(earlier)
-                if step in self._setting:
+                if step in self._setting or self._is_verdict(earlier, step):
                     self._feeding.add(earlier)
             yield earlier, length
         if caller := step.frame.caller:
@@ -138,6 +140,11 @@ class Causes:
             yield changer, length
             # A later write that has changed nothing may have been meant to.
             yield next(latest_first(writers, reader)), length + _VARIABLE
+
+    def _is_verdict(self, earlier: Step, step: Step) -> bool:
+        """Tell whether a step has run on a condition such as `if self.has_majority():`."""
+        statement = earlier.statement
+        return step.statement in statement.inner and bool(statement.source.calls & self.topical)
 
     def length_of(self, name: str) -> float:
         """Return the length of a link through a variable."""
@@ -185,7 +192,7 @@ def _local_names(step: Step) -> set[str]:
 
 
 def _names_on(topic: str, trace: Trace) -> set[str]:
-    """Return the names of the variables that a pattern stands for."""
+    """Return the names of the variables and functions that a pattern stands for."""
     pattern = re.compile(topic or "(?!)", re.IGNORECASE)
     names = {FILES}.union(*(statement.source.names for statement in trace.counts))
     topical = {name for name in names if pattern.search(name) and not _CLASS.match(name)}

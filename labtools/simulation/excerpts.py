@@ -7,12 +7,11 @@ from collections.abc import Callable, Iterable
 from grpc import StatusCode
 
 from labtools.simulation.races import Race
-from labtools.simulation.steps import ORDER, Step, Turn, title_of
+from labtools.simulation.steps import AT_ONCE, ORDER, Step, Turn, title_of
 
 _COLUMN = 29  # where the second thread's lines begin
 _JOINTS = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")  # the blanks where lines were joined
 _LONGEST_VALUE = 36  # characters
-_AT_ONCE = 0.002  # s within which a new thread only goes on with the work of its starter
 
 
 def fitting(ranked: Iterable[Step], fits: Callable[[list[Step]], bool]) -> list[Step]:
@@ -98,9 +97,9 @@ def _goes_on(step: Step, previous: Step) -> bool:
     if step.turn is previous.turn:
         return True
     if step.turn.activity is previous.turn.activity:
-        return _title(step.turn) == _title(previous.turn) and step.time < previous.time + _AT_ONCE
-    origin = step.turn.origin
-    return bool(origin and origin.turn is previous.turn and step.time < origin.time + _AT_ONCE)
+        return _title(step.turn) == _title(previous.turn) and step.time < previous.time + AT_ONCE
+    starter = step.turn.starter
+    return bool(starter and starter.turn is previous.turn and step.time < starter.time + AT_ONCE)
 
 
 def _title(turn: Turn) -> str:

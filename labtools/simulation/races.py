@@ -5,7 +5,6 @@ after it. Whether such a race has caused a finding, only a replay can tell.
 """
 
 import itertools
-from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -54,14 +53,16 @@ def find(trace: Trace, causes: Causes) -> list[Race]:
     def distance_of(race: Race) -> float:
         return sum(min(_distances(part, causes).values()) for part in race.parts)
 
-    return sorted(relevant, key=distance_of)
+    return sorted(relevant, key=lambda race: (distance_of(race), not race.has_pause))
 
 
 def _is_relevant(race: Race, causes: Causes) -> bool:
     if causes.distances.keys().isdisjoint([*race.meanwhile, *race.after]):
         return False
-    # Without a pause, threads take turns all the time, and mostly to no effect.
-    return race.has_pause or any(names & causes.topical for names in race.after.values())
+    if not race.has_pause:  # Threads take turns all the time, and mostly to no effect.
+        return any(names & causes.topical for names in race.after.values())
+    has_wrong_step = any(causes.distances.get(step) == 0 for step in race.turn.steps)
+    return has_wrong_step or any(names & causes.topical for names in race.meanwhile.values())
 
 
 def ranked(race: Race, causes: Causes) -> list[Step]:
@@ -89,7 +90,7 @@ def _distances(conflicts: Conflicts, causes: Causes) -> Distances:
 
 def _races_in(turn: Turn, trace: Trace) -> Iterator[Race]:
     # A late thread may act on what the one that has started it has checked.
-    origin = turn.origin if any(step.pause for step in turn.steps) else None
+    origin = turn.starter if any(step.pause for step in turn.steps) else None
     prelude = origin.turn.steps[: origin.turn.steps.index(origin) + 1] if origin else []
     steps = prelude + turn.steps
     for index in range(max(len(prelude), 1), len(steps)):
@@ -118,15 +119,15 @@ def _open_loops(step: Step) -> list[Step]:
     return sorted(heads.values(), key=ORDER)
 
 
-def _other_turns(steps: list[Step], turn: Turn) -> list[list[Step]]:
-    """Group by their turns those of the steps that share the variables of this turn."""
-    by_turn = defaultdict(list)
-    for step in steps:
-        is_alike = step.turn.activity.noun == turn.activity.noun
-        is_new = step.statement.function == "__init__"  # No other thread has that object yet.
-        if is_alike and not is_new and step.process is turn.activity.process:
-            by_turn[step.turn].append(step)
-    return list(by_turn.values())
+def _other_turns(in_gap: list[Step], turn: Turn) -> Iterator[list[Step]]:
+    """Yield the steps of each turn that runs in a gap of this one, from there to this one's end."""
+    span = range(in_gap[0].number, turn.steps[-1].number)
+    for other in dict.fromkeys(step.turn for step in in_gap):
+        is_alike = other.activity.noun == turn.activity.noun
+        if is_alike and other.activity.process is turn.activity.process:
+            steps = (step for step in other.steps if step.number in span)
+            # No other thread has an object that is being created.
+            yield [step for step in steps if step.statement.function != "__init__"]
 
 
 def _conflicting(steps: list[Step], others: list[Step]) -> Conflicts:

@@ -15,6 +15,7 @@ from labtools.simulation.scheduler import Activity, Task, running_or_none
 from labtools.simulation.statements import FILES, Statement
 from labtools.simulation.variables import Variables
 
+AT_ONCE = 0.002  # s; steps that are closer have not waited for a timer
 ORDER = attrgetter("number")
 _READS_FILES = {"load", "read", "read_bytes", "read_text"}
 _BRIEF_WAITS = {"acquire", "fsync", "run_in_executor", "to_thread"}
@@ -35,6 +36,11 @@ class Turn:
     reply: Rpc | None  # the call whose reply, or failure, it acts on
     origin: "Step | None"  # in the first turn of a thread or a task: the step that has started it
     steps: list["Step"] = field(default_factory=list)
+
+    @property
+    def starter(self) -> "Step | None":
+        """Its origin, if it goes on with that work at once, unlike a Timer."""
+        return self.origin if self.origin and self.began < self.origin.time + AT_ONCE else None
 
 
 @dataclass(eq=False, repr=False, slots=True)
@@ -264,4 +270,5 @@ def _is_brief(step: Step) -> bool:
     if "sleep" not in statement.source.names:
         return False
     is_polling = any(outer.statement.source.loop for outer in step.stack())
-    return not is_polling and step.process.around.scheduler.now < step.time + _BRIEF_SLEEP
+    has_just_begun = step.process.around.scheduler.now < step.time + _BRIEF_SLEEP
+    return not is_polling and (has_just_begun or "sleep(0)" in statement.source.text)

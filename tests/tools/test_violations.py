@@ -141,3 +141,17 @@ def test_a_commit_in_the_first_request_of_a_run_is_the_fault_of_its_leader(clust
     cluster.vote(0, 1, term=1)
     request = cluster.send(0, 1, term=1, entries=entries(1), commit=1)
     assert cluster.found() == ("6b", Requirement.COMMIT_BY_MAJORITY, "server 0", request)
+
+
+@pytest.mark.parametrize(
+    ("term", "requirement"), [(1, Requirement.PREVIOUS_ENTRY), (2, Requirement.KEEP_CONFIRMED)]
+)
+def test_only_an_entry_that_had_to_replace_another_may_not_have_been_stored(
+    cluster, term, requirement
+):
+    cluster.vote(0, 1, term=1)
+    cluster.append(0, 1, term=1, entries=entries(1, 1))
+    cluster.vote(2, 0, term=2, end=(2, 1))
+    cluster.append(2, 1, term=2, entries=entries(term))
+    refused = cluster.answer(cluster.send(2, 1, term=2, after=(1, term)), term=2, success=False)
+    assert cluster.found() == ("6b", requirement, "server 1", refused)

@@ -59,7 +59,7 @@ def causes_of(finding: Finding, run: TracedRun) -> Causes:
         starts = {step: starts[step] for step in starts if step.number <= end.number}
     topic = _TOPICS[finding.requirement] if finding.requirement else finding.topic
     if end and finding.activity:
-        topic = "|".join(f"^{re.escape(name)}$" for name in _inputs_of(end) & run.trace.changing)
+        topic = "|".join(f"^{re.escape(name)}$" for name in _inputs_of(end, run.trace))
     if any(fault.kind == CRASH for fault in run.faults.happened):
         topic = f"{topic}|{_DISK}".strip("|")
     return Causes(run.trace, starts, topic)
@@ -97,13 +97,16 @@ def _last_step(finding: Finding, trace: Trace) -> Step | None:
     return None
 
 
-def _inputs_of(step: Step) -> set[str]:
-    """Return the variables that a step uses, also by way of the local ones of its function."""
-    inputs = step.reads | step.writes
-    for earlier in latest_first(step.frame.steps, step):
-        if earlier.statement.source.local_writes & step.statement.source.names:
-            inputs |= earlier.reads
-    return inputs
+def _inputs_of(step: Step, trace: Trace) -> set[str]:
+    """Return the changing variables that a step or its locals use, or else those of a caller."""
+    for outer in step.stack():
+        inputs = outer.reads | outer.writes
+        for earlier in latest_first(outer.frame.steps, outer):
+            if earlier.statement.source.local_writes & outer.statement.source.names:
+                inputs |= earlier.reads
+        if inputs & trace.changing:
+            return inputs & trace.changing
+    return set()
 
 
 def _of_sender(

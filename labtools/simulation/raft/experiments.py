@@ -7,6 +7,7 @@ But a replay also moves later events, and prevents later races. So there is a co
 only after the race. In that one, the finding must stay.
 """
 
+import math
 from typing import Any, NamedTuple
 
 from labtools.simulation.network import Network, Packet
@@ -32,13 +33,14 @@ class Suspicion(NamedTuple):
         activity = race.turn.activity
         began = min(race.turn.began, race.other.began)
         ended = max(race.turn.steps[-1].time, race.other.steps[-1].time)
-        has_pause = any(step.pause for step in race.turn.steps)
+        # The pause of an event loop lets no other task run.
+        has_pause = activity.noun == "thread" and any(step.pause for step in race.turn.steps)
         return cls(activity.process.name, activity.noun, began, ended, has_pause)
 
     @property
     def afterwards(self) -> "Suspicion":
         """That of the control, which leaves the race as it is."""
-        return self._replace(began=self.ended)
+        return self._replace(began=math.nextafter(self.ended, math.inf))
 
     @property
     def experiments(self) -> list[type["Experiment"]]:
@@ -121,6 +123,14 @@ class PauseAfterTurn(Experiment):
     def __init__(self, *arguments: Any, suspicion: Suspicion) -> None:
         super().__init__(*arguments, suspicion=suspicion)
         self._put_off: dict[Task, float] = {}  # s
+        self._inherited: dict[Task, float] = {}  # the time before which each sends nothing
+
+    def started(self, activity: Activity) -> None:
+        """A thread that a late one starts would have been late too."""
+        super().started(activity)
+        starter = running_or_none()
+        if isinstance(activity, Task) and starter and starter in self._put_off:
+            self._inherited[activity] = self.scheduler.now + self._put_off[starter]
 
     def _pause(self, task: Task, seconds: float) -> None:
         if self._applies_to(task):
@@ -135,6 +145,8 @@ class PauseAfterTurn(Experiment):
 
     def route(self, network: Network, packet: Packet) -> None:
         task = running_or_none()
-        if task and task in self._put_off and not task.process.is_dead:
-            self._hold(task, self._put_off.pop(task))
+        if task and not task.process.is_dead:
+            inherited = max(self._inherited.pop(task, 0) - self.scheduler.now, 0)
+            if seconds := inherited + self._put_off.pop(task, 0):
+                self._hold(task, seconds)
         super().route(network, packet)

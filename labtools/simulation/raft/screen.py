@@ -119,10 +119,9 @@ def _lone_lock(race: races.Race, steps: list[Step]) -> list[str]:
 def _hints(run: TracedRun, finding: Finding) -> list[str]:
     rows = [f"  {warning}" for warning in list(run.warnings.values())[:_WARNINGS]]
     gaps = list(run.unwritten)[:1]
-    is_basic = not finding.requirement and all(
-        fault.kind == REQUEST for fault in run.faults.happened
-    )
-    if gaps or finding.is_unfinished or is_basic or not run.faults.happened or _has_open_todo(run):
+    kinds = {fault.kind for fault in run.faults.happened}
+    never_works = not kinds or (finding.is_standstill and kinds == {REQUEST})
+    if gaps or finding.is_unfinished or never_works or _has_open_todo(run):
         rows += _paragraph(" ".join([*gaps, CHECK_FIRST]))
     return rows
 
