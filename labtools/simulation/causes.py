@@ -178,12 +178,14 @@ class Causes:
         is_on_topic = bool((step.reads | step.writes | source.local_writes) & self.topical)
         is_about_time = not is_on_topic and bool(source.names & self._timers)
         is_first_value = source.is_start and bool(step.writes & changing)
+        uses_state = is_on_topic or step.writes or step.reads & changing
+        is_plumbing = bool(source.calls) and not (step.callee or uses_state or source.weight == 2)
         merit = _DECIDES * (step in self._deciding or (is_in_start_turn and bool(step.changes)))
         merit += _COMPUTES * (source.weight == 2)
         merit += _USES_TOPIC * is_on_topic
         merit += _SETS_TOPIC * (step in self._setting)
         merit += _FEEDS_TOPIC * (step in self._feeding)
-        return merit - is_about_time - is_first_value
+        return merit - is_about_time - is_first_value - is_plumbing
 
 
 def _local_names(step: Step) -> set[str]:

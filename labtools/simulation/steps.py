@@ -82,7 +82,8 @@ class Step:
 
     @property
     def writes(self) -> set[str]:
-        return self.statement.writes
+        fields = self.statement.source.aliased_writes & self.process.program.message_fields
+        return self.statement.writes - fields.difference(self.values)
 
     @property
     def changes(self) -> set[str]:

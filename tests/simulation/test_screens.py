@@ -51,6 +51,13 @@ def screen_of(tmp_path, lab, *edits):
     return finding_in(edited(tmp_path, lab, *edits), tmp_path / "spare")
 
 
+def first_screen_with(text, search):
+    plans = (search.plan(Seed(number)) for number in range(1, 300))
+    results = (search.show(plan) for plan in plans if search.play(plan).rule)
+    screens = (" ".join(" ".join(result.rows).split()) for result in results)
+    return next(screen for screen in screens if text in screen)
+
+
 def test_a_leader_that_stays_is_shown_the_call_and_the_line_that_gave_it_its_term(tmp_path):
     screen = screen_of(tmp_path, 6, STAYS_LEADER)
     guilty, term = re.search(r"Seen: (server \d) has led .* seen term (\d+)", screen).groups()
@@ -70,6 +77,16 @@ def test_a_leader_without_a_majority_is_shown_the_late_vote_that_it_has_counted(
     ).groups()
     assert re.search(rf"{sent} s {voter} answers RequestVote of {guilty}: \S+ result=True", screen)
     assert re.search(r"the reply of server \d to RequestVote: .* self.votes.add\(voter\)", screen)
+
+
+@next_stage
+def test_a_candidate_that_wins_in_a_term_of_another_is_shown_where_it_took_it(tmp_path):
+    any_state = "server.py", 'if is_granted and self.state == "candidate":', "if is_granted:"
+    with searching(edited(tmp_path, 6, LATE_VOTE, any_state), tmp_path / "spare") as search:
+        screen = first_screen_with("it has not asked for votes in that term", search)
+    guilty, term = re.search(r"Seen: (server \d) leads term (\d+)", screen).groups()
+    assert re.search(rf"{guilty}: \w*\(term={term}\b|gets \(term={term} ", screen), screen
+    assert "self.current_term, self.voted_for, self.leader_id = term" in screen
 
 
 @pytest.mark.slow
@@ -142,9 +159,7 @@ def test_refused_votes_are_shown_and_idle_threads_are_not(tmp_path):
 def test_a_follower_that_passes_a_wrong_answer_on_is_not_blamed(tmp_path):
     bug = BUGS["6b zoo: a leader puts a new entry right after the commit index"]
     with searching(bug.plant(tmp_path), tmp_path / "spare") as search:
-        results = (search.show(search.plan(Seed(number))) for number in range(1, 200))
-        screens = (" ".join(" ".join(result.rows).split()) for result in results)
-        screen = next(screen for screen in screens if "that answer came from" in screen)
+        screen = first_screen_with("that answer came from", search)
     leader = re.search(r"that answer came from (server \d)", screen)[1]
     assert re.search(rf"> \S+ s {leader} answers SetVal of server.* that {leader} ran", screen)
 

@@ -12,6 +12,7 @@ workload.py     decides when the clients do that
 attacks.py      aims these faults at leaders
 crashes.py      aims crashes at promises and at saves
 findings.py     broken rules and exceptions, in words
+evidence.py     adds to a broken rule the calls that have caused it
 hangs.py        deadlocks and blocked threads, in words
 standstills.py  clusters that do not recover, in words
 recovery.py     the end of a run, with at most one silent server

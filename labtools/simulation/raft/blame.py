@@ -57,12 +57,14 @@ def causes_of(finding: Finding, run: TracedRun) -> Causes:
     end = max((step for step in starts if not starts[step]), key=ORDER, default=None)
     if end and finding.call and finding.call.sender == finding.lane:
         starts = {step: starts[step] for step in starts if step.number <= end.number}
-    topic = _TOPICS[finding.requirement] if finding.requirement else finding.topic
+    topics = [finding.topic] if finding.topic else []
+    if finding.requirement:
+        topics.append(_TOPICS[finding.requirement])
     if end and finding.activity:
-        topic = "|".join(f"^{re.escape(name)}$" for name in _inputs_of(end, run.trace))
+        topics += [f"^{re.escape(name)}$" for name in _inputs_of(end, run.trace)]
     if any(fault.kind == CRASH for fault in run.faults.happened):
-        topic = f"{topic}|{_DISK}".strip("|")
-    return Causes(run.trace, starts, topic)
+        topics.append(_DISK)
+    return Causes(run.trace, starts, "|".join(topics))
 
 
 def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:

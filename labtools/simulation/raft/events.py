@@ -6,8 +6,7 @@ from typing import NamedTuple
 
 from labtools.records.batch import CLIENT
 from labtools.rules.messages import agrees
-from labtools.rules.task import VOTE, WRITES
-from labtools.rules.violations import Requirement
+from labtools.rules.task import WRITES
 from labtools.simulation.chance import Fault
 from labtools.simulation.raft.calls import Call, brief, reply_in_words, request_in_words
 from labtools.simulation.raft.cluster import CRASH
@@ -50,7 +49,7 @@ def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) 
     calls = dict.fromkeys(_calls_behind(setters, run), Weight.BACKGROUND)
     calls |= dict.fromkeys(_retried_writes(finding, run), Weight.FAULT)
     calls |= dict.fromkeys(list(on_topic)[-_CAUSES:], Weight.CAUSE)
-    calls |= dict.fromkeys([*_late_votes(finding, run), *finding.calls], Weight.PROOF)
+    calls |= dict.fromkeys(finding.calls, Weight.PROOF)
     events = [event for call, weight in calls.items() for event in _of_call(call, weight, finding)]
     if finding.event:
         events.append(Event(finding.time, finding.event, Weight.WRONG))
@@ -106,20 +105,6 @@ def _calls_behind(steps: list[Step], run: Run) -> Iterator[Call]:
         rpc = step.turn.reply or step.turn.serves
         if rpc in run.calls.of:
             yield run.calls.of[rpc]
-
-
-def _late_votes(finding: Finding, run: Run) -> Iterator[Call]:
-    """Yield the votes of earlier terms that a leader without a majority got as a candidate."""
-    heartbeat = finding.call
-    if finding.requirement is not Requirement.MAJORITY or not heartbeat:
-        return
-    votes = (call for call in run.calls.of.values() if call.name == VOTE)
-    asked = [vote for vote in votes if vote.sender == heartbeat.sender]
-    since = min((vote.began for vote in asked if vote.term == heartbeat.term), default=finding.time)
-    for vote in asked:
-        is_late = vote.term < heartbeat.term and since < vote.returned < heartbeat.began
-        if is_late and agrees(vote.reply):
-            yield vote
 
 
 def _retried_writes(finding: Finding, run: Run) -> Iterator[Call]:

@@ -3,8 +3,8 @@
 import os
 import re
 import sys
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator
+from dataclasses import dataclass, field
 from typing import cast
 
 import grpc
@@ -43,7 +43,7 @@ class Finding:
     activity: Activity | None = None  # that has raised an exception, has exited, or hangs
     place: Place | None = None  # at which it has done so
     is_quiet: bool = False  # It should have sent something.
-    topic: str = ""  # unless the requirement tells; see `Causes`
+    topic: str = ""  # besides that of the requirement; see `Causes`
 
     @property
     def lanes(self) -> tuple[str, str]:
@@ -66,19 +66,6 @@ def of_violation(violation: Violation) -> Finding:
         lane=violation.server,
         call=call,
     )
-
-
-def behind_forwarding(finding: Finding, calls: Iterable[Call]) -> Finding:
-    """Blame the server that has given a wrong answer, and not one that has only passed it on."""
-    for call in calls:
-        outer = finding.call
-        if not outer or (call.sender, call.name) != (outer.receiver, outer.name):
-            continue
-        is_within = outer.delivered <= call.began < call.returned <= outer.answered
-        if is_within and (call.request, call.reply) == (outer.request, outer.reply):
-            finding = replace(finding, lane=call.receiver, call=call, calls=[*finding.calls, call])
-            finding.seen += f"; that answer came from {call.receiver}"
-    return finding
 
 
 def ungrouped(error: BaseException) -> Iterator[BaseException]:

@@ -16,7 +16,7 @@ from labtools.simulation.network import Network, Packet, Router
 from labtools.simulation.pauses import Pauses
 from labtools.simulation.process import Observer, Process
 from labtools.simulation.program import Place, Program
-from labtools.simulation.raft import findings, hangs
+from labtools.simulation.raft import evidence, findings, hangs
 from labtools.simulation.raft.attacks import Attacks
 from labtools.simulation.raft.calls import Call, Calls, Method
 from labtools.simulation.raft.clients import Clients
@@ -197,7 +197,8 @@ class Run(Observer, Router):
 
     def _violate(self, violation: Violation) -> None:
         finding = findings.of_violation(violation)
-        self._find(findings.behind_forwarding(finding, self.calls.of.values()))
+        evidence.complete(finding, list(self.calls.of.values()))
+        self._find(finding)
 
     def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
         if task.process.is_dead:

@@ -1,0 +1,58 @@
+"""Complete the finding of a broken rule from all calls of its run. The rules keep only a few."""
+
+from collections.abc import Iterator
+
+from labtools.rules.messages import agrees, stated_term
+from labtools.rules.task import APPEND, VOTE
+from labtools.rules.violations import Requirement
+from labtools.simulation.raft.calls import Call
+from labtools.simulation.raft.findings import Finding
+
+
+def complete(finding: Finding, calls: list[Call]) -> None:
+    wrong = finding.call
+    assert wrong
+    if finding.requirement is Requirement.MAJORITY:
+        _add_election(finding, wrong, calls)
+    while forwarded := _forwarding_of(wrong, calls):
+        wrong = forwarded
+        finding.calls.append(wrong)
+    if wrong is not finding.call:
+        finding.call = wrong
+        finding.lane = wrong.receiver
+        finding.seen += f"; that answer came from {wrong.receiver}"
+
+
+def _forwarding_of(outer: Call, calls: list[Call]) -> Call | None:
+    """Return the call whose answer the receiver of this one has only passed on."""
+    for call in calls:
+        is_within = 0 < outer.delivered <= call.began < call.returned <= outer.answered
+        is_next = (call.sender, call.name) == (outer.receiver, outer.name)
+        if is_within and is_next and (call.request, call.reply) == (outer.request, outer.reply):
+            return call
+    return None
+
+
+def _add_election(finding: Finding, heartbeat: Call, calls: list[Call]) -> None:
+    """Add the late votes of a leader without a majority, or the call that gave it its term."""
+    votes = (call for call in calls if call.name == VOTE and not call.is_copy)
+    asked = [vote for vote in votes if vote.sender == heartbeat.sender]
+    if candidacy := next((vote for vote in asked if vote.term == heartbeat.term), None):
+        old = (vote for vote in asked if vote.term < heartbeat.term and agrees(vote.reply))
+        finding.calls += [vote for vote in old if candidacy.began < vote.returned < heartbeat.began]
+    elif sources := dict(_sources_of_term(heartbeat, calls)):
+        finding.calls.append(min(sources, key=sources.__getitem__))
+        finding.seen += "; it has not asked for votes in that term"
+        finding.topic = "^(cur.*)?term$"
+
+
+def _sources_of_term(heartbeat: Call, calls: list[Call]) -> Iterator[tuple[Call, float]]:
+    """Yield the calls that have told a leader of its term, each with the time at which they did."""
+    for call in calls:
+        when = 0.0
+        if call.receiver == heartbeat.sender and call.term == heartbeat.term:
+            when = call.delivered
+        elif call.sender == heartbeat.sender and stated_term(call.reply) == heartbeat.term:
+            when = call.returned
+        if call.name in (VOTE, APPEND) and 0 < when < heartbeat.began:
+            yield call, when
