@@ -62,7 +62,9 @@ class Causes:
         self._timers = trace.clocks - self.topical
         self._turns = {step.turn for step in starts}
         self._deciding: set[Step] = set()  # that have set what the slice reads, or have let it run
-        self._setting: set[Step] = set()  # that have set a variable of the topic, and their callers
+        # Those that have returned a wrong reply, or have set a variable of the topic.
+        wrong = (step for step, distance in starts.items() if not distance)
+        self._setting = {step for step in wrong if step.statement.kind is ast.Return}
         self._feeding: set[Step] = set()  # that have decided for one of those
         self._search(starts)
 

@@ -57,7 +57,7 @@ def find(trace: Trace, causes: Causes) -> list[Race]:
 
 
 def _is_relevant(race: Race, causes: Causes) -> bool:
-    if causes.distances.keys().isdisjoint([*race.meanwhile, *race.after]):
+    if any(causes.distances.keys().isdisjoint(part) for part in (race.meanwhile, race.after)):
         return False
     if not race.has_pause:  # Threads take turns all the time, and mostly to no effect.
         return any(names & causes.topical for names in race.after.values())
@@ -100,8 +100,9 @@ def _races_in(turn: Turn, trace: Trace) -> Iterator[Race]:
         before = steps[max(index - _AROUND, 0) : index]
         after = steps[index : index + _AROUND] + _open_loops(resumed)
         for others in _other_turns(trace.steps[last.number + 1 : resumed.number], turn):
-            earlier = _conflicting(before, others)
-            later = _conflicting(after, others) if earlier else {}
+            in_gap = [step for step in others if step.number < resumed.number]
+            earlier = _conflicting(before, in_gap)
+            later = _conflicting(after, in_gap) if earlier else {}
             if later:
                 meanwhile = _conflicting(others, [*earlier, *later])
                 yield Race(earlier, meanwhile, later, (last, resumed))

@@ -78,7 +78,8 @@ class Step:
         # `request.term` is not the variable `term`, nor is `peers.values()` the variable `values`.
         fields = source.aliased_reads & self.process.program.message_fields
         reads = source.reads - fields - source.calls
-        return reads | {FILES} if source.calls & _READS_FILES else reads
+        uses_files = self.statement.may_change_files or source.calls & _READS_FILES
+        return reads | {FILES} if uses_files else reads
 
     @property
     def writes(self) -> set[str]:

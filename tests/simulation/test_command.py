@@ -91,11 +91,14 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, name):
 
 
 @pytest.mark.slow
-def test_a_seed_alone_is_shrunk_again_to_the_same_faults(tmp_path):
+def test_a_seed_alone_is_shrunk_to_a_command_with_its_faults(tmp_path):
     folder = edited(tmp_path, 6, TWO_LOCKS)
-    found = simulate(folder, *UNTIL_FOUND)
-    again = simulate(folder, *options_in(found.stdout)[:2])
-    assert again.stdout.splitlines()[1:] == found.stdout.splitlines()[1:]
+    _, variant, *_ = options_in(simulate(folder, *UNTIL_FOUND).stdout)
+    seed = variant.partition(".")[0]
+    shrunk = simulate(folder, "--seed", seed)
+    assert options_in(shrunk.stdout)[:3] == ["--seed", seed, "--faults"]
+    assert simulate(folder, *options_in(shrunk.stdout)).stdout == shrunk.stdout
+    assert story(simulate(folder, "--seed", seed, "--faults", "all").stdout) != story(shrunk.stdout)
 
 
 @pytest.mark.slow
@@ -229,6 +232,7 @@ def test_the_full_solution_cannot_be_simulated():
     "arguments",
     [
         *("--seconds 0", "--seconds nan", "--seed 1.x", "--faults abcd", "--seed 1 --faults a"),
+        *("--seed 1 --faults 0", "--seed 1 --faults 0abc", "--seed 1 --faults 0ab=="),
         *("--lab 5", "6c lab", "--start 1.5", "--start -1", "--start 2 --seed 3"),
     ],
 )

@@ -56,7 +56,7 @@ def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) 
     wrong = max(events, key=lambda event: event.weight)
 
     for time, lane, term in run.leaders[-_LEADERS:]:
-        weight = Weight.FAULT if lane == finding.lane else Weight.CONTEXT
+        weight = Weight.CAUSE if lane == finding.lane and not finding.is_hang else Weight.CONTEXT
         events.append(Event(time, f"{lane} leads term {term}", weight))
     for fault in run.faults.happened:
         if fault.text and not any(_is_request_of(call, fault) for call in calls):

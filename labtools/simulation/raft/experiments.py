@@ -4,13 +4,16 @@ A pause does two things: it makes a thread late, and it lets other threads run m
 replay keeps the first and prevents the second. A race is proven if the finding is gone in both.
 
 But a replay also moves later events, and prevents later races. So there is a control, which begins
-only after the race. In that one, the finding must stay.
+only after the race. In that one, the finding must stay. Last, no server may break the same rule
+when all take turns from the start: that would be a bug which no lock mends.
 """
 
 import math
+from collections import defaultdict
 from typing import Any, NamedTuple
 
 from labtools.simulation.network import Network, Packet
+from labtools.simulation.process import Process
 from labtools.simulation.races import Race
 from labtools.simulation.raft.traced import TracedRun
 from labtools.simulation.scheduler import Activity, Task, running_or_none
@@ -22,7 +25,7 @@ _RETRY = 0.0005  # s after which a thread that is held tries again
 class Suspicion(NamedTuple):
     """Where to find a race again in another run of its plan."""
 
-    lane: str
+    lane: str  # empty for all servers
     noun: str  # of what has raced: "thread" or "task"
     began: float  # the earlier of the two turns
     ended: float  # the later one
@@ -43,6 +46,10 @@ class Suspicion(NamedTuple):
         return self._replace(began=math.nextafter(self.ended, math.inf))
 
     @property
+    def everywhere(self) -> "Suspicion":
+        return self._replace(lane="", began=0.0)
+
+    @property
     def experiments(self) -> list[type["Experiment"]]:
         return [OneAtATime, PauseAfterTurn] if self.has_pause else [OneAtATime]
 
@@ -56,7 +63,8 @@ class Experiment(TracedRun):
 
     def _applies_to(self, activity: Activity) -> bool:
         has_begun = self.scheduler.now >= self._suspicion.began
-        return has_begun and activity.process.name == self._suspicion.lane
+        lanes = [self._suspicion.lane] if self._suspicion.lane else self.cluster.lanes
+        return has_begun and activity.process.name in lanes
 
 
 class OneAtATime(Experiment):
@@ -64,50 +72,50 @@ class OneAtATime(Experiment):
 
     def __init__(self, *arguments: Any, suspicion: Suspicion) -> None:
         super().__init__(*arguments, suspicion=suspicion)
-        self._owner: Activity | None = None
-        self._queue: list[Task] = []  # the threads that come next, in their order
+        self._owners: dict[Process, Activity] = {}
+        self._queues: dict[Process, list[Task]] = defaultdict(list)  # the threads that come next
         self._loops: set[object] = set()
 
     def started(self, activity: Activity) -> None:
         """A thread that the program starts goes on with its starter's work, so it comes first."""
         super().started(activity)
         if isinstance(activity, Task) and running_or_none() and self._is_suspect(activity):
-            self._queue.insert(0, activity)
+            self._queues[activity.process].insert(0, activity)
 
     def statement(self, task: Task, statement: Statement) -> None:
         if task.loop and task.loop not in self._loops:
             self._loops.add(task.loop)
             task.loop.hold_tasks(self._must_task_wait)
         activity = task.activity
-        if self._is_suspect(activity) and self._current_owner() is not activity:
+        if self._is_suspect(activity) and self._owner_of(task.process) is not activity:
             if activity is task and not task.locks:  # The owner may need a lock that it has.
                 self._wait_in_queue(task)
-            self._owner = self._current_owner() or activity
+            self._owners[task.process] = self._owner_of(task.process) or activity
         super().statement(task, statement)
 
     def _is_suspect(self, activity: Activity) -> bool:
         return self._applies_to(activity) and activity.noun == self._suspicion.noun
 
-    def _current_owner(self) -> Activity | None:
-        if self._owner and not self.trace.is_in_turn(self._owner):
-            self._owner = None
-        return self._owner
+    def _owner_of(self, process: Process) -> Activity | None:
+        owner = self._owners.get(process)
+        if owner and not self.trace.is_in_turn(owner):
+            del self._owners[process]
+        return self._owners.get(process)
 
     def _wait_in_queue(self, task: Task) -> None:
-        if task not in self._queue:
-            self._queue.append(task)
+        queue = self._queues[task.process]
+        if task not in queue:
+            queue.append(task)
         while True:
             # A new thread may wait before its first statement, as a Timer does.
-            self._queue = [
-                other for other in self._queue if not (other.is_waiting or other.is_done)
-            ]
-            if self._queue[0] is task and not self._current_owner():
+            queue[:] = [other for other in queue if not (other.is_waiting or other.is_done)]
+            if queue[0] is task and not self._owner_of(task.process):
                 break
             self._hold(task, _RETRY)
-        del self._queue[0]
+        del queue[0]
 
     def _must_task_wait(self, activity: Activity) -> bool:
-        owner = self._current_owner()
+        owner = self._owner_of(activity.process)
         if not owner or owner is activity or not self._is_suspect(activity):
             return False
         return not owner.obstacle  # It may need a lock that this task has.

@@ -114,7 +114,9 @@ class Runner:
             has_ended_early = result.rule and result.seconds <= found.seconds
             if result.refusal or result.is_hang or has_ended_early or result.is_like(found):
                 return False
-        return self._try(OneAtATime, suspicion.afterwards, found).is_like(found)
+        if not self._try(OneAtATime, suspicion.afterwards, found).is_like(found):
+            return False
+        return self._try(OneAtATime, suspicion.everywhere, found).rule != found.rule
 
     def _try(self, kind: type[Experiment], suspicion: Suspicion, found: Result) -> Result:
         experiment = partial(kind, suspicion=suspicion)

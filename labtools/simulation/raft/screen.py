@@ -150,13 +150,13 @@ def _paragraph(text: str) -> list[str]:
 
 def _story(events: list[Event], room: int) -> list[str]:
     """Return the rows of as many events as fit. The earliest of the least important go first."""
-    shown = list(events)
-    rows = _rows_of(shown, left_out=0)
-    while len(rows) > room and len(shown) > 1:
-        least_important = min(shown, key=lambda event: event.weight)
-        shown.remove(least_important)
+    kept = sorted(events, key=lambda event: event.weight)[-max(room, 1) :]
+    while True:
+        shown = [event for event in events if event in kept]
         rows = _rows_of(shown, left_out=len(events) - len(shown))
-    return rows
+        if len(rows) <= room or len(kept) == 1:
+            return rows
+        del kept[0]
 
 
 def _rows_of(events: list[Event], left_out: int) -> list[str]:
