@@ -18,6 +18,7 @@ This folder knows nothing of Raft. From the bottom up:
     deadlocks.py   finds threads that can never go on
     steps.py       the trace of a run: its statements, their callers, and what they have changed
     causes.py      the steps of a trace that have led to a wrong one
+    ranking.py     puts first those that are likeliest to hold the bug
     races.py       the places in a trace where two threads or tasks have got in each other's way
     excerpts.py    such steps as rows of text
     shrinking.py   chooses the faults to try a run without

@@ -2,7 +2,7 @@
 
 A step depends on its caller, on the conditions before it, on what it calls, and on the step that
 has last set each variable that it reads. A whole slice is far too long to show, so each of these
-links has a length, and the nearest steps come first. Variables are known only by their names.
+links has a length, and only the nearest steps are kept. Variables are known only by name.
 
 After a change, measure how many screens show the faulty line: python -m tests.benchmarks.findings
 """
@@ -10,7 +10,6 @@ After a change, measure how many screens show the faulty line: python -m tests.b
 import ast
 import heapq
 import itertools
-import math
 import re
 from collections import Counter
 from collections.abc import Iterator
@@ -36,15 +35,6 @@ _TOPIC = 0.3  # to the line that has set a variable that the finding is about
 _VARIABLE = 1.0  # any other variable
 _HISTORY = 0.6  # is added from a change of a variable to its change in an earlier turn
 _CLOCK = 3.0  # a time, a timer or a lock
-# What a step gains in rank, in the same unit.
-_DECIDES = 0.5  # It has set what another step of the slice reads, or has let that step run.
-_COMPUTES = 0.7
-_USES_TOPIC = 0.5
-_SETS_TOPIC = 0.5
-_LAST_SETTER = 1.0
-_FEEDS_TOPIC = 0.9  # It has decided for a step that sets such a variable.
-_SAME_GUARD = 0.5  # is lost for each nearer condition on the same variables
-_REPETITION = 0.2  # is lost for each factor of ten in the runs of its statement
 
 
 class Causes:
@@ -57,40 +47,22 @@ class Causes:
 
     def __init__(self, trace: Trace, starts: Distances, topic: str) -> None:
         self.distances: Distances = {}
-        self._trace = trace
+        self.trace = trace
         self.topical = _names_on(topic, trace)
-        self._timers = trace.clocks - self.topical
-        self._turns = {step.turn for step in starts}
-        self._deciding: set[Step] = set()  # that have set what the slice reads, or have let it run
+        self.start_turns = {step.turn for step in starts}
+        self.deciding: set[Step] = set()  # that have set what the slice reads, or have let it run
         # Those that have returned a wrong reply, or have set a variable of the topic.
         wrong = (step for step, distance in starts.items() if not distance)
-        self._setting = {step for step in wrong if step.statement.kind is ast.Return}
-        self._feeding: set[Step] = set()  # that have decided for one of those
+        self.setting = {step for step in wrong if step.statement.kind is ast.Return}
+        self.feeding: set[Step] = set()  # that have decided for one of those
         self._search(starts)
-
-    def ranked(self) -> list[Step]:
-        """Return the steps that are worth showing, the best first."""
-        ranks = {step: self._rank(step) for step in self.distances if self._is_informative(step)}
-        explained: set[str] = set()
-        guards: Counter[frozenset[str]] = Counter()
-        for step in sorted(ranks, key=self.distances.__getitem__):
-            # The last setter of each variable of the topic matters more than an earlier one.
-            if step in self._setting and (names := (step.changes & self.topical) - explained):
-                explained |= names
-                ranks[step] -= _LAST_SETTER
-            # Many programs check their role in each function.
-            if step.statement.kind is ast.If and not _local_names(step):
-                guarded = frozenset(step.reads & self._trace.changing)
-                ranks[step] += _SAME_GUARD * guards[guarded]
-                guards[guarded] += 1
-        return sorted(ranks, key=ranks.__getitem__)
 
     def _search(self, starts: Distances) -> None:
         heap = sorted((distance, step.number) for step, distance in starts.items())
         runs: Counter[tuple[Statement, ...]] = Counter()
         while heap and len(self.distances) < _MOST_STEPS:
             distance, number = heapq.heappop(heap)
-            step = self._trace.steps[number]
+            step = self.trace.steps[number]
             # One statement of a decorator calls many functions.
             callees = step.callee.steps[:1] if step.callee else []
             kind = tuple(other.statement for other in [step, *callees])
@@ -107,9 +79,9 @@ class Causes:
             return
         for earlier, length in _earlier_in_function(step):
             if length < _NEIGHBOUR:
-                self._deciding.add(earlier)
-                if step in self._setting or self._is_verdict(earlier, step):
-                    self._feeding.add(earlier)
+                self.deciding.add(earlier)
+                if step in self.setting or self._is_verdict(earlier, step):
+                    self.feeding.add(earlier)
             yield earlier, length
         if caller := step.frame.caller:
             is_old = caller.turn is not step.turn and caller is not step.turn.origin
@@ -119,9 +91,9 @@ class Causes:
             result = step.callee.steps[-1]
             is_used = step.statement.kind is not ast.Expr
             if is_used:
-                self._deciding.add(result)
-            if is_used and (step in self._setting or step in self._feeding):
-                self._setting.add(result)
+                self.deciding.add(result)
+            if is_used and (step in self.setting or step in self.feeding):
+                self.setting.add(result)
             yield result, _LOCAL if is_used else _CALLEE
 
     def _links_to_setters(self, step: Step) -> _Links:
@@ -129,14 +101,14 @@ class Causes:
         if "wait_for" in step.statement.source.names:  # It reads until the next step begins.
             reader = next((later for later in step.frame.steps if later.number > step.number), step)
         for name in step.reads:
-            writers = self._trace.writers.get((step.process.name, name), [])
+            writers = self.trace.writers.get((step.process.name, name), [])
             earlier = latest_first(writers, reader)
             changer = next((writer for writer in earlier if name in writer.changes), None)
             if not changer:
                 continue
-            self._deciding.add(changer)
+            self.deciding.add(changer)
             if name in self.topical:
-                self._setting.update(itertools.islice(changer.stack(), 2))
+                self.setting.update(itertools.islice(changer.stack(), 2))
             is_history = name in step.writes and changer.turn is not step.turn
             length = self.length_of(name) + is_history * _HISTORY
             yield changer, length
@@ -152,47 +124,7 @@ class Causes:
         """Return the length of a link through a variable."""
         if name in self.topical:
             return _TOPIC
-        return _CLOCK if name in self._trace.clocks else _VARIABLE
-
-    def _is_informative(self, step: Step) -> bool:
-        """Locks and `try` say nothing, and neither does most of a program's start."""
-        source = step.statement.source
-        if not self.distances[step]:
-            return True
-        if source.is_start:
-            return source.weight == 2 or bool(step.writes & self.topical)
-        return bool(source.weight or step.writes) and not step.statement.is_locking
-
-    def _rank(self, step: Step) -> float:
-        if not self.distances[step]:
-            return -math.inf
-        repetition = _REPETITION * math.log10(self._trace.counts[step.statement])
-        return self.distances[step] + repetition - self._merit(step)
-
-    def _merit(self, step: Step) -> float:
-        """Tell how likely a step is to hold a bug, in the unit of distances."""
-        source = step.statement.source
-        changing = self._trace.changing
-        has_input = _local_names(step) or step.reads & changing or step.callee
-        if step.statement.kind is ast.If and not has_input:
-            return -1.0  # It goes the same way in the whole run.
-        is_in_start_turn = step.turn in self._turns
-        is_on_topic = bool((step.reads | step.writes | source.local_writes) & self.topical)
-        is_about_time = not is_on_topic and bool(source.names & self._timers)
-        is_first_value = source.is_start and bool(step.writes & changing)
-        uses_state = is_on_topic or step.writes or step.reads & changing
-        is_plumbing = bool(source.calls) and not (step.callee or uses_state or source.weight == 2)
-        merit = _DECIDES * (step in self._deciding or (is_in_start_turn and bool(step.changes)))
-        merit += _COMPUTES * (source.weight == 2)
-        merit += _USES_TOPIC * is_on_topic
-        merit += _SETS_TOPIC * (step in self._setting)
-        merit += _FEEDS_TOPIC * (step in self._feeding)
-        return merit - is_about_time - is_first_value - is_plumbing
-
-
-def _local_names(step: Step) -> set[str]:
-    source = step.statement.source
-    return source.names - source.reads - source.writes - {"self"}
+        return _CLOCK if name in self.trace.clocks else _VARIABLE
 
 
 def _names_on(topic: str, trace: Trace) -> set[str]:

@@ -15,7 +15,7 @@ from labtools.simulation.steps import ORDER, Step, Trace, Turn
 Conflicts = dict[Step, set[str]]  # steps, each with the variables that the other thread contests
 
 _AROUND = 60  # steps of a turn on each side of a gap, among which conflicts are looked for
-_PER_VARIABLE = 3  # times as much weight has the contested variable as the place of a step
+_PER_VARIABLE = 3  # the weight of a contested variable, against 1 for the distance of its step
 _SPREAD = 5.0  # by which a conflict in a table may be further away than the nearest of its part
 _FAR = 5.0  # the distance of a step that is no cause of the finding
 
@@ -97,7 +97,8 @@ def _races_in(turn: Turn, trace: Trace) -> Iterator[Race]:
         last, resumed = steps[index - 1 : index + 1]
         if resumed.number == last.number + 1:
             continue
-        before = steps[max(index - _AROUND, 0) : index]
+        recent = steps[max(index - _AROUND, 0) : index]
+        before = [step for step in recent if not step.statement.source.is_start]
         after = steps[index : index + _AROUND] + _open_loops(resumed)
         for others in _other_turns(trace.steps[last.number + 1 : resumed.number], turn):
             in_gap = [step for step in others if step.number < resumed.number]

@@ -60,7 +60,7 @@ class Step:
     turn: Turn
     time: float
     has_lock: bool
-    number: int = -1  # its index in the trace
+    number: int = -1  # its index in the trace, once it is no longer paused
     pause: float = 0.0  # s for which its thread was paused just before it
     is_taken: bool = False  # of an `if`: its branch has begun
     is_unfinished: bool = False  # It has raised an exception, or hangs.
@@ -258,10 +258,18 @@ class Trace:
         open_writes = self._open_writes[process]
         for name in texts.keys() & open_writes.keys():
             writer, old_text = open_writes[name]
+            if self._is_in_callee(writer):
+                continue
             writer.values[name] = texts[name]
             if old_text == texts[name]:
                 writer.unchanged += (name,)
         return texts
+
+    def _is_in_callee(self, step: Step) -> bool:
+        """Tell whether a step still waits for a function, and so has not written anything yet."""
+        last = self._last[step.turn.activity]
+        is_under_way = last.number < 0 or last is self.steps[-1]
+        return is_under_way and last is not step and step in last.stack()
 
 
 def _is_brief(step: Step) -> bool:

@@ -156,6 +156,18 @@ def test_refused_votes_are_shown_and_idle_threads_are_not(tmp_path):
 
 
 @pytest.mark.slow
+def test_a_timer_that_has_stopped_is_shown_and_idle_threads_are_not(tmp_path):
+    stopped = (
+        "server.py",
+        "                self.draw_timeout()\n",
+        "                self.deadline = 1e9\n",
+    )
+    screen = screen_of(tmp_path, 6, stopped, IDLE_THREADS)
+    assert re.search("no server has asked for votes since.*self.deadline = 1e9", screen), screen
+    assert "wait" not in screen
+
+
+@pytest.mark.slow
 def test_a_follower_that_passes_a_wrong_answer_on_is_not_blamed(tmp_path):
     bug = BUGS["6b zoo: a leader puts a new entry right after the commit index"]
     with searching(bug.plant(tmp_path), tmp_path / "spare") as search:

@@ -16,8 +16,9 @@ _EVIDENCE = 0.6  # the distance of a step that has dealt with another call of th
 _REQUEST = 1.2  # is added for the step that has only sent such a call
 _IN_TURN = 0.6  # is added for the other steps of such a turn, since a bug may be a missing line
 _LAST_TURNS = 3  # of a server that no longer does anything
+_LAST_TURN = 0.06  # the distance of the latest; 0 is for a step that is known to be wrong
 
-# What programs commonly call the variables behind each rule. This only orders the causes.
+# What programs commonly call the variables behind each rule. This only chooses what is shown.
 _ROLE = "state|role|^(is_?)?leader$"
 _VOTES = f"vote|majority|quorum|{_ROLE}"
 _LOG = "log|entr"
@@ -84,7 +85,7 @@ def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
             yield from _of_sender(rpc, distance, turns, run)
     if finding.is_quiet:
         for age, turn in enumerate(_last_turns(finding.lane, turns, run.trace)):
-            yield from _of_turns([turn], (age + 0.1) * _EVIDENCE)
+            yield from _of_turns([turn], _LAST_TURN + age * _EVIDENCE)
 
 
 def _last_step(finding: Finding, trace: Trace) -> Step | None:

@@ -103,22 +103,25 @@ def locked_calls(tasks: Iterable[Activity], program: Program) -> list[str]:
 
 
 def blocked(tasks: Iterable[Activity], since: float, program: Program) -> list[str]:
-    """Say where threads or tasks have waited since this time for a reply or for a lock.
-
-    One that sleeps, or waits for work, is only idle, however many of them there are.
-    """
+    """Say where most threads or tasks are held up. Idle ones do not count, however many."""
     states: Counter[tuple[str, str, str, Place]] = Counter()
     for task in tasks:
-        is_held_up = isinstance(task.obstacle, Rpc) or (
-            task.obstacle and task.obstacle.taken <= since
-        )
-        if is_held_up and task.since <= since and (stack := task.stack()):
+        if _is_held_up(task, since) and (stack := task.stack()):
             states[task.process.name, task.noun, _state_of(task), stack[-1]] += 1
     if not states:
         return []
     (lane, noun, state, place), count = states.most_common()[0]
     subject = f"Each of {count} {noun}s" if count > 1 else f"A {noun}"
     return [f"{subject} of {lane} {state}", *lines([place], program)]
+
+
+def _is_held_up(task: Activity, since: float) -> bool:
+    """Tell whether it has waited since then for a reply or a lock, or has outlived its call."""
+    if task.serves and task.serves.outcome:
+        return True
+    if not task.obstacle or task.since > since:
+        return False
+    return isinstance(task.obstacle, Rpc) or task.obstacle.taken <= since
 
 
 def ended(endings: list[Ending], program: Program) -> list[str]:

@@ -129,9 +129,11 @@ class Recovery:
         finding.event = f"there has been no fault for {RECOVERY_TIMEOUT:.0f} s"
         if self._silent:
             finding.event = f"for {RECOVERY_TIMEOUT:.0f} s, only {self._silent} has been silent"
-        tasks.sort(key=lambda task: task.process.name != finding.lane)
-        waits = hangs.locked_calls(tasks, program) or hangs.blocked(tasks, now - HANG, program)
-        finding.details += waits + hangs.ended(self.endings, program)
+        if not finding.peer:  # Otherwise its refusals explain the standstill.
+            tasks.sort(key=lambda task: task.process.name != finding.lane)
+            waits = hangs.locked_calls(tasks, program) or hangs.blocked(tasks, now - HANG, program)
+            finding.details += waits
+        finding.details += hangs.ended(self.endings, program)
         return finding
 
     def suspects(self) -> list[Activity]:

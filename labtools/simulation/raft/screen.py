@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from labtools.common.words import counted, listed, plain
-from labtools.simulation import excerpts, races
+from labtools.simulation import excerpts, races, ranking
 from labtools.simulation.pauses import PAUSE
 from labtools.simulation.raft.blame import causes_of
 from labtools.simulation.raft.clients import REQUEST, SUSPENSION
@@ -54,7 +54,7 @@ class Screen:
 
     def with_lines(self) -> list[str]:
         """Return the rows with the lines that have led to the wrong step."""
-        ranked = excerpts.distinct(self._causes.ranked())[:_MOST_LINES]
+        ranked = excerpts.distinct(ranking.ranked(self._causes))[:_MOST_LINES]
         return self._rows(ranked, self._listing)
 
     def with_races(self) -> dict[Suspicion, list[str]]:
@@ -75,9 +75,8 @@ class Screen:
     def _rows(self, ranked: list[Step], rows_of: Callable[[list[Step]], list[str]]) -> list[str]:
         room = _ROWS - len(self._verdict)
         bare_events = events_of(self._finding, self._run, [], set())
-        bare_story = _rows_of(
-            [event for event in bare_events if event.weight > Weight.CONTEXT], left_out=0
-        )
+        needed = [event for event in bare_events if event.weight > Weight.CONTEXT]
+        bare_story = _rows_of(needed, left_out=0)
         for_code = max(room - len(bare_story) - _FOR_CAUSES, room * _CODE_SHARE)
         steps = excerpts.fitting(ranked, lambda steps: len(rows_of(steps)) <= for_code)
         code = rows_of(steps) if steps else []

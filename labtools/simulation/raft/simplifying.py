@@ -22,12 +22,10 @@ SECONDS = 8.0  # at most; the screen takes up to 2 s more
 _FOR_A_HANG = 0.6  # the share of that time for a hang, whose long run is slow to show
 _VARYING = 0.75  # the share of that time after which no further variant is begun
 _SIMPLE = 3  # faults of a finding that needs no variants
-_FEW = 6  # faults, with which variants are given up after so many rounds without progress:
-_FRUITLESS = 2
+_FEW = 6  # faults of one that will do
+_FRUITLESS = 2  # rounds of variants without progress, after which such a finding is taken
 _MANY = 10  # faults, of which most are likely to be a prelude
-_OTHER_FAMILY = (
-    3  # One in so many of such a run's variants is a further seed of the search instead.
-)
+_OTHER_FAMILY = 3  # For such a run, every third try is a new seed instead of a variant.
 _KEPT_SITES = 0.8  # the share of a long run's sites, other than pauses, that a variant has
 _KEPT_PAUSES = 1, 2, 3, 5  # how many of its guilty server's last sites of pauses
 _MOST_FAULTS = 40  # of a variant; a longer one would not be worth its time
@@ -53,11 +51,13 @@ def simplify(
     if found.is_hang:
         seconds *= _FOR_A_HANG
     simplifier = _Simplifier(search, found, keeps_seed, seconds)
-    if found.is_hang:
-        hasty = simplifier.simplest(replace(found, plan=replace(found.plan, is_hasty=True)))
-        if search.play(hasty.plan).rule:
-            return hasty
-    return simplifier.simplest(found)
+    hasty = replace(found.plan, is_hasty=found.is_hang)
+    best = _Candidate(replace(found, plan=hasty))
+    if not keeps_seed:
+        best = simplifier.best_variant(best)
+    simple = simplifier.finish(best)
+    # A cluster that a hasty run has given up on may only be slow.
+    return simple if search.play(simple.plan).rule else simplifier.finish(_Candidate(found))
 
 
 class _Candidate:
@@ -88,15 +88,13 @@ class _Simplifier:
         self._stopwatch = Stopwatch()
         self._numbers = itertools.count(1)  # of variants
 
-    def simplest(self, first: Result) -> Simplified:
-        best = _Candidate(first)
-        if not self._keeps_seed:
-            best = self._best_variant(best)
+    def finish(self, best: _Candidate) -> Simplified:
+        """Shrink a run as far as the time allows."""
         self._shrink(best)
         plan = self._search.plan(best.result.plan.seed, list(best.result.faults))
         return Simplified(plan, has_given_up=not best.is_minimal or len(best.result.faults) > _FEW)
 
-    def _best_variant(self, best: _Candidate) -> _Candidate:
+    def best_variant(self, best: _Candidate) -> _Candidate:
         self._shrink_a_little(best)
         fruitless = 0
         while not _is_simple(best.result, fruitless) and self._has_time(_VARYING):

@@ -146,7 +146,7 @@ class Standstill:
 
 def _show_round(finding: Finding, calls: list[Call], topic: str) -> None:
     """Show requests of one server. If some are refused, either side may be wrong."""
-    refused = [call for call in calls if call.delivered and not agrees(call.reply)]
+    refused = [call for call in calls if call.delivered and call.done and not agrees(call.reply)]
     finding.calls = refused or [call for call in calls if call.delivered] or calls
     finding.lane = calls[0].sender
     finding.peer = refused[0].receiver if refused else ""
