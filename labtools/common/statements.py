@@ -47,6 +47,7 @@ class Statement:
     reads: set[str]  # state
     aliased_reads: set[str]  # of those, what it reads only through a local: `request.term`
     writes: set[str]
+    item_writes: set[str]  # of those, the collections of which it sets one item: `index[peer] = 1`
     local_writes: set[str]  # the local variables that it assigns, or whose values it changes
     aliased_writes: set[str]  # what it changes through them, as in `peer.next_index = 1`
     loop: "Statement | None"  # the innermost `while` around it
@@ -117,6 +118,7 @@ def _statement(
         reads=reads,
         aliased_reads=reads - {_state(part, local) for part in read_directly},
         writes={_state(target, local) for target in changed} - {""},
+        item_writes={_state(target, local) for target in changed if _is_item(target)} - {""},
         local_writes=set(map(_first_name, through_locals)),
         aliased_writes={_state(target, ()) for target in aliased} - {""},
         loop=loop,
@@ -158,6 +160,10 @@ def _changed(node: ast.AST) -> ast.expr | None:
         case ast.Name() | ast.Attribute() | ast.Subscript() if not isinstance(node.ctx, ast.Load):
             return node
     return None
+
+
+def _is_item(target: ast.expr) -> bool:
+    return isinstance(target, ast.Subscript) and isinstance(target.slice, ast.Name | ast.Attribute)
 
 
 def _is_assigned_name(target: ast.expr) -> bool:

@@ -49,7 +49,8 @@ class Causes:
         self.distances: Distances = {}
         self.trace = trace
         self.topical = _names_on(topic, trace)
-        self.start_turns = {step.turn for step in starts}
+        furthest_first = sorted(starts, key=starts.__getitem__, reverse=True)
+        self.start_turns = {step.turn: step for step in furthest_first}  # each with its nearest
         self.deciding: set[Step] = set()  # that have set what the slice reads, or have let it run
         # Those that have returned a wrong reply, or have set a variable of the topic.
         wrong = (step for step, distance in starts.items() if not distance)

@@ -11,6 +11,7 @@ from labtools.simulation.steps import AT_ONCE, ORDER, Step, Turn, title_of
 
 _COLUMN = 29  # where the second thread's lines begin
 _JOINTS = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")  # the blanks where lines were joined
+_NO_BREAK = "\0"  # stands for a blank at which no row ends
 _LONGEST_VALUE = 36  # characters
 
 
@@ -73,7 +74,7 @@ def table(race: Race, steps: list[Step], width: int) -> list[str]:
         rows += _rows_of(step, previous, indent, width, names_files)
         previous = step
     if of_starter:
-        of_starter.append("(the thread that ran those lines now starts this one)")
+        of_starter.append("(a new thread goes on from here)")
     left = _title(race.turn)
     right = _title(race.other)
     titles = [f"{left:<{_COLUMN}}{right}"]
@@ -99,7 +100,9 @@ def _goes_on(step: Step, previous: Step) -> bool:
     if step.turn.activity is previous.turn.activity:
         return _title(step.turn) == _title(previous.turn) and step.time < previous.time + AT_ONCE
     starter = step.turn.starter
-    return bool(starter and starter.turn is previous.turn and step.time < starter.time + AT_ONCE)
+    if not starter or previous.statement.source.is_start:
+        return False
+    return starter.turn is previous.turn and step.time < starter.time + AT_ONCE
 
 
 def _title(turn: Turn) -> str:
@@ -124,10 +127,10 @@ def _rows_of(
     function_above = serves.method if serves else ""
     if previous and previous.turn is step.turn:
         function_above = previous.statement.function
-    function = f"  (in {statement.function})" if statement.function != function_above else ""
+    function = (
+        f"  (in{_NO_BREAK}{statement.function})" if statement.function != function_above else ""
+    )
     outcome = f"  # {_outcome(step)}" if _outcome(step) else ""
-    if len(margin + code + function + outcome) > width:
-        function = ""
     rows = textwrap.wrap(
         code + function,
         width,
@@ -141,7 +144,7 @@ def _rows_of(
         rows[-1] += outcome
     elif not set(outcome) & set("[{"):  # A list is not worth a row of its own.
         rows.append(" " * len(margin) + outcome)
-    return rows
+    return [row.replace(_NO_BREAK, " ") for row in rows]
 
 
 def _outcome(step: Step) -> str:

@@ -59,10 +59,21 @@ def find(trace: Trace, causes: Causes) -> list[Race]:
 def _is_relevant(race: Race, causes: Causes) -> bool:
     if any(causes.distances.keys().isdisjoint(part) for part in (race.meanwhile, race.after)):
         return False
-    if not race.has_pause:  # Threads take turns all the time, and mostly to no effect.
-        return any(names & causes.topical for names in race.after.values())
+    contested = set().union(*race.after.values()) - _kept_by_peer(race)
     has_wrong_step = any(causes.distances.get(step) == 0 for step in race.turn.steps)
-    return has_wrong_step or any(names & causes.topical for names in race.meanwhile.values())
+    if race.has_pause and has_wrong_step:
+        return bool(contested)
+    # Threads take turns all the time, and mostly to no effect.
+    return bool(contested & causes.topical)
+
+
+def _kept_by_peer(race: Race) -> set[str]:
+    """Return the variables of which two threads that call different peers use different parts."""
+    calls = [turn.activity.last_call for turn in (race.turn, race.other)]
+    if len({call.port for call in calls if call}) < 2:
+        return set()
+    sources = [step.statement.source for part in race.parts for step in part]
+    return set().union(*(source.item_writes | source.aliased_writes for source in sources))
 
 
 def ranked(race: Race, causes: Causes) -> list[Step]:

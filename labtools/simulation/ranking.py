@@ -11,6 +11,7 @@ from collections import Counter
 from labtools.simulation.causes import Causes
 from labtools.simulation.steps import Step
 
+_FEW_TURNS = 3  # that a screen has room for in any case
 # What speaks for a step.
 _DECIDES = 0.5  # It has set what another step of the slice reads, or has let that step run.
 _COMPUTES = 0.7
@@ -43,7 +44,21 @@ def ranked(causes: Causes) -> list[Step]:
             rank += _SAME_GUARD * guards[guarded]
             guards[guarded] += 1
         ranks[step] = rank if distance else -math.inf
-    return sorted(ranks, key=ranks.__getitem__)
+    best = sorted(ranks, key=ranks.__getitem__)
+    return list(dict.fromkeys([*best[:1], *_of_each_start(best, causes), *best]))
+
+
+def _of_each_start(best: list[Step], causes: Causes) -> list[Step]:
+    """Return a step or two of each turn that the finding names. Its bug may be a missing line."""
+    if len(causes.start_turns) > _FEW_TURNS:
+        return []
+    steps = []
+    for turn, start in causes.start_turns.items():
+        of_turn = [step for step in best if step.turn is turn]
+        steps += of_turn[:1]
+        if start in of_turn and not turn.serves:
+            steps.append(start)
+    return steps
 
 
 def _is_informative(step: Step, causes: Causes) -> bool:
@@ -56,7 +71,7 @@ def _is_informative(step: Step, causes: Causes) -> bool:
 
 def _merit(step: Step, causes: Causes) -> float:
     has_input = _local_names(step) or step.reads & causes.trace.changing or step.callee
-    if step.statement.kind is ast.If and not has_input:
+    if step.statement.kind in (ast.If, ast.While) and not has_input:
         return -_ROUTINE  # It goes the same way in the whole run.
     merit = 0.0
     if step in causes.deciding or (step.changes and step.turn in causes.start_turns):

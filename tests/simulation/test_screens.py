@@ -147,6 +147,12 @@ def test_the_first_broken_rule_is_named_with_the_faulty_line(tmp_path, lab, edit
 
 
 @next_stage
+def test_a_reply_whose_term_is_ignored_is_shown_with_the_lines_that_got_it(tmp_path):
+    screen = screen_of(tmp_path, 6, ("server.py", "self.observe(reply.term)", "pass"))
+    assert re.search(r"the reply of server \d to AppendEntries: .*\(in call\)", screen), screen
+
+
+@next_stage
 def test_refused_votes_are_shown_and_idle_threads_are_not(tmp_path):
     screen = screen_of(tmp_path, 6, KEPT_VOTE, IDLE_THREADS)
     assert re.search(r"RequestVote\S+ and gets \S+ result=False.*A guess.*is_free =", screen), (

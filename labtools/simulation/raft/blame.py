@@ -83,6 +83,8 @@ def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
             yield from _of_turns([turn for turn in turns if turn.serves is rpc], distance)
         if call.sender in finding.lanes:
             yield from _of_sender(rpc, distance, turns, run)
+        if call is finding.suspect and rpc in run.senders:
+            yield run.senders[rpc], 0
     if finding.is_quiet:
         for age, turn in enumerate(_last_turns(finding.lane, turns, run.trace)):
             yield from _of_turns([turn], _LAST_TURN + age * _EVIDENCE)

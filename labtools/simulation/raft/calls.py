@@ -166,12 +166,16 @@ def brief(message: Message, sender: str = "") -> str:
     """Return a message in one line. A request, which has a sender, leaves out what says nothing."""
     is_set = {field.name for field, _ in message.ListFields()}
     fields = sorted(cast(Descriptor, message.DESCRIPTOR).fields, key=lambda field: field.number)
+    # Some count entries from 0, and then that index comes with a term.
+    entry_terms = is_set & {field.name for field in fields[2:] if "term" in field.name.lower()}
     parts = []
     for field in fields:
         value = getattr(message, field.name)
         is_own_id = field.name.lower().endswith("id") and f"server {value}" == sender
         is_result = not sender and field.type == field.TYPE_BOOL
-        if (field.name in is_set or field is fields[0] or is_result) and not is_own_id:
+        is_index = entry_terms and "index" in field.name.lower()
+        is_telling = field.name in is_set or field is fields[0] or is_result or is_index
+        if is_telling and not is_own_id:
             parts.append(f"{field.name}={_value_in_words(value)}")
     return " ".join(parts)
 

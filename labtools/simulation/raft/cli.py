@@ -194,7 +194,9 @@ def _print_finding(
         print()
     print(f"FAIL  {result.rule}{after}"[:WIDTH], "", *result.rows, "", sep="\n")
     if simple.has_given_up:
-        print("Shrinking has given up. The bug may need fewer faults than this run has.")
+        print(
+            "Shrinking has given up: some of this run's faults may have nothing to do with the bug."
+        )
     print("The same run again, also with a breakpoint(), --verbose, or --watch to step through it:")
     print(command_to_repeat(result.plan, args, result.mask), flush=True)
 

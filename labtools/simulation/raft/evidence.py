@@ -1,7 +1,5 @@
 """Complete the finding of a broken rule from all calls of its run. The rules keep only a few."""
 
-from collections.abc import Iterator
-
 from labtools.rules.messages import agrees, stated_term
 from labtools.rules.task import APPEND, VOTE
 from labtools.rules.violations import Requirement
@@ -14,6 +12,8 @@ def complete(finding: Finding, calls: list[Call]) -> None:
     assert wrong
     if finding.requirement is Requirement.MAJORITY:
         _add_election(finding, wrong, calls)
+    elif finding.requirement is Requirement.ONE_VOTE:
+        _add_candidacy(finding, calls)
     while forwarded := _forwarding_of(wrong, calls):
         wrong = forwarded
         finding.calls.append(wrong)
@@ -40,19 +40,33 @@ def _add_election(finding: Finding, heartbeat: Call, calls: list[Call]) -> None:
     if candidacy := next((vote for vote in asked if vote.term == heartbeat.term), None):
         old = (vote for vote in asked if vote.term < heartbeat.term and agrees(vote.reply))
         finding.calls += [vote for vote in old if candidacy.began < vote.returned < heartbeat.began]
-    elif sources := dict(_sources_of_term(heartbeat, calls)):
-        finding.calls.append(min(sources, key=sources.__getitem__))
+    elif _add_source_of_term(finding, heartbeat, calls):
         finding.seen += "; it has not asked for votes in that term"
-        finding.topic = "^(cur.*)?term$"
 
 
-def _sources_of_term(heartbeat: Call, calls: list[Call]) -> Iterator[tuple[Call, float]]:
-    """Yield the calls that have told a leader of its term, each with the time at which they did."""
+def _add_candidacy(finding: Finding, calls: list[Call]) -> None:
+    """A server may only seem to be a candidate, if it sends old requests with a new term."""
+    terms = {call.term for call in finding.calls if call.sender == finding.lane}
+    asked = (call for call in calls if call.name == VOTE and call.sender == finding.lane)
+    first = next((vote for vote in asked if vote.term in terms), None)
+    if first and _add_source_of_term(finding, first, calls):
+        finding.suspect = first
+        finding.calls.append(first)
+        finding.seen += "; it asked only after it had heard of that term, so perhaps as a follower"
+
+
+def _add_source_of_term(finding: Finding, request: Call, calls: list[Call]) -> bool:
+    """Add the call that has first told the sender of a request of its term, if any has."""
+    sources = {}
     for call in calls:
         when = 0.0
-        if call.receiver == heartbeat.sender and call.term == heartbeat.term:
+        if call.receiver == request.sender and call.term == request.term:
             when = call.delivered
-        elif call.sender == heartbeat.sender and stated_term(call.reply) == heartbeat.term:
+        elif call.sender == request.sender and stated_term(call.reply) == request.term:
             when = call.returned
-        if call.name in (VOTE, APPEND) and 0 < when < heartbeat.began:
-            yield call, when
+        if call.name in (VOTE, APPEND) and 0 < when < request.began:
+            sources[call] = when
+    if sources:
+        finding.calls.append(min(sources, key=sources.__getitem__))
+        finding.topic = "^(cur.*)?term$"
+    return bool(sources)

@@ -40,6 +40,7 @@ class Finding:
     lane: str = ""  # of the guilty server; in a standstill, a guess
     peer: str = ""  # in a standstill: a server that refuses its requests, and may be guilty instead
     call: Call | None = None  # in which it has sent a wrong request or reply
+    suspect: Call | None = None  # an earlier request of it that may be the wrong one instead
     activity: Activity | None = None  # that has raised an exception, has exited, or hangs
     place: Place | None = None  # at which it has done so
     is_quiet: bool = False  # It should have sent something.

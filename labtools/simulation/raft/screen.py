@@ -89,7 +89,7 @@ class Screen:
         lanes = listed(sorted({step.process.name for step in steps}))
         files = excerpts.files_of(steps)
         lines = f"lines of {files[0]}" if len(files) == 1 else "lines"
-        title = f"Some {lines} that {lanes} ran for the marked step, or to set what it read:"
+        title = f"Some {lines} that {lanes} ran up to the marked step (others are left out):"
         if self._finding.is_standstill:
             title = f"A guess at the cause: some {lines} that {lanes} ran."
         return _paragraph(title) + [f"  {row}" for row in excerpts.listing(steps, WIDTH - 2)]
