@@ -9,7 +9,6 @@ from labtools.rules.task import VOTE
 from labtools.rules.violations import Requirement, Violation, Violations
 
 ONE_LEADER_EXPECTED = "one leader in a term at the most"
-_PROMPT = 0.002  # s; during a slower handler, the term may have risen after the vote
 _SELF_CALL = 0.1  # s; some candidates ask themselves by a call, which another can overtake
 
 
@@ -184,8 +183,7 @@ def first_broken(violation: Violation) -> Violation:
     """Name a second vote by R3 if its own reply shows that the request's term was stale."""
     vote = read_sent(violation.call)
     term = stated_term(violation.call.reply) or 0
-    is_prompt = violation.call.answered < violation.call.delivered + _PROMPT
-    if violation.requirement is Requirement.ONE_VOTE and is_prompt and vote and vote.term < term:
+    if violation.requirement is Requirement.ONE_VOTE and vote and vote.term < term:
         return stale_grant(VOTE, vote, term, [])
     return violation
 

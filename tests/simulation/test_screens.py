@@ -174,6 +174,37 @@ def test_a_timer_that_has_stopped_is_shown_and_idle_threads_are_not(tmp_path):
 
 
 @pytest.mark.slow
+def test_of_two_threads_that_join_a_call_the_one_with_the_heartbeats_is_shown(tmp_path):
+    no_deadline = "server.py", "method(request, CALL_TIMEOUT)", "method(request)"
+    joined = (
+        "server.py",
+        "        threading.Thread(target=call).start()\n",
+        "        def start_and_join():\n"
+        "            thread = threading.Thread(target=call)\n"
+        "            thread.start()\n"
+        "            thread.join()\n"
+        "            self.open.remove(request)\n"
+        "        self.open.append(request)\n"
+        "        threading.Thread(target=start_and_join).start()\n",
+    )
+    listed = (
+        "server.py",
+        "        self.timeout = 0.0",
+        "        self.open = []\n        self.timeout = 0.0",
+    )
+    is_done = "not any(hasattr(request, 'leader_id') for request in self.open)"
+    in_rounds = (
+        "server.py",
+        "now >= self.next_heartbeat:",
+        f"now >= self.next_heartbeat and {is_done}:",
+    )
+    screen = screen_of(tmp_path, 6, no_deadline, joined, listed, in_rounds)
+    assert re.search(r"thread.join\(\) That needs .* whose AppendEntries has no reply", screen), (
+        screen
+    )
+
+
+@pytest.mark.slow
 def test_a_follower_that_passes_a_wrong_answer_on_is_not_blamed(tmp_path):
     bug = BUGS["6b zoo: a leader puts a new entry right after the commit index"]
     with searching(bug.plant(tmp_path), tmp_path / "spare") as search:

@@ -49,7 +49,7 @@ def test_each_harmless_bug_is_in_the_zoo():
     [
         ("6 zoo: half of the votes are enough", "Only a majority .* With [24] servers"),
         ("6 zoo: three servers need three votes", "falls silent.*also while one peer does not"),
-        ("6b zoo: counts a reply of its earlier reign", "the replies of .* in term .* are delayed"),
+        ("6b zoo: counts a reply of its earlier reign", "gets the reply that .* sent at"),
         ("6b zoo: a new reign keeps the old match indexes", r"(server \d) leads.*\1 leads.*With 5"),
         ("6b zoo: applies an entry when it is appended", "Servers apply the committed entries"),
         ("6c zoo: a vote for server 0 is loaded as none", "keeps its vote across a restart"),

@@ -74,14 +74,6 @@ def test_a_second_vote_for_a_stale_term_breaks_the_rule_of_terms_first(cluster):
     assert cluster.found() == ("6", Requirement.STALE_TERM, "server 2", stale)
 
 
-def test_a_slow_second_vote_may_have_been_given_before_its_term_was_stale(cluster):
-    cluster.vote(0, 2, term=1)
-    slow = cluster.ask_for_vote(1, 2, term=1)
-    cluster.now += 0.3
-    cluster.answer(slow, term=2, result=True)
-    assert cluster.found() == ("6", Requirement.ONE_VOTE, "server 2", slow)
-
-
 def test_a_candidate_is_wrong_to_follow_the_leader_of_an_earlier_term(cluster):
     cluster.vote(0, 1, term=1)
     cluster.ask_for_vote(2, 1, term=2, is_lost=True)

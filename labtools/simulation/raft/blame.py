@@ -26,7 +26,7 @@ _COMMIT = "commit|match|majority|quorum"
 _STORE = "commit|appl|val|store|data"
 _DISK = f"{FILES}|save|persist"
 _TOPICS = {
-    Requirement.STALE_TERM: "term",
+    Requirement.STALE_TERM: "term|voted",
     Requirement.HIGHER_TERM: f"term|{_ROLE}",
     Requirement.STEP_DOWN: f"term|{_ROLE}",
     Requirement.ONE_VOTE: "vote",

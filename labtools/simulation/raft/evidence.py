@@ -49,7 +49,10 @@ def _add_candidacy(finding: Finding, calls: list[Call]) -> None:
     terms = {call.term for call in finding.calls if call.sender == finding.lane}
     asked = (call for call in calls if call.name == VOTE and call.sender == finding.lane)
     first = next((vote for vote in asked if vote.term in terms), None)
-    if first and _add_source_of_term(finding, first, calls):
+    if not first:
+        return
+    answered = [call for call in calls if 0 < call.answered < first.began]
+    if _add_source_of_term(finding, first, answered):
         finding.suspect = first
         finding.calls.append(first)
         finding.seen += "; it asked only after it had heard of that term, so perhaps as a follower"

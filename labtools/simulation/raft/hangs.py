@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import NamedTuple
 
 from labtools.common.words import capitalized, counted
@@ -78,26 +78,32 @@ def _state_of(task: Activity) -> str:
     return "loops:" if task.is_looping else "waits here:"
 
 
-def locked_calls(tasks: Iterable[Activity], program: Program) -> list[str]:
-    """Name a thread that waits for a reply while another one needs its lock, or its end."""
+def locked_calls(tasks: Iterable[Activity], needed: Container[Rpc], program: Program) -> list[str]:
+    """Name a thread that waits for a reply while another one needs its lock, or its end.
+
+    Args:
+        needed: the calls of the kind that the cluster lacks. To join another does no harm.
+    """
     for task in tasks:
         if not task.obstacle:
             continue
         for holder in task.obstacle.holders():
             rpc = holder.last_call
-            if rpc and rpc.outcome is None and holder.process is task.process and holder.stack():
-                subject = _name_of(holder)
-                if task.obstacle.taken == math.inf:  # It is no lock.
-                    return [
-                        f"{capitalized(_name_of(task))} {_state_of(task)}",
-                        *lines(task.stack()[-1:], program),
-                        f"That needs {subject}, whose {rpc.method} has no reply:",
-                        *lines(holder.stack()[-1:], program),
-                    ]
+            if not rpc or rpc.outcome or holder.process is not task.process or not holder.stack():
+                continue
+            subject = _name_of(holder)
+            if task.obstacle.taken < math.inf:  # It is a lock.
                 return [
                     f"{capitalized(subject)} keeps {task.obstacle.wanted} while its"
                     f" {rpc.method} has no reply:",
                     *lines(holder.stack()[-2:], program),
+                ]
+            if rpc in needed:
+                return [
+                    f"{capitalized(_name_of(task))} {_state_of(task)}",
+                    *lines(task.stack()[-1:], program),
+                    f"That needs {subject}, whose {rpc.method} has no reply:",
+                    *lines(holder.stack()[-1:], program),
                 ]
     return []
 

@@ -131,8 +131,10 @@ class Recovery:
             finding.event = f"for {RECOVERY_TIMEOUT:.0f} s, only {self._silent} has been silent"
         if not finding.peer:  # Otherwise its refusals explain the standstill.
             tasks.sort(key=lambda task: task.process.name != finding.lane)
-            waits = hangs.locked_calls(tasks, program) or hangs.blocked(tasks, now - HANG, program)
-            finding.details += waits
+            lacking = APPEND if self._has_had_leader else VOTE
+            needed = {rpc for rpc, call in self._calls.of.items() if call.name == lacking}
+            locked = hangs.locked_calls(tasks, needed, program)
+            finding.details += locked or hangs.blocked(tasks, now - HANG, program)
         finding.details += hangs.ended(self.endings, program)
         return finding
 

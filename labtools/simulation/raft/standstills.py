@@ -151,6 +151,8 @@ def _show_round(finding: Finding, calls: list[Call], topic: str) -> None:
     finding.lane = calls[0].sender
     finding.peer = refused[0].receiver if refused else ""
     finding.topic = topic
+    if refused and refused[0].error:  # It may never have woken from a suspension.
+        _show_quiet(finding, finding.peer)
 
 
 def _show_quiet(finding: Finding, lane: str) -> None:
