@@ -34,6 +34,7 @@ class Result:
 
     plan: Plan
     seconds: float  # virtual ones
+    steps: int
     rule: str = ""  # that is broken, if any
     refusal: str = ""  # why the program cannot be simulated
     faults: dict[str, str] = field(default_factory=dict)  # the site of each, by its name
@@ -154,7 +155,7 @@ class Runner:
 
 
 def _result_of(run: Run, plan: Plan) -> Result:
-    result = Result(plan, run.scheduler.now, refusal=run.world.refusal)
+    result = Result(plan, run.scheduler.now, run.scheduler.steps, refusal=run.world.refusal)
     result.faults = {fault.name: fault.site for fault in run.faults.happened}
     result.mask = run.faults.mask
     result.remarks = run.remarks()
