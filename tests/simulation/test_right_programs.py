@@ -123,7 +123,8 @@ def test_no_server_falls_silent_when_all_others_have_been_suspended(tmp_path):
     [row] = [row for row in HABITS if row["habit"] == "a leader that wakes waits for a message"]
     with searching(specimens.plant(row, tmp_path), tmp_path / "spare") as search:
         [result] = play(search, [2367])
-    assert result.plan.mix.silence and list(result.faults.values()).count("suspension") >= 2
+    suspensions = [site for site in result.faults.values() if site.startswith("suspension")]
+    assert result.plan.mix.silence and len(suspensions) >= 2
     assert not result.rule
 
 
