@@ -2,7 +2,7 @@
 
 Each bug is searched from seed 1, on two cores. A row has the faults that shrinking has left, the
 seconds from the failing run to the screen, and whether that screen shows a line that the bug has
-changed. An argument chooses the bugs with that text in their row. All take 15 minutes.
+changed. An argument chooses the bugs with that text in their row.
 """
 
 import difflib
