@@ -27,7 +27,7 @@ class Shrinker:
     def accept(self, faults: dict[str, str]) -> None:
         """Go on from fewer faults, with which the run has still failed."""
         self._faults = faults
-        self._size = min(self._size, len(faults))
+        self._size = min(self._size, max(len(faults), 1))
 
     def _candidates(self) -> Iterator[list[str]]:
         names = list(self._faults)

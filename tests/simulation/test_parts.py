@@ -118,3 +118,11 @@ def test_shrinking_keeps_just_the_faults_that_are_needed(needed, most_tries):
             shrinker.accept({name: FAULTS[name] for name in kept})
     assert fewest == needed
     assert len(tries) <= most_tries
+
+
+def test_shrinking_goes_on_if_a_better_finding_follows_one_without_faults():
+    shrinker = Shrinker(FAULTS)
+    assert [shrinker.next_try(), shrinker.next_try()] == [[], ["fault 99"]]
+    shrinker.accept({})
+    shrinker.accept({"fault 99": "pause"})
+    assert shrinker.next_try() is None
