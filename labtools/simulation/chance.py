@@ -95,9 +95,7 @@ class Faults:
         self.seed = seed
         self.chance = Chance(seed)
         self.happened: list[Fault] = []
-        self.mask = (
-            0  # a bit for each fault that was drawn, in their order: whether it has happened
-        )
+        self.mask = 0  # a bit for each drawn fault, in their order: whether it has happened
         self.are_over = False
         self._scheduler = scheduler
         self._allowed = frozenset(allowed) if isinstance(allowed, Collection) else allowed

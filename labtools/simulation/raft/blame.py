@@ -7,7 +7,7 @@ from labtools.rules.violations import Requirement
 from labtools.simulation.causes import Causes, Distances
 from labtools.simulation.network import Rpc
 from labtools.simulation.raft.cluster import CRASH
-from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.findings import OWN_TERM, Finding
 from labtools.simulation.raft.traced import TracedRun
 from labtools.simulation.statements import FILES
 from labtools.simulation.steps import ORDER, Step, Trace, Turn, latest_first
@@ -41,7 +41,7 @@ _TOPICS = {
     Requirement.KEEP_CONFIRMED: _LOG,
     Requirement.KEEP_COMMITTED: _LOG,
     Requirement.TERM_FIRST: _LOG,
-    Requirement.SAVED_TERM: "^(cur.*)?term$",
+    Requirement.SAVED_TERM: OWN_TERM,
     Requirement.SAVED_VOTE: "voted",
     Requirement.SAVED_LOG: _LOG,
     Requirement.CONFIRM_BY_MAJORITY: "confirm|majority|quorum",

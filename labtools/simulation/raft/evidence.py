@@ -4,7 +4,7 @@ from labtools.rules.messages import agrees, stated_term
 from labtools.rules.task import APPEND, VOTE
 from labtools.rules.violations import Requirement
 from labtools.simulation.raft.calls import Call
-from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.findings import OWN_TERM, Finding
 
 
 def complete(finding: Finding, calls: list[Call]) -> None:
@@ -71,5 +71,5 @@ def _add_source_of_term(finding: Finding, request: Call, calls: list[Call]) -> b
             sources[call] = when
     if sources:
         finding.calls.append(min(sources, key=sources.__getitem__))
-        finding.topic = "^(cur.*)?term$"
+        finding.topic = OWN_TERM
     return bool(sources)

@@ -18,6 +18,7 @@ from labtools.simulation.scheduler import Activity, running_or_none
 from labtools.simulation.steps import title_of
 
 CHECK_FIRST = "If the lab is not finished, go on with `labs check` first."
+OWN_TERM = "^(cur.*)?term$"  # as a topic: the variable with a server's term
 _CALL_FAILURES = grpc.RpcError, grpc.FutureTimeoutError, grpc.FutureCancelledError
 _GIVING_UP = "AbortError", "CancelledError", "TimeoutError"  # by name, as modules have their own
 _FRAMES = 4  # the innermost ones of a stack trace
