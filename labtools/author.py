@@ -31,6 +31,7 @@ from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
 from labtools.grading.harness.verdicts import (
     Failed,
     NothingToJudge,
+    NotReached,
     Spoiled,
     Unobservable,
     Unsafe,
@@ -71,6 +72,7 @@ __all__ = [
     "Failed",
     "NothingToJudge",
     "Span",
+    "NotReached",
     "Spoiled",
     "Unobservable",
     "Unsafe",

@@ -98,6 +98,15 @@ class Unobservable(Exception):
     certain = True  # another try would see no more
 
 
+class NotReached(Unobservable):
+    """Raise it with a reason if the situation to test has not come about, as on a busy machine.
+
+    Such a test case has not passed. It is tried again, and is not judged if no try gets further.
+    """
+
+    certain = False
+
+
 class LeftOut(Exception):
     """Ends a row or a scenario that relies on a requirement which the task lacks."""
 
