@@ -16,6 +16,8 @@ from typing import TextIO
 
 HANG = 10.0  # real seconds after which a worker ends itself, unless its virtual clock has moved
 _NAP = 0.5  # s
+_IDLE = 0.002  # s of processor time during a nap, up to which the worker has only waited
+_BUSY_NAP = 0.05  # what any other nap counts for, since load may have slowed the worker down
 
 
 class Watchdog:
@@ -24,7 +26,7 @@ class Watchdog:
     def __init__(self, report: TextIO) -> None:
         self._report = report
         self._is_resting = True
-        self._naps = 0  # since it was fed
+        self._naps = 0.0  # since it was fed
         if sys.platform != "win32":
             faulthandler.register(signal.SIGPROF, report, chain=True)  # That ends the process.
         threading.Thread(target=self._count_naps, daemon=True).start()
@@ -62,8 +64,10 @@ class Watchdog:
 
     def _count_naps(self) -> None:
         while self._naps * _NAP < HANG:
+            computed_before = time.process_time()
             time.sleep(_NAP)
+            is_idle = time.process_time() - computed_before < _IDLE
             if not self._is_resting:
-                self._naps += 1
+                self._naps += 1 if is_idle else _BUSY_NAP
         faulthandler.dump_traceback(self._report)
         os._exit(1)

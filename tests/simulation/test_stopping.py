@@ -14,6 +14,7 @@ from labtools.catalog import ROOT, plain_folder
 from labtools.common.waiting import wait_until
 from labtools.simulation.watchdog import HANG
 from tests.simulation.planted import edited, options_in, simulate
+from tests.tools.commands import python
 
 pytestmark = pytest.mark.linux
 OBSERVE = "        if term > self.current_term:\n"
@@ -76,6 +77,25 @@ def test_a_pager_may_wait(tmp_path):
         time.sleep(HANG + 2)
         _, errors = process.communicate()
     assert (process.returncode, errors) == (0, "")
+
+
+# For three times its limit, a worker computes for a tenth of the time, as on a busy machine.
+STARVED = """
+import sys, time
+from labtools.simulation import watchdog
+watchdog.HANG = 1.5
+watchdog.Watchdog(sys.stderr).feed()
+for _ in range(45):
+    end = time.process_time() + 0.01
+    while time.process_time() < end:
+        pass
+    time.sleep(0.09)
+"""
+
+
+@pytest.mark.slow
+def test_a_worker_that_gets_little_of_a_processor_does_not_hang():
+    assert python("-c", STARVED).returncode == 0
 
 
 @pytest.mark.slow
