@@ -175,6 +175,20 @@ def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven()
 
 
 @pytest.mark.slow
+def test_a_search_of_so_many_runs_plays_just_those():
+    done = simulate("--runs", 4, "--start", 10)
+    assert done.returncode == 0 and ": 4 runs, " in done.stdout
+    assert done.stdout.endswith("simulate --runs 4 --start 14\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [[0], [5, "--seconds", 3], [5, "--seed", 1], [5, "--watch"]])
+def test_a_number_of_runs_that_cannot_apply_is_refused(options):
+    done = simulate("--runs", *options)
+    assert done.returncode == 2 and "--runs" in done.stderr
+
+
+@pytest.mark.slow
 def test_a_search_begins_at_the_given_seed(tmp_path):
     found = simulate(edited(tmp_path, 6, TWO_LOCKS), "--start", 5000, *UNTIL_FOUND)
     assert 5000 <= int(options_in(found.stdout)[1].partition(".")[0]) < 6000

@@ -26,9 +26,11 @@ screen.py       a finding in 40 rows
 runner.py       what a worker does
 search.py       many runs, on all workers
 simplifying.py  turns a failing run into one with few faults
+fixed_search.py a search of so many runs, whose result no load changes
 real_cluster.py three real servers, which must work too
 trial.py        runs those beside the search, and judges their failure
 stepping/       the page of --watch
 options.py      the command line
 cli.py          the command
+for_grader.py   the program that `labs grade --simulate` starts
 """

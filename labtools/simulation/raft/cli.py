@@ -21,6 +21,7 @@ from labtools.common.processors import cores
 from labtools.common.words import counted, plain, typed
 from labtools.launcher.lab_folder import NotRunnable
 from labtools.simulation.debugger import QUIT
+from labtools.simulation.raft import fixed_search
 from labtools.simulation.raft import trial as real_servers
 from labtools.simulation.raft.lab import USUAL_SIZE, Lab
 from labtools.simulation.raft.options import (
@@ -35,7 +36,7 @@ from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.raft.screen import WIDTH
 from labtools.simulation.raft.search import CannotSimulate, Search, Tally
-from labtools.simulation.raft.simplifying import Simplified, simplify
+from labtools.simulation.raft.simplifying import GIVEN_UP, Simplified, simplify
 from labtools.simulation.raft.trial import Trial
 from labtools.simulation.stopwatch import Stopwatch
 from labtools.simulation.workers import JobFailed, WorkerEnded, Workers
@@ -47,7 +48,6 @@ _PIPE_CLOSED = 141  # and SIGPIPE
 
 def _find(search: Search, trial: Trial, args: argparse.Namespace) -> Result | None:
     stopwatch = Stopwatch()
-    tqdm.monitor_interval = 0  # Its thread would outlive the bar.
     form = "{desc} |{bar}| {n:.0f} of {total:g} s"
     title = f"Lab {search.habits.lab}"
     with tqdm(desc=title, total=args.seconds, disable=None, leave=False, bar_format=form) as bar:
@@ -58,7 +58,18 @@ def _find(search: Search, trial: Trial, args: argparse.Namespace) -> Result | No
             bar.update(min(seconds, args.seconds) - bar.n)
             return seconds < args.seconds and not trial.has_failed
 
-        return search.find(1 if args.start is None else args.start, goes_on)
+        return search.find(args.start, goes_on)
+
+
+def _find_in_runs(search: Search, args: argparse.Namespace) -> Result | None:
+    form = "{desc} |{bar}| {n} of {total} runs"
+    title = f"Lab {search.habits.lab}"
+    with tqdm(desc=title, total=args.runs, disable=None, leave=False, bar_format=form) as bar:
+
+        def show_progress() -> None:
+            bar.update(search.tally.runs - bar.n)
+
+        return fixed_search.find(search, args.start, args.runs, show_progress)
 
 
 def _status(text: str) -> tqdm:
@@ -69,11 +80,17 @@ def _status(text: str) -> tqdm:
 def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
     found = None
     try:
-        with Trial(search.lab, search.habits, spare, min(_TRIAL_DELAY, args.seconds / 2)) as trial:
-            if not (found := _find(search, trial, args)):
-                return _conclude(search, trial, args)
+        if args.runs:
+            if not (found := _find_in_runs(search, args)):
+                _print_no_finding(search, args)
+                return 0
+        else:
+            delay = min(_TRIAL_DELAY, args.seconds / 2)
+            with Trial(search.lab, search.habits, spare, delay) as trial:
+                if not (found := _find(search, trial, args)):
+                    return _conclude(search, trial, args)
         with _status("Found a bug. Taking away the faults that it does not need..."):
-            simple = simplify(search, found)
+            simple = fixed_search.shrink(search, found) if args.runs else simplify(search, found)
     except KeyboardInterrupt:
         print(f"Stopped after {_tried(search.tally)}.")
         if found:
@@ -81,11 +98,7 @@ def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
         else:
             print(f"To go on: {command_to_go_on(search.tally.next_seed, args)}")
         return _INTERRUPTED
-    shown = search.show(simple.plan, is_verbose=args.verbose)
-    if not shown.rule:
-        raise CannotSimulate(
-            "two runs of one seed differ, so it uses something that is not simulated"
-        )
+    shown = search.show_finding(simple.plan, args.verbose)
     _print_finding(shown, simple, args, f", after {counted(search.tally.runs, 'run')}")
     return 1
 
@@ -97,19 +110,26 @@ def _conclude(search: Search, trial: Trial, args: argparse.Namespace) -> int:
     if failure:
         _print_failure(failure, args)
         return 1
+    _print_no_finding(search, args, trial.remark)
+    return 0
+
+
+def _print_no_finding(search: Search, args: argparse.Namespace, on_real_servers: str = "") -> None:
     lab = search.lab
     name = search.habits.lab
     subject = f"our plain solution of lab {name}"
     if args.folder:
         subject = f"{_path_of_script(lab, args.folder)} (lab {name})"
     print(plain(f"Nothing found in {subject}: {_tried(search.tally)}."))
-    print("That proves nothing: a rarer bug needs more runs. --seconds makes the search longer.")
-    for remark in filter(None, [lab.why_only(name), trial.remark, *sorted(search.tally.remarks)]):
+    option = "--runs" if args.runs else "--seconds"
+    print(f"That proves nothing: a rarer bug needs more runs. {option} makes the search longer.")
+    for remark in filter(
+        None, [lab.why_only(name), on_real_servers, *sorted(search.tally.remarks)]
+    ):
         print(textwrap.fill(f"Remark: {remark}", WIDTH))
     if not args.folder:
         print(f"To search your own lab, name its folder: {typed(['simulate', 'lab6'])}")
     print(f"To go on with new seeds: {command_to_go_on(search.tally.next_seed, args)}")
-    return 0
 
 
 def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Simplified:
@@ -194,9 +214,7 @@ def _print_finding(
         print()
     print(f"FAIL  {result.rule}{after}"[:WIDTH], "", *result.rows, "", sep="\n")
     if simple.has_given_up:
-        print(
-            "Shrinking has given up: some of this run's faults may have nothing to do with the bug."
-        )
+        print(GIVEN_UP)
     print("The same run again, also with a breakpoint(), --verbose, or --watch to step through it:")
     print(command_to_repeat(result.plan, args, result.mask), flush=True)
 
@@ -221,7 +239,8 @@ def _simulate(args: argparse.Namespace, spare: Path) -> int:
     lab = prepare(args.folder or plain_folder(args.lab or 6), spare, args.lab)
     if args.folder and lab.home != args.folder.resolve():
         print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
-    count = max(1, round(cores())) if args.seed is None and not args.watch else 1
+    is_timed_search = args.seed is None and not (args.watch or args.runs)
+    count = max(1, round(cores())) if is_timed_search else 1
     with Workers(count, spare, partial(_worker_class(args), lab)) as workers:
         search = Search(workers, lab)
         if args.watch:
@@ -231,6 +250,7 @@ def _simulate(args: argparse.Namespace, spare: Path) -> int:
 
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
+    tqdm.monitor_interval = 0  # Its thread would outlive the bars.
     system.on_stop(signal.default_int_handler)  # Each stop signal must end the workers.
     try:
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as spare:

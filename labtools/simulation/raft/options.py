@@ -34,6 +34,12 @@ def _first_seed(text: str) -> int:
     return int(text)
 
 
+def _runs(text: str) -> int:
+    if not re.fullmatch(r"0*[1-9][0-9]*", text):
+        raise argparse.ArgumentTypeError(f"expected a whole number from 1 on, not {text!r}")
+    return int(text)
+
+
 def _fault_names(text: str) -> list[str] | int:
     if re.fullmatch(rf"{_MASK}([\w-]{{4}})+", text, re.ASCII):
         return int.from_bytes(base64.urlsafe_b64decode(text.removeprefix(_MASK)), "little")
@@ -68,7 +74,17 @@ def _parser() -> Parser:
         choices=("6", "6b", "6c"),
         help="which lab it is (default: what its .proto file and its first run show)",
     )
-    add("--seconds", type=float, default=SECONDS, help="how long to search (default: %(default)s)")
+    add_length = parser.add_mutually_exclusive_group().add_argument
+    add_length(
+        "--seconds", type=float, default=SECONDS, help="how long to search (default: %(default)s)"
+    )
+    add_length(
+        "--runs",
+        type=_runs,
+        metavar="N",
+        help="search N runs instead, on one core and without real servers, so that load does not"
+        " change the result",
+    )
     add("--start", type=_first_seed, metavar="SEED", help="begin the search there (default: 1)")
     add("--seed", type=_seed, help="play only this run; a breakpoint() stops in it")
     add(
@@ -96,6 +112,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = _parser()
     args = parser.parse_intermixed_args(argv)
     _check(parser, args)
+    if args.start is None:
+        args.start = 1
     args.shrinks = args.faults is None
     if args.faults == [_ALL_FAULTS]:
         args.faults = None
@@ -118,8 +136,9 @@ def _check(parser: Parser, args: argparse.Namespace) -> None:
         parser.error("--faults needs the --seed of its run")
     if args.watch and args.verbose:
         parser.error("--watch shows all calls and prints, so leave --verbose out")
-    if args.start is not None and (args.seed or args.watch):
-        parser.error("--start is for a search, so leave it out with --seed or --watch")
+    for option in "start", "runs":
+        if getattr(args, option) is not None and (args.seed or args.watch):
+            parser.error(f"--{option} is for a search, so leave it out with --seed or --watch")
     if args.n and (args.seed or not args.watch):
         parser.error("-n is for --watch without --seed; each seed has its own number of servers")
 
@@ -136,19 +155,26 @@ def _mask_as_text(mask: int) -> str:
     return _MASK + base64.urlsafe_b64encode(mask.to_bytes(size, "little")).decode()
 
 
-def command_to_repeat(plan: Plan, args: argparse.Namespace, mask: int = 0) -> str:
-    """Return the command for a plan. The mask of its run stands in for a long list of faults."""
+def faults_as_text(plan: Plan, mask: int = 0) -> str:
+    """Return --faults for a plan. The mask of its run stands in for a long list."""
     if plan.allowed is None:
-        faults = _ALL_FAULTS
-    elif isinstance(plan.allowed, int):
-        faults = _mask_as_text(plan.allowed)
-    else:
-        faults = ",".join(plan.allowed) or _NO_FAULTS
-        if mask and len(plan.allowed) > _MOST_NAMES:
-            faults = min(faults, _mask_as_text(mask), key=len)
-    return command(args, "--seed", str(plan.seed), "--faults", faults)
+        return _ALL_FAULTS
+    if isinstance(plan.allowed, int):
+        return _mask_as_text(plan.allowed)
+    names = ",".join(plan.allowed) or _NO_FAULTS
+    if mask and len(plan.allowed) > _MOST_NAMES:
+        return min(names, _mask_as_text(mask), key=len)
+    return names
+
+
+def command_to_repeat(plan: Plan, args: argparse.Namespace, mask: int = 0) -> str:
+    return command(args, "--seed", str(plan.seed), "--faults", faults_as_text(plan, mask))
 
 
 def command_to_go_on(next_seed: int, args: argparse.Namespace) -> str:
-    seconds = [] if args.seconds == SECONDS else ["--seconds", f"{args.seconds:g}"]
-    return command(args, *seconds, "--start", str(next_seed))
+    length = []
+    if args.runs:
+        length = ["--runs", str(args.runs)]
+    elif args.seconds != SECONDS:
+        length = ["--seconds", f"{args.seconds:g}"]
+    return command(args, *length, "--start", str(next_seed))

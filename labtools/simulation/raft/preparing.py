@@ -12,6 +12,7 @@ from labtools.common.named_options import named_form, options_in
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import Findings
 from labtools.grading.harness.cluster import Cluster
+from labtools.grading.harness.output import LIBRARY_LOG
 from labtools.grading.runner import stray_imports
 from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher import lab_folder
@@ -35,7 +36,9 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
     needed = [VOTE, APPEND, "SetVal"] if name == "6b" else [VOTE, APPEND]
     lacking = [rpc for rpc in needed if rpc not in task.names.values()]
     if lacking:
-        said = scene.services.complaint.replace(str(scene.folder), str(found.folder)).strip()
+        lines = scene.services.complaint.strip().splitlines()
+        errors = [line for line in lines if not LIBRARY_LOG.match(line)]
+        said = "\n".join(errors).replace(str(scene.folder), str(found.folder))
         if said:
             raise lab_folder.NotRunnable(f"protoc cannot compile the .proto file:\n{said}")
         raise lab_folder.NotRunnable(f"{folder} has no .proto file with the RPC {lacking[0]}")

@@ -49,6 +49,7 @@ class _Job:
 class Search:
     def __init__(self, workers: Workers, lab: Lab) -> None:
         self.tally = Tally()
+        self.steps = 0  # in all runs of `play_all`, as a measure of work that no machine changes
         self._workers = workers
         self.lab = lab
         try:
@@ -107,6 +108,7 @@ class Search:
                 results = self._workers.take(_UPDATE)
             if not results:
                 on_wait()
+            self.steps += sum(result.steps for result in results)
             yield from map(_checked, results)
 
     def play(self, plan: Plan) -> Result:
@@ -114,6 +116,15 @@ class Search:
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         return self._do(_Job("show", plan, (is_repeat, is_verbose)))
+
+    def show_finding(self, plan: Plan, is_verbose: bool = False) -> Result:
+        """Show a run that has failed before."""
+        shown = self.show(plan, is_verbose=is_verbose)
+        if not shown.rule:
+            raise CannotSimulate(
+                "two runs of one seed differ, so it uses something that is not simulated"
+            )
+        return shown
 
     def _do(self, job: _Job) -> Result:
         with self._explaining_ends():

@@ -6,6 +6,7 @@ of the seed with only those sites often meet the bug sooner, and are shrunk in t
 """
 
 import itertools
+from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -18,6 +19,7 @@ from labtools.simulation.raft.search import Search
 from labtools.simulation.shrinking import Shrinker
 from labtools.simulation.stopwatch import Stopwatch
 
+GIVEN_UP = "Shrinking has given up: some of this run's faults may have nothing to do with the bug."
 SECONDS = 8.0  # at most; the screen takes up to 2 s more
 _FOR_A_HANG = 0.6  # the share of that time for a hang, whose long run is slow to show
 _VARYING = 0.75  # the share of that time after which no further variant is begun
@@ -40,17 +42,22 @@ class Simplified(NamedTuple):
 
 
 def simplify(
-    search: Search, found: Result, keeps_seed: bool = False, seconds: float = SECONDS
+    search: Search,
+    found: Result,
+    keeps_seed: bool = False,
+    seconds: float = SECONDS,
+    clock: Callable[[], float] | None = None,
 ) -> Simplified:
     """Return a simple plan that fails.
 
     Args:
         keeps_seed: only take faults away, and keep the rule. Otherwise any finding will do, since
             a program with several bugs often shows another one first.
+        clock: returns how many of the seconds are used up (default: real time).
     """
     if found.is_hang:
         seconds *= _FOR_A_HANG
-    simplifier = _Simplifier(search, found, keeps_seed, seconds)
+    simplifier = _Simplifier(search, found, keeps_seed, seconds, clock or Stopwatch().read)
     hasty = replace(found.plan, is_hasty=found.is_hang)
     best = _Candidate(replace(found, plan=hasty))
     if not keeps_seed:
@@ -80,12 +87,19 @@ class _Candidate:
 
 
 class _Simplifier:
-    def __init__(self, search: Search, found: Result, keeps_seed: bool, seconds: float) -> None:
+    def __init__(
+        self,
+        search: Search,
+        found: Result,
+        keeps_seed: bool,
+        seconds: float,
+        clock: Callable[[], float],
+    ) -> None:
         self._search = search
         self._found = found
         self._keeps_seed = keeps_seed
         self._seconds = seconds
-        self._stopwatch = Stopwatch()
+        self._clock = clock
         self._numbers = itertools.count(1)  # of variants
 
     def finish(self, best: _Candidate) -> Simplified:
@@ -155,7 +169,7 @@ class _Simplifier:
         return result.rule == self._found.rule if self._keeps_seed else bool(result.rule)
 
     def _has_time(self, share: float = 1.0) -> bool:
-        return self._stopwatch.read() < share * self._seconds
+        return self._clock() < share * self._seconds
 
 
 def _sites_for(variant: Seed, model: Result) -> set[str]:
