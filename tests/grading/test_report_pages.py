@@ -2,6 +2,7 @@
 
 import pytest
 
+from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 from tests.grading.failures import logs, routing_loop
 from tests.grading.samples import a_class, lab, result, write_reports
@@ -61,6 +62,21 @@ def test_arrows_join_their_lanes_and_a_fold_opens(browser, tmp_path, width):
     assert not element(browser, ".more .fold .message").is_displayed()
     element(browser, ".more .fold summary").click()
     assert element(browser, ".more .fold .message").is_displayed()
+
+
+def test_the_simulation_s_column_sorts_and_its_screen_does_not_widen_a_phone(browser, tmp_path):
+    graded = a_class()
+    graded["ann"][0].simulation = Simulation(3, "No deadlock", "wide " * 20, seed="3", faults="all")
+    graded["bob"][0].simulation = Simulation(200)
+    write_reports(tmp_path, graded)
+    look(browser, 1400)
+    browser.get((tmp_path / "index.html").as_uri())
+    element(browser, "th.text").click()
+    column = texts(browser, ".row td.text")
+    assert column.index("nothing in 200 runs") < column.index("No deadlock")
+    look(browser, 390)
+    browser.get((tmp_path / "ann/report.html").as_uri())
+    assert element(browser, ".simulation .screen").is_displayed() and fits_the_window(browser)
 
 
 def test_many_lanes_and_long_lines_do_not_widen_the_page(browser, tmp_path):

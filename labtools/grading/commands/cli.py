@@ -20,6 +20,7 @@ from labtools.common import system
 from labtools.common.words import typed
 from labtools.grading.commands import lab_folders
 from labtools.grading.common.editions import parse_edition
+from labtools.grading.common.simulations import RUNS, SIMULATED_LABS
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.reports.console import wrap
@@ -59,6 +60,25 @@ def add_task_edition(parser: argparse.ArgumentParser) -> None:
 def task_edition(args: argparse.Namespace) -> str:
     """Return --task-edition, or "": an older program that builds `args` by itself lacks it."""
     return getattr(args, "task_edition", None) or ""
+
+
+def add_simulate(parser: argparse.ArgumentParser, where: str = "") -> None:
+    parser.add_argument(
+        "--simulate",
+        action="store_true",
+        help=f"also search labs 6, 6b and 6c for bugs of timing{where}, as `labs simulate --runs"
+        f" {RUNS}` does; this changes no mark",
+    )
+
+
+def labs_to_simulate(args: argparse.Namespace, labs: list[LabId]) -> list[LabId]:
+    """Return those of the labs that --simulate asks for, and warn if it asks in vain."""
+    if not getattr(args, "simulate", False):  # See `task_edition`.
+        return []
+    simulated: list[LabId] = [lab for lab in labs if lab in SIMULATED_LABS]
+    if not simulated:
+        _print_to_stderr("--simulate has no effect: it is only for labs 6, 6b and 6c")
+    return simulated
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

@@ -23,7 +23,7 @@ from distributed import Client, Future, Security
 
 from labtools.grading.commands.cli import LATE, installed
 from labtools.grading.common.results import LabResult
-from labtools.grading.engine.grade import Grader, unjudged
+from labtools.grading.engine.grade import Grader, Method, unjudged
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
@@ -36,7 +36,10 @@ _starting = threading.Lock()
 
 
 def over_a_cluster(
-    work: dict[str, tuple[Path, Options]], scheduler: str, seconds: float | None
+    work: dict[str, tuple[Path, Options]],
+    scheduler: str,
+    seconds: float | None,
+    method: Method = Grader.grade,
 ) -> Iterator[tuple[str, list[LabResult]]]:
     """Grade submissions on the cluster's workers; yield the results as they come."""
     deadline = time.monotonic() + (seconds or math.inf)
@@ -46,7 +49,8 @@ def over_a_cluster(
         for name, (path, options) in work.items():
             try:
                 # As one opaque call, and with a key that no other run has.
-                call = functools.partial(task, pack(path), options, edition(), _own_labs(options))
+                arguments = pack(path), options, edition(), _own_labs(options), method
+                call = functools.partial(task, *arguments)
                 tasks[client.submit(call, retries=RETRIES, key=f"grade-{uuid.uuid4()}")] = name
             except OSError as error:
                 yield name, unjudged(options, f"the submission cannot be read: {error}")
@@ -124,7 +128,11 @@ def _machine() -> Machine:
 
 
 def task(
-    packed: tuple[str, bytes], options: Options, wanted: str, own_labs: Sequence[_Bundle] = ()
+    packed: tuple[str, bytes],
+    options: Options,
+    wanted: str,
+    own_labs: Sequence[_Bundle] = (),
+    method: Method = Grader.grade,
 ) -> tuple[list[LabResult], str]:
     """Grade a submission on a worker; return its results, and what the worker's sandbox lacks."""
     worker = f"the worker on {socket.gethostname()}"
@@ -137,7 +145,7 @@ def task(
     with tempfile.TemporaryDirectory(prefix="task-") as folder:
         archive = Path(folder, packed[0])
         archive.write_bytes(packed[1])
-        results = Grader(machine, options).grade(archive)
+        results = method(Grader(machine, options), archive)
     if warning := machine.warning and f"{worker}: {machine.warning}":
         results[0].notes.append(warning)
     return results, warning

@@ -6,10 +6,12 @@ judged and every mark is in the gradebook, and 2 otherwise.
 
 import argparse
 import contextlib
+import copy
 import functools
 import importlib.util
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
@@ -23,9 +25,10 @@ from labtools.grading import reports, submissions
 from labtools.grading.commands import check_lab, cli, regrading
 from labtools.grading.commands.cli import parse_path
 from labtools.grading.common.results import LabResult
-from labtools.grading.engine.grade import Grader
+from labtools.grading.engine.grade import Grader, Method, simulation_in
 from labtools.grading.engine.options import Options
 from labtools.grading.loader.known import parse_labs
+from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster, Unusable
@@ -65,7 +68,10 @@ def plan(
 
 
 def grade_all(
-    work: Work, args: argparse.Namespace, warn: Callable[[str], object] = str
+    work: Work,
+    args: argparse.Namespace,
+    warn: Callable[[str], object] = str,
+    method: Method = Grader.grade,
 ) -> Generator[Graded, None, None]:
     """Yield the results of each submission as they come; `warn` hears what the sandbox lacks."""
     if not work:
@@ -73,14 +79,14 @@ def grade_all(
     if args.scheduler:
         from labtools.grading.commands.dask_workers import over_a_cluster  # only this needs Dask
 
-        yield from over_a_cluster(work, args.scheduler, args.deadline)
+        yield from over_a_cluster(work, args.scheduler, args.deadline, method)
         return
     with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
         warn(machine.warning)
 
         def grade(name: str) -> Graded:
             path, options = work[name]
-            return name, Grader(machine, replace(options, site=site)).grade(path)
+            return name, method(Grader(machine, replace(options, site=site)), path)
 
         widest = max(len(options.labs) for _, options in work.values())
         # Enough submissions are open that their tests fill the budget.
@@ -93,17 +99,24 @@ def grade_all(
 
 
 def show_progress(sheets: Iterable[Sheet], total: int) -> None:
-    """Print each submission's points; on a terminal, above a bar with the time left."""
+    """Print each submission's points."""
+
+    def line(sheet: Sheet) -> str:
+        mark = f"has {reports.number(sheet.score)} points" if sheet.judged else "is not judged"
+        return f"{sheet.submission.name} {mark}"
+
     say(f"{reports.submissions(total)} to grade")
+    _count_off(map(line, sheets), total)
+
+
+def _count_off(lines: Iterable[str], total: int) -> None:
+    """Print each line with its number; on a terminal, above a bar with the time left."""
     form = "{n} of {total} |{bar}| {remaining} left"
     tqdm.monitor_interval = 0  # its thread would outlive the bar
     with tqdm(total=total, disable=None, leave=False, smoothing=0, bar_format=form) as bar:
-        for done, sheet in enumerate(sheets, 1):
-            mark = f"has {reports.number(sheet.score)} points" if sheet.judged else "is not judged"
+        for done, line in enumerate(lines, 1):
             bar.update()
-            bar.write(
-                reports.plain(f"{done} of {total}: {sheet.submission.name} {mark}"), sys.stderr
-            )
+            bar.write(reports.plain(f"{done} of {total}: {line}"), sys.stderr)
 
 
 def grade_class(args: argparse.Namespace, scratch: Path) -> int:
@@ -129,7 +142,13 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
             place, count = migration.keep_older(args.out, kept), reports.submissions(len(kept))
             say(f"an older grader's results of {count} are kept in {place}")
         term.save()
-        _grade_outdated(args, term, hand_ins, options)
+        by_name = {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
+        planned = _plan_hand_ins(args, by_name, options)
+        begun = time.monotonic()
+        _grade_outdated(args, term, by_name, planned)
+        # A search keeps a processor busy, which must not delay a check. So they come last.
+        if labs := cli.labs_to_simulate(args, run.labs):
+            _simulate_outdated(_with_time_left(args, begun), term, by_name, planned, labs)
         run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
         most = most_by_lab(term.graded())
         for account in term:
@@ -148,16 +167,19 @@ def _labs_with_tests(args: argparse.Namespace, options: Options) -> list[LabId]:
     return [lab for lab in options.labs if lab not in without]
 
 
-def _grade_outdated(
-    args: argparse.Namespace, term: Term, hand_ins: list[HandIn], options: Options
-) -> None:
-    """Grade the works in SUBS that have no result by today's rubric, grader and overrides."""
-    by_name = {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
+def _plan_hand_ins(args: argparse.Namespace, by_name: dict[str, HandIn], options: Options) -> Work:
     roster = Roster({name: hand_in.submission for name, hand_in in by_name.items()})
     decided = {(name, w.lab): w.override for name in by_name for _, w in by_name[name].works}
     mapped = {(name, lab): to for name in by_name for lab, to in by_name[name].mapped.items()}
+    return plan(args, roster, Overrides(None, decided), options, mapped)
+
+
+def _grade_outdated(
+    args: argparse.Namespace, term: Term, by_name: dict[str, HandIn], planned: Work
+) -> None:
+    """Grade the works in SUBS that have no result by today's rubric, grader and overrides."""
     work: Work = {}
-    for name, (path, own) in plan(args, roster, Overrides(None, decided), options, mapped).items():
+    for name, (path, own) in planned.items():
         if labs := by_name[name].outdated(term, own, args.packages, args.new_marks):
             work[name] = path, replace(own, labs=labs)
     if before := len(by_name) - len(work):
@@ -180,6 +202,43 @@ def _grade_outdated(
         show_progress((record(*outcome) for outcome in outcomes), len(work))
 
 
+def _with_time_left(args: argparse.Namespace, begun: float) -> argparse.Namespace:
+    """Return the arguments with what is left of --deadline. That is never 0, which means none."""
+    later = copy.copy(args)
+    if args.deadline:
+        later.deadline = max(begun + args.deadline - time.monotonic(), sys.float_info.min)
+    return later
+
+
+def _simulate_outdated(
+    args: argparse.Namespace,
+    term: Term,
+    by_name: dict[str, HandIn],
+    planned: Work,
+    labs: list[LabId],
+) -> None:
+    """Search these labs of the works in SUBS, unless today's simulation has searched them."""
+    work: Work = {}
+    for name, (path, own) in planned.items():
+        due = [lab for lab in labs if by_name[name].needs_search(term, lab, own, args.packages)]
+        if due:
+            work[name] = path, replace(own, labs=due)
+
+    def record(name: str, results: list[LabResult]) -> str:
+        _, options = work[name]
+        verdicts = []
+        for result in results:
+            simulation = simulation_in(result)
+            accounts = by_name[name].record_search(result.lab, simulation, options, args.packages)
+            term.save(*accounts)
+            verdicts.append(f"lab {label(result.lab)}: {simulations.verdict(simulation)}")
+        return f"{name}, {'; '.join(verdicts)}"
+
+    say(f"{reports.submissions(len(work))} to simulate")
+    with contextlib.closing(grade_all(work, args, method=Grader.simulate)) as outcomes:
+        _count_off((record(*outcome) for outcome in outcomes), len(work))
+
+
 def conclude(
     args: argparse.Namespace,
     roster: Roster,
@@ -195,6 +254,8 @@ def conclude(
     changes = [f"{name}: {new.describe()}" for name, new in overview.changes() if not new.listed]
     for line in (*reversed(changes), *overview.facts, *overview.notices):
         say(line)
+    for lab, summary in simulations.of_class(sheets).items():
+        say(f"the simulation of lab {label(lab)} has found {summary.describe()}")
     print(f"{reports.submissions(len(graded))}: {args.out / 'index.html'}")
     if missing := list(undecided_packages(sheets)):
         names = " ".join([*args.packages, *missing])
@@ -223,12 +284,15 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     decisions = "CSV of your points, comments and command lines (default: OUT/overrides.csv)"
     add("--overrides", type=parse_path, metavar="FILE", help=decisions)
     add("--new-marks", action="store_true", help="regrade unchanged work with today's checks")
+    cli.add_simulate(parser)
     cli.add_options(parser)
     add("--scheduler", metavar="tls://HOST:PORT", help="grade on the machines of a Dask cluster")
     add("--lab", metavar="N=PATH", help="grade no class, but run `labs check N PATH -v`")
     args = parser.parse_intermixed_args(argv)
     if not args.lab and not (args.subs and args.out):
         parser.error("expected SUBS and OUT, or --lab N=PATH")
+    if args.lab and args.simulate:
+        parser.error("--simulate is for a class; for one folder, run `labs simulate PATH`")
     if args.out and args.out.resolve() == args.subs.resolve():
         parser.error("OUT must be another folder than SUBS")
     if args.roster and args.out and args.roster.resolve() == (args.out / "gradebook.csv").resolve():

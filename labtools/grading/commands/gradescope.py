@@ -11,13 +11,14 @@ import argparse
 import json
 import sys
 import threading
+from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import REQUIRED, LabId
 from labtools.grading import reports
 from labtools.grading.commands import cli
 from labtools.grading.common.results import LabResult
-from labtools.grading.engine.grade import Grader, unjudged
+from labtools.grading.engine.grade import Grader, simulation_in, unjudged
 from labtools.grading.engine.listener import Listener
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.runner import budget
@@ -57,8 +58,17 @@ def grade(args: argparse.Namespace) -> int:
         with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
             options.site = site
             grader = Grader(machine, options, results)
-            for lab in grader.grade(args.root / "submission", is_only_one=True):
+            submission = args.root / "submission"
+            graded = grader.grade(submission, is_only_one=True)
+            for lab in graded:
                 results.changed(lab)
+            # The marks are in the file now, so a search cannot take time from a check.
+            simulated = cli.labs_to_simulate(args, options.labs)
+            for lab in graded:
+                if lab.lab in simulated and lab.has_run:
+                    searcher = Grader(machine, replace(options, labs=[lab.lab]))
+                    [searched] = searcher.simulate(submission)
+                    results.changed(replace(lab, simulation=simulation_in(searched)))
     except Unusable as error:
         results.explain(f"The autograder is not set up right. Please tell your teacher: {error}")
         raise
@@ -73,6 +83,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser.add_argument(
         "--root", type=Path, default=Path("/autograder"), help="it has submission/ and results/"
     )
+    cli.add_simulate(parser)
     cli.add_options(parser)
     parser.set_defaults(deadline=DEADLINE, jobs=min(JOBS, budget.jobs_in_memory()))
     return parser.parse_args(argv)

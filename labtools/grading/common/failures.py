@@ -56,6 +56,8 @@ class Failure:
     fault: str = ""  # see Failed
     faults: list[str] = field(default_factory=list)
     has_held: bool = False  # see Failed
+    # Another run of the same test case has not shown it, as is usual for a race.
+    is_intermittent: bool = False
 
     def with_gaps(self, output: str) -> "Failure":
         """Return it with the gaps that a program's output names, and with a kind."""
@@ -65,6 +67,8 @@ class Failure:
     @classmethod
     def from_json(cls, fields: dict[str, Any]) -> "Failure":
         failure = cls(**fields)
+        if "is_intermittent" not in fields:  # It was stored in format 7.
+            failure.is_intermittent = failure.untraced == "not repeated"
         code = [Excerpt(**excerpt) for excerpt in fields["code"]]
         return replace(failure, code=code)
 

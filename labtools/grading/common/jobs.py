@@ -9,11 +9,13 @@ from labtools.catalog import LabId
 from labtools.grading.common.editions import Task
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.results import LOST
+from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 
 GATE = "gate"
 BUILD = "the build"  # in place of a check, before the gate; no function can have this name
 WALK = "the walk"  # in place of a check: see Lab.walk
+SIMULATION = "the simulation"  # in place of a check: see runner/simulating.py
 TEST_TIME = 240.0  # s for a try
 EARLY = b"+"  # begins a line with a failure, or the outcome of one check, while the job goes on
 PROBE = ""  # in place of a check: only see whether Python starts in the sandbox
@@ -63,6 +65,7 @@ class Job:
     is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
     # Of a traced run: the `outline` of `expected` in the failure that it is to reproduce.
     sought: str = field(default="", kw_only=True)
+    runs: int = field(default=0, kw_only=True)  # of the SIMULATION
 
 
 @dataclass
@@ -101,6 +104,7 @@ class Outcome:
     left_out_for: list[str] = field(default_factory=list, kw_only=True)
     servers: int = 0  # its programs without clients; one that replaces another does not count
     lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
+    simulation: Simulation | None = None  # the result of the job SIMULATION
 
     def __post_init__(self) -> None:
         if self.status in LOST and not self.failure.kind:  # It does not come from a judge.
@@ -134,6 +138,7 @@ def _outcome(fields: dict[str, Any]) -> Outcome:
         "violations": _outcomes_by_check(fields["violations"]),
         "others": list(map(_outcome, fields["others"])),
         "batch": _outcomes_by_check(fields["batch"]),
+        "simulation": fields["simulation"] and Simulation(**fields["simulation"]),
     }
     return Outcome(**fields | nested)
 

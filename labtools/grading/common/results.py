@@ -6,9 +6,10 @@ from typing import Any
 from labtools import __version__
 from labtools.catalog import LabId
 from labtools.grading.common.failures import Excerpt, Failure
+from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 
-VERSION = 7  # the format of OUT; the results of version 1 name none
+VERSION = 8  # the format of OUT; the results of version 1 name none
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
@@ -94,6 +95,13 @@ class LabResult:
     release: str = __version__  # of the grader that gave these results
     finding: Result | None = None  # of its walk, which gives and takes no points
     gate: Result | None = None  # if that has failed; `fault` tells all that it has tried
+    simulation: Simulation | None = None  # if the teacher has asked for one
+    unrepeated: list[Result] = field(default_factory=list)  # see term/violations.py
+
+    @property
+    def has_run(self) -> bool:
+        """Whether the lab was found, and the grader has tried to start its programs."""
+        return self.seed is not None or not self.fault  # Format 1 has no seed.
 
     @property
     def score(self) -> float:
@@ -110,14 +118,20 @@ class LabResult:
         return _rounded(sum(result.score for result in self.results))
 
     @property
-    def capped_by(self) -> Result | None:
-        """The violation with the lowest cap; none for which the teacher has given points."""
+    def violations(self) -> list[Result]:
+        """The results that cap it; none for which the teacher has given points."""
         unsafe = [result for result in self.results if result.status == "unsafe"]
-        capping = [result for result in unsafe if not result.score and result.test.cap is not None]
+        return [result for result in unsafe if not result.score and result.test.cap is not None]
+
+    @property
+    def capped_by(self) -> Result | None:
+        """The violation with the lowest cap."""
         # With equal caps, prefer the one without `tried`: it names its own steps, and the other
         # is a late effect.
         return min(
-            capping, key=lambda result: (result.test.cap or 0, bool(result.tried)), default=None
+            self.violations,
+            key=lambda result: (result.test.cap or 0, bool(result.tried)),
+            default=None,
         )
 
     @property
@@ -149,6 +163,8 @@ def from_json(data: dict[str, Any]) -> list[LabResult]:
         lab.results = list(map(_result, stored["results"]))
         lab.finding = _result(stored["finding"]) if lab.finding else None
         lab.gate = _result(stored["gate"]) if lab.gate else None
+        lab.simulation = Simulation(**stored["simulation"]) if lab.simulation else None
+        lab.unrepeated = list(map(_result, stored.get("unrepeated", [])))
     return labs
 
 

@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from labtools.catalog import HAS_SOLUTIONS, LabId, label, parse_lab
 from labtools.grading import submissions
-from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
+from labtools.grading.common.jobs import BUILD, GATE, SIMULATION, WALK, Findings, Job, Outcome
 from labtools.grading.common.results import (
     BUSY,
     LOST,
@@ -25,6 +25,7 @@ from labtools.grading.common.results import (
     Result,
     Test,
 )
+from labtools.grading.common.simulations import RUNS, Simulation
 from labtools.grading.engine import second_run
 from labtools.grading.engine.listener import Listener
 from labtools.grading.engine.options import GATE_TITLE, Options, gate_of
@@ -39,6 +40,7 @@ from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
+_SIMULATION_TIME = 1800.0  # s; a last resort, as runner/simulating.py limits its processor time
 T = TypeVar("T")
 R = TypeVar("R")
 _Conclude = Callable[[Test, Job, Outcome], None]  # takes the job that has decided the check
@@ -53,9 +55,9 @@ class Grader:
         self.listener = listener or Listener()
         # By lab and check: the job of the scenario that has decided it, and the outcome.
         self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
-        owner = str(id(self))
-        self._second_runs = second_run.SecondRuns(machine, owner)
-        self._retries = Retries(machine, owner, options, self._second_runs, self.listener)
+        self._owner = str(id(self))
+        self._second_runs = second_run.SecondRuns(machine, self._owner)
+        self._retries = Retries(machine, self._owner, options, self._second_runs, self.listener)
 
     def grade(self, path: Path, is_only_one: bool = False) -> list[LabResult]:
         """Return a result for each lab; a submission that cannot be read is unjudged.
@@ -83,10 +85,38 @@ class Grader:
             lab.notes += unpacked.notes
         return labs
 
+    def simulate(self, path: Path) -> list[LabResult]:
+        """Search the labs of a submission that has been graded, and run no check.
+
+        A result has only its `simulation`, or else a `fault` that has prevented the search.
+        """
+        with tempfile.TemporaryDirectory(prefix="unpacked-") as scratch:
+            try:
+                found = self._find(submissions.unpack(path, Path(scratch)).folder.resolve())
+            except (Unusable, OSError) as error:
+                return unjudged(self.options, f"the submission cannot be read: {error}")
+            return [
+                LabResult(lab, "", simulation=self._simulation_of(found.get(lab)))
+                for lab in self.options.labs
+            ]
+
+    def _simulation_of(self, found: Found | None) -> Simulation:
+        if not found or "server" not in found.scripts:
+            return Simulation(obstacle="the lab has no server")
+        findings = Findings(time_limit=_SIMULATION_TIME)
+        job = replace(self._job(found), test=SIMULATION, runs=RUNS, findings=findings)
+        outcome = self.machine.run(job, (), False, self._owner)
+        if outcome.simulation:
+            return outcome.simulation
+        why = outcome.seen if outcome.status == "unjudged" else "the search has timed out"
+        return Simulation(obstacle=why, is_final=False)
+
     def _add_lines_to_visible(self, labs: list[LabResult], seconds: float) -> None:
         for lab in labs:
             shown = [result for result in lab.results if result.test.visibility == "visible"]
-            self.add_lines(simplest_first(shown), seconds)
+            # A cap is worth the time to see whether it comes again.
+            allowed = second_run.LONG_TIME if lab.capped_by else seconds
+            self.add_lines(simplest_first(shown), allowed)
 
     def add_lines(self, results: list[Result], seconds: float) -> None:
         """Trace the first few of these results that lack the student's own lines."""
@@ -312,6 +342,9 @@ class Grader:
                 raise
 
 
+Method = Callable[[Grader, Path], list[LabResult]]  # Grader.grade or Grader.simulate
+
+
 def _block(lab: LabResult, gate: Outcome, tests: list[Test]) -> None:
     """Give a lab the results that follow from a build or gate that has not passed."""
     lab.trace = gate.trace
@@ -377,6 +410,11 @@ def unjudged(options: Options, why: str) -> list[LabResult]:
         results = [Result(test, 0, "unjudged", seen=why) for test in options.tests(lab)]
         labs.append(LabResult(lab, why, why, results))
     return labs
+
+
+def simulation_in(searched: LabResult) -> Simulation:
+    """Return what a result of `Grader.simulate` says, also if it has a fault."""
+    return searched.simulation or Simulation(obstacle=searched.fault, is_final=False)
 
 
 def reason(gate: Outcome) -> str:

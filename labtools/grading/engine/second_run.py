@@ -1,6 +1,7 @@
 """Run a failed scenario once more, with tracing, to show the student's own lines.
 
-Tracing slows a program down. So such a run gives no mark, and changes only `Failure.code`.
+Tracing slows a program down. So such a run gives no mark. It only adds to a failure its code, and
+whether it is intermittent.
 An open TODO of the starter and the finding of a random test are not traced.
 """
 
@@ -17,7 +18,8 @@ from labtools.grading.runner.machine import Machine
 
 MOST = 3  # failures of a lab that get one
 TIME = 8.0  # s for each, as they run side by side
-LONG_TIME = 30.0  # s in its place, if no other submission waits
+LONG_TIME = 30.0  # s in its place, in a capped lab, or if no other submission waits
+_RUNS_OF_A_VIOLATION = 4  # at most, within that time, since a race shows only in some runs
 _ALIKE = 0.8  # the share of what two runs expect that must be equal; each has its own random keys
 
 
@@ -47,20 +49,27 @@ class SecondRuns:
         with self._turns[key]:
             if any(_takes_code(first, traced) for traced in self._traced[key]):
                 return
-            if first.seconds > seconds:
-                return
-            findings = replace(job.findings, time_limit=seconds)
             end = time.monotonic() + seconds
-            # With `expects_failure`, a walk ends at its first wrong step.
-            job = replace(job, is_traced=True, findings=findings, expects_failure=True)
-            job.sought = outline(first.expected)
-            whole = self._machine.run(job, (-math.inf,), False, self._owner)
-            outcome = next(iter(whole.batch.values()), whole)
-            second = outcome.violations.get(name, outcome)
-            self._traced[key].append(second)
-            has_ended = time.monotonic() < end and not self._machine.stopped
-            if not _takes_code(first, second) and has_ended:
+            for _ in range(_RUNS_OF_A_VIOLATION if first.status == "unsafe" else 1):
+                if first.seconds > seconds:
+                    return
+                second = self._run(job, first, name, seconds)
+                self._traced[key].append(second)
+                seconds = end - time.monotonic()
+                if _takes_code(first, second) or seconds <= 0 or self._machine.stopped:
+                    return
                 first.failure.untraced = "not repeated"
+                first.failure.is_intermittent |= second.status != first.status
+
+    def _run(self, job: Job, first: Outcome, name: str, seconds: float) -> Outcome:
+        """Repeat a job with tracing; return its outcome for the check with this name."""
+        findings = replace(job.findings, time_limit=seconds)
+        # With `expects_failure`, a walk ends at its first wrong step.
+        job = replace(job, is_traced=True, findings=findings, expects_failure=True)
+        job.sought = outline(first.expected)
+        whole = self._machine.run(job, (-math.inf,), False, self._owner)
+        outcome = next(iter(whole.batch.values()), whole)
+        return outcome.violations.get(name, outcome)
 
 
 def _takes_code(first: Outcome, second: Outcome) -> bool:

@@ -9,7 +9,7 @@ from typing import Any
 from labtools.catalog import LabId
 from labtools.common.words import plain
 from labtools.grading.common.results import LabResult
-from labtools.grading.reports import formats, review
+from labtools.grading.reports import formats, review, simulations
 from labtools.grading.reports.console import line, terminal
 from labtools.grading.reports.marks import Sheet, labs_of, most_by_lab
 from labtools.grading.reports.pages import render
@@ -92,6 +92,7 @@ def write_class(
         by_name={sheet.submission.name: sheet for sheet in sheets},
         packages=review.undecided_packages(sheets),
         rates=review.failure_rates(sheets),
+        searched=simulations.of_class(sheets),
         overrides_file=overrides_file.name,
     )
     write(out / "junit.xml", formats.junit(sheets))

@@ -10,7 +10,8 @@ from xml.etree import ElementTree as xml
 from labtools.catalog import label, slug
 from labtools.common.words import plain
 from labtools.grading.common.results import PASSED, LabResult, Result, as_json
-from labtools.grading.reports import words
+from labtools.grading.common.simulations import Simulation
+from labtools.grading.reports import simulations, words
 from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
 from labtools.grading.reports.packages import missing_files
 from labtools.grading.reports.words import number
@@ -27,12 +28,17 @@ def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
     `score` is the real mark. By its manual, Gradescope hides that while any test is hidden.
     """
     marks = sheet.marks.values()
+    tests: list[dict[str, Any]] = []
+    for mark in marks:
+        tests += _entries(mark)
+        if mark.lab.simulation:
+            tests.append(_simulation_entry(mark.lab, mark.lab.simulation))
     return {
         "score": sheet.score,
         "output": "\n\n".join(map(_overview, marks)),
         "output_format": "text",
         "test_output_format": "text",
-        "tests": [entry for mark in marks for entry in _entries(mark)],
+        "tests": tests,
         "visibility": "visible",
         "extra_data": {"fingerprint": fingerprint, **as_json([mark.graded for mark in marks])},
     }
@@ -111,6 +117,14 @@ def _in_all(mark: Mark, shown: LabResult) -> str:
     return plain("\n".join(filter(None, lines)))
 
 
+def _simulation_entry(lab: LabResult, simulation: Simulation) -> dict[str, Any]:
+    title = f"Lab {label(lab.lab)}: {simulations.TITLE}"
+    command = simulations.to_repeat(lab, simulation)
+    output = f"{simulations.screen(simulation)}\n\nRepeat it in the lab's folder:\n{command}"
+    is_clean = not (simulation.rule or simulation.obstacle)
+    return _entry(title, 0, 0, is_clean, plain(output))
+
+
 def _entry(
     title: str, score: float, most: float, passed: bool, output: str, visibility: str = "visible"
 ) -> dict[str, Any]:
@@ -163,6 +177,8 @@ def summary(sheets: list[Sheet]) -> Table:
         heads += ["name", "id"]
     if has_late:
         heads.append("late")
+    searched = simulations.of_class(sheets)
+    heads += [f"{slug(lab)} simulation" for lab in searched]
     yield heads
     for sheet in sheets:
         submission = sheet.submission
@@ -174,6 +190,7 @@ def summary(sheets: list[Sheet]) -> Table:
             row += [submission.title, submission.ids]
         if has_late:
             row.append(_late(sheet))
+        row += [simulations.cell(sheet, lab) for lab in searched]
         yield row
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from labtools.catalog import label
 from labtools.common.words import plain
 from labtools.grading.common.results import BUSY, LOST
-from labtools.grading.reports import own_lines, words
+from labtools.grading.reports import own_lines, simulations, words
 from labtools.grading.reports.diagram import Diagram
 from labtools.grading.reports.pictures import layout
 
@@ -47,5 +47,5 @@ def environment() -> "jinja2.Environment":
         number=words.number, label=label, plain=plain, text=markdown_text, date=_date
     )
     jinja.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout)
-    jinja.globals.update(LOST=LOST, BUSY=BUSY)
+    jinja.globals.update(simulations=simulations, LOST=LOST, BUSY=BUSY)
     return jinja

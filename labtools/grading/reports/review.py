@@ -101,7 +101,7 @@ def _reasons(mark: Mark) -> list[str]:
     files = missing_files(lab)
     modules = {module for result in lab.results for module in NO_MODULE.findall(result.seen)}
     modules -= files.keys()
-    reasons = [*_large_losses(mark, files, modules), *_doubts_about_points(mark)]
+    reasons = [*_large_losses(mark, files, modules), *_doubts_about_points(mark), *_races(lab)]
     if modules:
         reasons.append(f"a program cannot import {', '.join(sorted(modules))}")
     if NO_PROGRAM in lab.found:
@@ -160,6 +160,20 @@ def _doubts_about_points(mark: Mark) -> Iterator[str]:
     ]
     if names := _names(cheap):
         yield f"excuses more points than it costs, so it may hide other bugs: {names}"
+
+
+def _races(lab: LabResult) -> Iterator[str]:
+    """Yield the safety violations that an appeal may not show again."""
+    if words.is_cap_intermittent(lab):
+        yield (
+            "capped by a violation that shows only in some runs, so a repeat may pass; its recorded"
+            f" events are the proof: {_names(lab.violations)}"
+        )
+    if lab.unrepeated and not lab.violations:
+        yield (
+            "not charged, but an earlier run or submission violated safety, and a race may pass a"
+            f" repeat; the student's row has the evidence: {_names(lab.unrepeated)}"
+        )
 
 
 def _doubts_about_verdicts(lab: LabResult) -> Iterator[str]:

@@ -82,7 +82,20 @@ def capped(lab: LabResult, is_whole: bool = True) -> str:
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
     share = f" ({number(percent)}%)" if lab.most != 100 else ""
     limit = f"{most} points{share}" if is_whole else f"{number(percent)}% of the points"
-    return f"At most {limit}, because the checks have seen {harm} ({where})."
+    text = f"At most {limit}, because the checks have seen {harm} ({where})."
+    if is_cap_intermittent(lab):
+        return f"{text} It shows only in some runs, as a race does, so a repeat may pass."
+    if all(violation.failure.untraced == "no time" for violation in lab.violations):
+        return f"{text} If it comes from a race, a repeat may pass."
+    return text
+
+
+def is_cap_intermittent(lab: LabResult) -> bool:
+    """Tell whether a lab is capped only by violations that do not show in every run."""
+    failures = [violation.failure for violation in lab.violations]
+    # A failure gets its code from a second run that fails in the same way.
+    has_a_steady_one = any(failure.code and not failure.is_intermittent for failure in failures)
+    return any(failure.is_intermittent for failure in failures) and not has_a_steady_one
 
 
 def number(value: float) -> str:

@@ -6,6 +6,7 @@ judge       runs the check in a sandbox; stray_imports, stubs and building prepa
 leads       finds the student's code behind a failure, by stacks or lines; source parses it
 stacks      gets the stack traces of a crash or a timeout
 lines       chooses the lines of a traced run; line_log reads them
+simulating  runs the search of `labs grade --simulate` in a sandbox, in place of a check
 attached    runs a check with a server that the student has started
 crashes     explains why a program in another language has ended
 """

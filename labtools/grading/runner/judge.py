@@ -14,7 +14,7 @@ from typing import TypeVar
 from labtools.grading import sandbox
 from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
-from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Job, Outcome
+from labtools.grading.common.jobs import BUILD, GATE, PROBE, SIMULATION, WALK, Job, Outcome
 from labtools.grading.common.results import LOST, UNOBSERVED
 from labtools.grading.harness import pictures, tested
 from labtools.grading.harness.delays import Delays
@@ -32,7 +32,7 @@ from labtools.grading.harness.verdicts import (
     Unsafe,
 )
 from labtools.grading.loader import known
-from labtools.grading.runner import building, crashes, stacks, stray_imports
+from labtools.grading.runner import building, crashes, simulating, stacks, stray_imports
 from labtools.grading.runner.leads import Found, Leads, with_leads
 from labtools.grading.runner.source import breakpoints
 from labtools.grading.runner.stubs import compile_protos
@@ -68,6 +68,9 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
     try:
         if job.test == PROBE:
             return probe(SANDBOXES[job.isolation](job))
+        if job.test == SIMULATION:
+            simulation = simulating.search(SANDBOXES[job.isolation](job), job)
+            return Outcome("passed", simulation=simulation)
         lab = lab_of(job)
         launchers = lab.recipe.launchers if lab.recipe else None
         box = SANDBOXES[job.isolation](job)

@@ -8,6 +8,7 @@ from labtools import __version__
 from labtools.catalog import PACKAGE, LabId
 from labtools.grading.common.files import work_files
 from labtools.grading.common.results import Test
+from labtools.grading.common.simulations import RUNS
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import digest
@@ -44,6 +45,12 @@ def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
         GRADER: f"{edition()}/{settings}",
         OVERRIDE: hashed(choices) if any(choices) else "",
     }
+
+
+def of_search(lab: LabId, options: Options, packages: list[str]) -> str:
+    """Return a hash of what the simulation of a lab depends on, beside the submission."""
+    choices = options.mapped.get(lab), options.commands.get(lab) or None
+    return hashed(__version__, RUNS, sys.version_info[:2], sorted(packages), choices)
 
 
 def scoring(tests: list[Test]) -> str:

@@ -10,6 +10,7 @@ from labtools.catalog import OPTIONAL, REQUIRED, LabId, label
 from labtools.grading import submissions
 from labtools.grading.common.files import LITTER, encoding_of, is_library, work_files
 from labtools.grading.common.results import LabResult
+from labtools.grading.common.simulations import Simulation
 from labtools.grading.engine.grade import seed_of
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known, languages
@@ -17,7 +18,7 @@ from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.folders import MAX_SOURCE
-from labtools.grading.term import basis, starters, upgrades
+from labtools.grading.term import basis, starters, upgrades, violations
 from labtools.grading.term.comparable import source_files
 from labtools.grading.term.decisions import absent
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
@@ -108,8 +109,12 @@ class HandIn:
                 continue
             if _is_skipped(work, result):
                 result = absent(work.lab, options, "there is only a starter with open gaps")
-            new = Mark(result, work.override)
             today = basis.basis(work.lab, options, packages)
+            checks = basis.checks(work.lab, options)
+            result = violations.with_earlier(result, account, work, today, checks)
+            if result.has_run and work.basis.get(basis.OVERRIDE) == today[basis.OVERRIDE]:
+                result = replace(result, simulation=work.result.simulation)
+            new = Mark(result, work.override)
             is_worse = work.result.judged and not result.judged
             if is_worse or (account.mark(work.lab).judged and not new.judged):
                 why = next((row.seen for row in result.results if row.status == "unjudged"), "")
@@ -123,9 +128,35 @@ class HandIn:
                 work.result = result
                 work.sandbox = sandbox
                 work.basis = today
-                work.checks = basis.checks(work.lab, options)
+                work.checks = checks
         accounts = {account.name: account for account, _ in self.works}
         return list(accounts.values())
+
+    def needs_search(self, term: Term, lab: LabId, options: Options, packages: list[str]) -> bool:
+        """Tell whether it has this lab, and today's simulation has yet to search that."""
+        if self.submission.fault:
+            return False
+        today = basis.of_search(lab, options, packages)
+        for account, work in self.works:
+            if work.lab == lab and work.result.has_run:
+                searched = work.result.simulation
+                is_current = searched and searched.is_final and searched.basis == today
+                if not is_current or account.name in term.to_regrade:
+                    return True
+        return False
+
+    def record_search(
+        self, lab: LabId, simulation: Simulation, options: Options, packages: list[str]
+    ) -> list[Account]:
+        """Give a lab the result of its search; return the accounts that have this lab."""
+        simulation = replace(simulation, basis=basis.of_search(lab, options, packages))
+        works = {account: work for account, work in self.works if work.lab == lab}
+        for work in works.values():
+            earlier = work.result.simulation
+            # A search that was broken off erases no result.
+            if simulation.is_final or not (earlier and earlier.is_final):
+                work.result = replace(work.result, simulation=simulation)
+        return list(works)
 
 
 def _is_skipped(work: Work, result: LabResult) -> bool:

@@ -29,7 +29,13 @@ def shape(kind):
 print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
 """
 # An older grader takes an unknown field for damage. So raise results.VERSION, and add a row here.
-DIGESTS = {4: "b939e73f4e98", 5: "ade603c4be64", 6: "77d9cf3604b2", 7: "570fa8473719"}
+DIGESTS = {
+    4: "b939e73f4e98",
+    5: "ade603c4be64",
+    6: "77d9cf3604b2",
+    7: "570fa8473719",
+    8: "77ef9dc53abb",
+}
 
 
 def stored_by(tree):

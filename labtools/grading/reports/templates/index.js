@@ -13,6 +13,7 @@ heads.forEach((head, column) => head.addEventListener("click", () => {
   heads.forEach((other) => other.removeAttribute("aria-sort"));
   head.setAttribute("aria-sort", sign > 0 ? "ascending" : "descending");
   const value = (row) => row.cells[column].dataset.value;
-  rows.sort((a, b) => sign * (column ? value(a) - value(b) : value(a).localeCompare(value(b))));
+  const isText = column === 0 || head.classList.contains("text");
+  rows.sort((a, b) => sign * (isText ? value(a).localeCompare(value(b)) : value(a) - value(b)));
   document.querySelector("#marks tbody").append(...rows.flatMap((row) => [row, reportOf.get(row)]));
 }));

@@ -1,0 +1,94 @@
+"""The results of `labs grade --simulate` in words, for one student and for the class."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+
+from labtools.catalog import LabId, label
+from labtools.common.words import counted
+from labtools.grading.common.results import LabResult
+from labtools.grading.common.simulations import Simulation
+from labtools.grading.reports.marks import Sheet, labs_of
+from labtools.grading.reports.words import shorten
+
+TITLE = "Simulation (costs no points)"
+
+
+@dataclass
+class ClassSummary:
+    """What the searches of one lab have found in the class."""
+
+    simulated: int = 0  # submissions
+    not_simulated: int = 0
+    broken: Counter[str] = field(default_factory=Counter)  # the submissions, by rule
+
+    def add(self, simulation: Simulation) -> None:
+        if simulation.obstacle:
+            self.not_simulated += 1
+            return
+        self.simulated += 1
+        if simulation.rule:
+            # What follows a colon, such as the place of an exception, is each program's own.
+            rule, _, _ = simulation.rule.partition(":")
+            self.broken[rule] += 1
+
+    def describe(self) -> str:
+        text = f"a bug in {self.broken.total()} of {counted(self.simulated, 'submission')}"
+        return f"{text}; {self.not_simulated} more not simulated" if self.not_simulated else text
+
+
+def of_class(sheets: list[Sheet]) -> dict[LabId, ClassSummary]:
+    """Return a summary of each lab in which some submission was searched."""
+    summaries: dict[LabId, ClassSummary] = {}
+    for lab in labs_of(sheets):
+        for sheet in sheets:
+            if simulation := of_student(sheet, lab):
+                summaries.setdefault(lab, ClassSummary()).add(simulation)
+    return summaries
+
+
+def of_student(sheet: Sheet, lab: LabId) -> Simulation | None:
+    mark = sheet.marks.get(lab)
+    return mark.lab.simulation if mark else None
+
+
+def cell(sheet: Sheet, lab: LabId) -> str:
+    """Return what the teacher's column says of a student; nothing if there is no such lab."""
+    if simulation := of_student(sheet, lab):
+        return verdict(simulation)
+    if lab in sheet.marks and sheet.marks[lab].lab.has_run:
+        return "not simulated: graded without --simulate"
+    return ""
+
+
+def verdict(simulation: Simulation) -> str:
+    """Return a result in one line."""
+    if simulation.obstacle:
+        return shorten(f"not simulated: {' '.join(simulation.obstacle.split())}")
+    return shorten(simulation.rule) or f"nothing in {counted(simulation.runs, 'run')}"
+
+
+def tone(simulation: Simulation | None) -> str:
+    """Return the class that colours a result on a page."""
+    if not simulation or simulation.obstacle:
+        return "odd"
+    return "bad" if simulation.rule else "good"
+
+
+def screen(simulation: Simulation) -> str:
+    """Return a result in full, much as `labs simulate` prints it."""
+    runs = counted(simulation.runs, "run")
+    if simulation.obstacle:
+        text = f"This program was not simulated: {simulation.obstacle}"
+    elif simulation.rule:
+        text = f"FAIL  {simulation.rule}, after {runs}\n\n{simulation.screen}"
+    else:
+        text = f"Nothing found in {runs}. That proves nothing: a rarer bug needs more runs."
+    return "\n\n".join([text, *simulation.remarks])
+
+
+def to_repeat(lab: LabResult, simulation: Simulation) -> str:
+    """Return the command that gives the same result in the lab's folder."""
+    command = f"labs simulate . --lab {label(lab.lab)}"
+    if simulation.seed:
+        return f"{command} --seed {simulation.seed} --faults {simulation.faults}"
+    return f"{command} --runs {simulation.runs}" if simulation.runs else command

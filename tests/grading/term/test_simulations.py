@@ -1,0 +1,146 @@
+"""`labs grade --simulate` over a semester: what is searched when, and what the reports say."""
+
+import json
+
+import pytest
+
+from labtools.grading.common.jobs import SIMULATION, Outcome
+from labtools.grading.common.simulations import Simulation
+from labtools.grading.term import basis
+from tests.grading.term.works import RUBRIC, work
+from tests.support.releases import LATEST
+
+ONE_VOTE = "A server votes once in a term (R4 of lab 6)"
+FINDING = Simulation(11, ONE_VOTE, "> server 1 votes <again>", seed="11.5", faults="ds5r,2uky")
+NOTHING = Simulation(200)
+REPEAT = "labs simulate . --lab 6 --seed 11.5 --faults ds5r,2uky"
+
+
+def raft(student, more=""):
+    server = f"# RequestVote AppendEntries\n{more}"
+    return {f"{student}/lab6/server.py": server, f"{student}/lab6/client.py": ""}
+
+
+@pytest.fixture
+def teacher(teacher):
+    teacher.write("rubric.csv", f"{RUBRIC}6,old_terms_are_refused,100\n")
+    teacher.download("week6.zip", raft("ann"))
+    return teacher
+
+
+def search(teacher, *results, subs="week6.zip", more=()):
+    """Grade with --simulate, and require that just these searches take place."""
+    teacher.machine.outcomes[SIMULATION] = [
+        result if isinstance(result, Outcome) else Outcome("passed", simulation=result)
+        for result in results
+    ]
+    said = teacher.grade(subs, "--simulate", *more)
+    assert len(teacher.machine.jobs[SIMULATION]) == len(results)
+    return said
+
+
+def column(teacher):
+    header, *rows = teacher.table("summary.csv")
+    return [row[header.index("lab6 simulation")] for row in rows]
+
+
+def test_a_finding_is_in_every_report_and_changes_no_mark(teacher):
+    assert "has found a bug in 1 of 1 submission" in search(teacher, FINDING)
+    assert teacher.marks() == {"ann": ["100"]}
+    assert column(teacher) == [ONE_VOTE]
+    assert ONE_VOTE in teacher.section("marks")
+    assert "votes &lt;again&gt;" in (teacher.out / "ann/report.html").read_text("utf-8")
+    entry = json.loads((teacher.out / "ann/results.json").read_bytes())["tests"][-1]
+    assert entry["score"] == entry["max_score"] == 0
+    for text in entry["output"], (teacher.out / "ann/report.md").read_text("utf-8"):
+        assert FINDING.screen in text and REPEAT in text
+
+
+def test_without_the_option_nothing_is_searched_or_said(teacher):
+    assert "simulat" not in teacher.grade("week6.zip")
+    assert not teacher.machine.jobs[SIMULATION]
+    assert "simulation" not in (teacher.out / "index.html").read_text("utf-8")
+    assert teacher.table("summary.csv")[0][-1] == "unjudged"
+
+
+def test_the_rules_are_ranked_among_the_programs_that_were_simulated(teacher):
+    crashes = [Simulation(1, f"No exception escapes: KeyError in {name}") for name in "fg"]
+    teacher.download("week6.zip", *map(raft, "abcde"))
+    search(teacher, FINDING, *crashes, NOTHING, Simulation(obstacle="it starts a process"))
+    assert {"nothing in 200 runs", "not simulated: it starts a process"} < set(column(teacher))
+    ranking = teacher.section("simulation")
+    assert "a bug in 3 of 4 submissions; 1 more not simulated" in ranking
+    texts = "No exception escapes<", "(2 of 4)", ONE_VOTE, "(1 of 4)"
+    assert sorted(texts, key=ranking.index) == list(texts)
+
+
+def test_no_search_begins_before_the_last_check_has_ended(teacher, monkeypatch):
+    order = []
+    run = teacher.machine.run
+
+    def noting(job, *arguments, **hooks):
+        order.append(job.test)
+        return run(job, *arguments, **hooks)
+
+    monkeypatch.setattr(teacher.machine, "run", noting)
+    teacher.download("week6.zip", *map(raft, "abcde"))
+    search(teacher, *[NOTHING] * 5)
+    assert order[-5:] == [SIMULATION] * 5
+
+
+def test_graded_work_is_searched_without_its_checks_and_only_once(teacher):
+    teacher.grade("week6.zip")
+    search(teacher, FINDING)
+    assert not teacher.graded
+    search(teacher)
+    teacher.write("rubric.csv", f"{RUBRIC}6,old_terms_are_refused,50\n")
+    teacher.grade("week6.zip")
+    search(teacher)
+    assert teacher.marks() == {"ann": ["50"]}
+    assert column(teacher) == [ONE_VOTE]
+
+
+def test_new_work_does_not_inherit_a_finding(teacher):
+    teacher.download("week6.zip", raft("ann"), raft("bob"))
+    search(teacher, FINDING, FINDING)
+    teacher.grade(teacher.download("appeal.zip", raft("ann", "# with a lock")))
+    assert column(teacher) == ["not simulated: graded without --simulate", ONE_VOTE]
+    search(teacher, NOTHING, subs="appeal.zip")
+    assert column(teacher) == ["nothing in 200 runs", ONE_VOTE]
+
+
+def test_a_search_that_was_broken_off_is_repeated_and_erases_nothing(teacher, monkeypatch):
+    late = Outcome("unjudged", seen="the deadline has passed")
+    search(teacher, late)
+    assert column(teacher) == ["not simulated: the deadline has passed"]
+    search(teacher, FINDING)
+    monkeypatch.setattr(basis, "__version__", "next")
+    search(teacher, late)
+    assert column(teacher) == [ONE_VOTE]
+    search(teacher, NOTHING)
+    assert column(teacher) == ["nothing in 200 runs"]
+
+
+def test_a_group_is_searched_once_and_an_absent_lab_never(teacher):
+    roster = teacher.write("class.csv", "Name,Group\nAnn,red\nBob,red\nCy,blue\n")
+    teacher.download("week6.zip", raft("red"), work("blue/lab1/"))
+    search(teacher, FINDING, more=("--roster", roster))
+    assert column(teacher) == [ONE_VOTE, ONE_VOTE, ""]
+
+
+def test_the_option_says_if_it_has_no_lab(teacher):
+    week1 = teacher.download("week1.zip", work("ann/"))
+    assert "only for labs 6, 6b and 6c" in search(teacher, subs=week1, more=("--labs", "1"))
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_the_marks_of_the_last_release_stay_when_their_work_is_searched(teacher):
+    teacher.download("week6.zip", raft("ann", "# old_terms_are_refused: no"))
+    teacher.decide("ann,6,,10,Explained it")
+    teacher.grade_with(LATEST, "week6.zip")
+    search(teacher, FINDING)
+    assert teacher.marks() == {"ann": ["10"]}
+    assert column(teacher) == [ONE_VOTE]
+    assert "Explained it" in teacher.section("marks")
+    assert "from a newer grader" in teacher.grade_with(LATEST, "week6.zip", status=2)
