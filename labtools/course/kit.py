@@ -6,6 +6,7 @@ Both have their own copy of the grader, and neither has a solution.
 import argparse
 import re
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import jinja2
@@ -17,6 +18,7 @@ from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter, with_checks
 from labtools.grading.commands import cli
 from labtools.grading.common.results import Test
+from labtools.grading.common.simulations import RUNS
 from labtools.grading.loader import known
 from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.rubrics import (
@@ -68,7 +70,7 @@ def grader(tests: list[Test]) -> Files:
     return files
 
 
-def for_students(labs: list[LabId], tests: list[Test]) -> Files:
+def for_students(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId] = ()) -> Files:
     """Return the tasks, the starters, and the grader with the visible rows of a rubric."""
     visible = [test for test in tests if test.visibility == "visible"]
     files = grader(visible)
@@ -87,11 +89,19 @@ def for_students(labs: list[LabId], tests: list[Test]) -> Files:
         raise Unusable("the rubric hides every check, so students could check nothing")
     folders = {label(lab): slug(lab) for lab in labs}
     by_teacher = [(label(test.lab), test.name) for test in visible if test.reference]
+    searched = [label(lab) for lab in simulated]
     return files | {
         "README.md": render(
-            "README.md", titles=titles, first=checked[0], folders=folders, by_teacher=by_teacher
+            "README.md",
+            titles=titles,
+            first=checked[0],
+            folders=folders,
+            by_teacher=by_teacher,
+            searched=searched,
         ),
-        ".github/workflows/check.yml": render("check.yml", labs=checked),
+        ".github/workflows/check.yml": render(
+            "check.yml", labs=checked, searched=searched, runs=RUNS
+        ),
         ".gitignore": render("gitignore"),
     }
 
@@ -102,12 +112,12 @@ def task_for_kit(task: str, tests: list[Test]) -> str:
     return re.sub(r"labs (?=check|ring|cluster|simulate)", "python -m labtools ", task)
 
 
-def for_gradescope(labs: list[LabId], tests: list[Test]) -> Files:
+def for_gradescope(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId] = ()) -> Files:
     """Return the grader with the whole rubric, and the two scripts that Gradescope calls."""
     chosen = ",".join(map(label, labs))
     files = grader(tests)
     for script in ("setup.sh", "run_autograder"):
-        files[script] = render(script, labs=chosen)
+        files[script] = render(script, labs=chosen, simulates=bool(simulated))
     return files
 
 
@@ -153,6 +163,7 @@ def write(args: argparse.Namespace) -> str:
     tests = [test for lab in labs for test in _rows(args, lab, tests)]
     if warning := lost_caps(args.rubric, tests):
         print(warning, file=sys.stderr)
+    simulated = cli.labs_to_simulate(args, labs)
     if args.gradescope:
         for lab in labs:
             if known.get(lab).recipe:
@@ -161,9 +172,9 @@ def write(args: argparse.Namespace) -> str:
                     " judged in a container without namespaces; see docs/sandbox.md",
                     file=sys.stderr,
                 )
-        write_zip(for_gradescope(labs, tests), args.out)
+        write_zip(for_gradescope(labs, tests, simulated), args.out)
         return f"upload it as an autograder of {sum(test.points for test in tests):g} points"
-    write_missing(for_students(labs, tests), args.out)
+    write_missing(for_students(labs, tests, simulated), args.out)
     return "give it to the students, as a repository or a zip file; they begin with its README.md"
 
 
@@ -179,6 +190,7 @@ def main(argv: list[str] | None = None) -> int:
     )
     add("--rubric", type=Path, default=DEFAULT_RUBRIC, help="your own; see `labs rubric`")
     add("--gradescope", action="store_true", help="write the zip to upload to Gradescope instead")
+    cli.add_simulate(parser, " on Gradescope or in the kit's workflow")
     cli.add_task_edition(parser)
     args = parser.parse_args(argv)
     if args.gradescope and not str(args.out).lower().endswith(".zip"):

@@ -19,6 +19,7 @@ import psutil
 
 from labtools.catalog import REPLICATION, REQUIRED, ROOT, label
 from labtools.common.waiting import Failure
+from labtools.grading.common.simulations import SIMULATED_LABS
 from tests.benchmarks.measure import Goal, Row
 from tests.benchmarks.processes import earlier_release, folder
 from tests.grading.zoo import specimens
@@ -75,6 +76,13 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     what = f"a class of {CLASS_SIZE} with six labs, a third with bugs"
     yield compared(what, "1/h", "higher", class_rate, {"120 an hour": 120})
     yield compared(f"memory for {what}", "MB", "lower", class_memory, {"1 GB": 1000})
+    for lab in SIMULATED_LABS:
+        what = f"labs grade --simulate of {CLASS_SIZE} right labs {label(lab)}, for each"
+        contestants = {
+            "ours": lambda lab=lab: seconds_per_student(lab, "--simulate"),
+            "without --simulate": lambda lab=lab: seconds_per_student(lab),
+        }
+        yield Row("grader", what, "s", "lower", contestants, [], rounds=1)
 
 
 def labs(root: Path, *arguments, statuses=(0,), sample_memory=False) -> Run:
@@ -130,6 +138,16 @@ def check_again(lab: int, root: Path) -> float:
         arguments = "check", lab, specimens.plant(bug, scratch), "-x"
         labs(root, *arguments, "--only", bug["test"], statuses=[1])
         return labs(root, *arguments, statuses=[1]).seconds
+
+
+def seconds_per_student(lab: int, *options: str) -> float:
+    """Grade a class of right labs. Their searches take longest, since no finding ends them."""
+    with folder() as scratch:
+        subs = scratch / "subs"
+        for student in range(CLASS_SIZE):
+            specimens.plant({"lab": lab, "base": LATEST}, subs / f"student{student:03}")
+        run = labs(ROOT, "grade", subs, scratch / "out", "--labs", label(lab), *options)
+    return run.seconds / CLASS_SIZE
 
 
 def class_rate(root: Path) -> float:

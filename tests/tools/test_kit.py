@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -15,6 +16,8 @@ from labtools.catalog import OPTIONAL, REQUIRED, ROOT
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
+from tests.grading.scripted import write_rubric
+from tests.simulation.planted import CASES, planted
 from tests.tools.commands import labs, python, score
 
 ROWS = [
@@ -34,6 +37,26 @@ def rubric(tmp_path):
 def kit(tmp_path, rubric):
     main(["kit", str(tmp_path / "kit"), "--rubric", rubric])
     return tmp_path / "kit"
+
+
+def job_of(kit):
+    return yaml.safe_load((kit / ".github/workflows/check.yml").read_text())["jobs"]["lab"]
+
+
+def run_step(kit, step, lab):
+    """Run a step of the workflow as GitHub does; return its exit status."""
+    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    environment = {**os.environ, "LAB": lab, "GITHUB_STEP_SUMMARY": "summary", "PATH": path}
+    command = ["bash", "-eo", "pipefail", "-c", step["run"]]
+    return subprocess.run(command, cwd=kit, env=environment).returncode
+
+
+def autograde(root):
+    """Run the autograder.zip in a folder on the submission beside it; return its results."""
+    shutil.unpack_archive(root / "autograder.zip", root / "source")
+    command = (root / "source/run_autograder").read_text().partition("bin/python")[2].split()
+    python(*command, "--root", root, cwd=root / "source")
+    return json.loads((root / "results/results.json").read_text())
 
 
 def texts(folder, pattern="**/*"):
@@ -97,14 +120,11 @@ def test_in_a_kit_full_marks_for_raft_lead_to_a_search_that_runs_there(tmp_path)
 
 @pytest.mark.slow
 def test_the_workflow_of_a_kit_fails_for_a_starter_and_shows_the_report(kit):
-    job = yaml.safe_load((kit / ".github/workflows/check.yml").read_text())["jobs"]["lab"]
+    job = job_of(kit)
     steps = {step.get("name"): step for step in job["steps"]}
     (lab,) = job["strategy"]["matrix"]["lab"]
-    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-    environment = {**os.environ, "LAB": lab, "GITHUB_STEP_SUMMARY": "summary", "PATH": path}
     for name, status in ("Check", 1), ("Show the report", 0):
-        command = ["bash", "-eo", "pipefail", "-c", steps[name]["run"]]
-        assert subprocess.run(command, cwd=kit, env=environment).returncode == status
+        assert run_step(kit, steps[name], lab) == status
     assert steps["Show the report"]["if"] == "always()"
     assert "0 of 7" in (kit / "summary").read_text()
     assert 'class="diagram' in (kit / "report.html").read_text()
@@ -114,13 +134,46 @@ def test_the_workflow_of_a_kit_fails_for_a_starter_and_shows_the_report(kit):
 def test_the_zip_for_gradescope_grades_with_the_hidden_rows(tmp_path, rubric):
     main(["kit", "--gradescope", str(tmp_path), "--rubric", rubric])
     with zipfile.ZipFile(tmp_path / "autograder.zip") as archive:
-        archive.extractall(tmp_path / "source")
         for name in "setup.sh", "run_autograder":
             assert archive.getinfo(name).external_attr >> 16 & 0o777 == 0o755
-        command = archive.read("run_autograder").decode().partition("bin/python")[2].split()
     write_missing(starter(4, 9), tmp_path / "submission")
-    python(*command, "--root", tmp_path, cwd=tmp_path / "source")
-    assert json.loads((tmp_path / "results/results.json").read_text())["score"] == 10
+    assert autograde(tmp_path)["score"] == 10
+
+
+@pytest.fixture
+def simulating(tmp_path):
+    """Return the options of a kit that simulates, and has one check of lab 6."""
+    rubric = write_rubric(tmp_path / "rubric.json", 6, old_terms_are_refused=10)
+    return "--rubric", str(rubric), "--simulate"
+
+
+def test_a_workflow_searches_only_raft_and_only_if_asked(tmp_path):
+    main(["kit", str(tmp_path / "plain"), "--labs", "1,6,6b"])
+    main(["kit", str(tmp_path / "asked"), "--labs", "1,6,6b", "--simulate"])
+    *usual, search = job_of(tmp_path / "asked")["steps"]
+    assert usual == job_of(tmp_path / "plain")["steps"]
+    assert '["6", "6b"]' in search["if"] and search["continue-on-error"]
+
+
+@pytest.mark.slow
+def test_the_workflow_of_a_kit_shows_a_finding(tmp_path, simulating):
+    kit = tmp_path / "kit"
+    main(["kit", str(kit), *simulating])
+    shutil.copytree(planted(tmp_path, CASES["l6-no-lock"]), kit / "lab6", dirs_exist_ok=True)
+    assert run_step(kit, job_of(kit)["steps"][-1], "6") == 1
+    summary = (kit / "summary").read_text()
+    assert (
+        "\n    FAIL  " in summary and "python -m labtools simulate lab6 --lab 6 --seed" in summary
+    )
+
+
+@pytest.mark.slow
+def test_the_zip_for_gradescope_shows_a_finding_that_costs_nothing(tmp_path, simulating):
+    main(["kit", "--gradescope", str(tmp_path), *simulating])
+    planted(tmp_path / "submission", CASES["l6-no-lock"])
+    results = autograde(tmp_path)
+    assert results["score"] == 10
+    assert results["tests"][-1]["output"].startswith("FAIL  ")
 
 
 def test_the_written_rubric_is_the_default_one(tmp_path):
