@@ -2,7 +2,7 @@
 
 import functools
 
-from labtools.author import Scene, check
+from labtools.author import NotReached, Scene, check, pass_time, relying_on, scenario_of, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import CommandLines, check_command_lines
 from labtools.grading.checks.lab03.habits import (
@@ -12,15 +12,27 @@ from labtools.grading.checks.lab03.habits import (
     check_together,
     insist_on_who_binds,
 )
-from labtools.grading.checks.lab03.peers import CLIENT, GCD, PRIME, SERVER, Habits
+from labtools.grading.checks.lab03.peers import (
+    CLIENT,
+    GCD,
+    POLL_TIME,
+    PRIME,
+    SERVER,
+    Habits,
+    Server,
+)
 from labtools.grading.checks.lab03.systems import (
     Bench,
     Together,
     any_pairs,
+    right_answer,
     some_command,
     system,
     working,
 )
+
+# s until a slow worker answers. A server that waits so long for an answer fails the check of R6.
+_SLOW_ANSWER_TIME = POLL_TIME + 1
 
 
 @check(points=5, requirement="R11", milestone=4, name="All programs take the task's arguments")
@@ -64,6 +76,61 @@ def server_passes_messages_on(scene: Scene) -> None:
     if isinstance(programs, Bench) and programs.server:  # Only the workers know what a command is.
         programs.server.submit("hello")
         programs.server.worker_inputs.expect("hello")
+
+
+@scenario_of(server_passes_messages_on)
+def late_answers_need_no_further_line(scene: Scene) -> None:
+    programs = system(scene, SERVER)
+    if isinstance(programs, Together):
+        _delay_own_worker(scene, programs)
+    elif programs.server:
+        _answer_late(scene, programs.server)
+
+
+def _answer_late(scene: Scene, server: Server) -> None:
+    """Answer two commands late, since some servers take only one answer after the last line."""
+    commands = [some_command(scene, worker) for worker in (GCD, PRIME)]
+    with relying_on(scene, a_line_without_a_worker_blocks_nothing):
+        for command in commands:
+            server.submit(command)
+            server.confirmation()
+            server.worker_inputs.expect(command)
+    _let_workers_be_slow(scene)
+    for command in commands:
+        answer = right_answer(command)
+        scene.note_step(f"send to worker_outputs: {answer}")
+        server.worker_outputs.send(answer)
+        server.client_outputs.expect(answer)
+
+
+def _delay_own_worker(scene: Scene, programs: Together) -> None:
+    """Freeze a worker for a while. The messages are the student's own, so any bytes count."""
+    client = programs.clients[0]
+    worker = programs.workers[0]
+    role = PRIME if worker.role == PRIME.name else GCD
+    programs.ask(some_command(scene, role))
+    wait(client.awaits_input, client, idle=POLL_TIME)  # No earlier line may pass for the command.
+    worker.pause()
+    to_workers = programs.sent_to(role)
+    programs.tell(some_command(scene, role))
+    if not wait(lambda: programs.sent_to(role) > to_workers, *scene.programs, idle=POLL_TIME):
+        raise NotReached("the command for a frozen worker did not leave the server")
+    client.pause()  # It must neither give up nor send another line.
+    _let_workers_be_slow(scene)
+    to_clients = programs.sent_to(CLIENT)
+    worker.resume()
+    wait(
+        lambda: programs.sent_to(CLIENT) > to_clients,
+        programs.server,
+        worker,
+        idle=POLL_TIME,
+        expected="the server passes the answer on without a further line",
+    )
+
+
+def _let_workers_be_slow(scene: Scene) -> None:
+    scene.note_step(f"the workers take {_SLOW_ANSWER_TIME:g} s, and no client sends a further line")
+    pass_time(_SLOW_ANSWER_TIME)
 
 
 @check(

@@ -133,8 +133,11 @@ class Together:
         self.workers = [program for program in programs if program.role != "client"]
         pass_time(JOIN_TIME)
 
+    def _relays_of(self, role: Role) -> list[TcpRelay]:
+        return self.relays[:2] if role is CLIENT else self.relays[2:]
+
     def _join(self, role: Role) -> Program:
-        relays = self.relays[:2] if role is CLIENT else self.relays[2:]
+        relays = self._relays_of(role)
 
         def connections() -> int:
             return sum(relay.connections for relay in relays)
@@ -154,6 +157,13 @@ class Together:
         asking.type(command)
         answers = [self._answer(screen, command) for screen in screens]
         return answers[0]
+
+    def sent_to(self, role: Role) -> int:
+        """Return how many bytes the server has sent to the clients, or else to the workers."""
+        size = 0
+        for relay in self._relays_of(role):
+            size += sum(len(reply) for _, reply in relay.exchanges())
+        return size
 
     def pattern(self, command: str) -> str:
         """Return a pattern for the line in which a client prints the answer to a command."""
