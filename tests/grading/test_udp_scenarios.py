@@ -20,6 +20,8 @@ IS_NEW = "int(message.split(b'|')[1]) == sessions[client].next_seqno"
 STORES = "session.data += data"
 REMOVES = "del sessions[client]"
 ANY_FINISHED = "any(it.is_finished for it in sessions.values())"
+IGNORES_DUPLICATES = " and client in sessions:", f" and client in sessions and {IS_NEW}:"
+IGNORES_FINISHED = "_, seqno, data =", "if session.is_finished: raise OSError\n    _, seqno, data ="
 OWN_ACK = 'ack[:2] == [b"a", b"%d" % (seqno + 1)]'
 
 # By check: edits that fail it in its deciding steps.
@@ -144,6 +146,18 @@ def test_a_stall_is_one_that_the_duplicates_have_caused(monkeypatch, edit, stall
     edits = [edit, forgets] if stalls else [edit]
     failed = failure_of(monkeypatch, "files_survive_a_bad_network", *edits)
     assert failed.harm == (STALLED if stalls else "")
+
+
+@pytest.mark.parametrize("kept_for", [0.0, 0.5, 1.0])
+@pytest.mark.parametrize("edits", [[], [(OPENS, "True")], [IGNORES_FINISHED]])
+def test_ignored_duplicates_excuse_only_a_server_that_keeps_sessions(monkeypatch, edits, kept_for):
+    lifetime = "FINISHED = 1.0", f"FINISHED = {kept_for}"
+    edits = [IGNORES_DUPLICATES, lifetime, *edits]
+    failed = failure_of(monkeypatch, "finished_session_is_kept", *edits)
+    failures = failed, *failed._labtools_notes.others
+    excuses = [failure._labtools_notes.set_up_by or [] for failure in failures]
+    is_excused = all("duplicate_data_is_acked_once_saved" in names for names in excuses)
+    assert is_excused == (kept_for == 1.0)
 
 
 def test_a_failure_shows_only_the_steps_of_its_row(monkeypatch):

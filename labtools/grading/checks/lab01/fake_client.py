@@ -206,6 +206,10 @@ class FakeClient:
             expected = f"no ack to {self._shown(number)}, as this client has no session now"
             raise self._server.wrong(expected, self._answer(), certain=not self.awaited)
 
+    def silence(self) -> float:
+        """Return the seconds since the last message that `send` has got an ack for."""
+        return time.monotonic() - self._acked_send_time
+
     def _exchange(self, number: int, report: Callable[[int], None]) -> None:
         self._has_repeated |= number < self.awaited
         is_finished = self.awaited == len(self.messages)

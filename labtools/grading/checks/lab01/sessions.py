@@ -4,9 +4,11 @@ They vary the session (just opened, half done, finished), the pause (just short 
 the other clients (silent, sending), and what comes next (a new piece, a duplicate, a new file).
 """
 
+import contextlib
+from collections.abc import Callable
 from functools import partial
 
-from labtools.author import Failed, Scene, check, relying_on, scenario_of
+from labtools.author import Failed, Scene, Spoiled, check, relying_on, scenario_of
 from labtools.grading.checks.habits import if_demanded
 from labtools.grading.checks.lab01.fake_client import FIRST, LAST, MIDDLE, START, FakeClient, Server
 from labtools.grading.checks.lab01.peers import lacks, without_a_cap
@@ -24,6 +26,7 @@ _early = partial(_check, starts_early=True)  # for the longest
 _IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
 _LISTEN_TIME = 0.4  # s for an ack that need not come
 _TWO_CLIENTS_CHECK = "two_clients_at_once"
+_DUPLICATE_CHECK = "duplicate_data_is_acked_once_saved"
 _NO_SESSION_CHECK = "data_without_a_session_is_survived"
 
 
@@ -84,7 +87,7 @@ def short_silence_is_survived(scene: Scene) -> None:
 
 @scenario_of(short_silence_is_survived)
 def duplicate_data_ends_a_silence(scene: Scene) -> None:
-    _pause_around_a_duplicate(scene, MIDDLE, "duplicate_data_is_acked_once_saved")
+    _pause_around_a_duplicate(scene, MIDDLE, _DUPLICATE_CHECK)
 
 
 @scenario_of(short_silence_is_survived)
@@ -115,16 +118,15 @@ def _pause_twice(server: Server, before: int, between: int) -> None:
 def finished_session_is_kept(scene: Scene) -> None:
     """A finished session is kept for 1 s, so that a duplicate of its last message gets an ack."""
     server = Server(scene)
+    can_be_excused = not (scene.is_attached or lacks(scene, _DUPLICATE_CHECK))
+    ignores_duplicates = can_be_excused and not _acks_a_duplicate(server)
 
     def scenario(last: int, before: float, after: float, *checks: str) -> None:
+        finished_client = partial(_finished_client, server, last, before, after)
+        if ignores_duplicates and last != START and _shows_a_session(server, finished_client):
+            checks += (_DUPLICATE_CHECK,)
         with relying_on(scene, *checks), without_a_cap():  # A lost last ack only costs points.
-            client = FakeClient(server, size=last * server.habits.piece)
-            client.send_up_to(last - 1)
-            server.pause(before)
-            client.send(last)
-            if not (after or server.habits.has_one_session):
-                FakeClient(server).offer(START)
-            server.pause(after)
+            client = finished_client()
             client.send(last)
             client.send(last)
             if last != START:  # R4 has a check of its own for saving an empty file.
@@ -134,6 +136,69 @@ def finished_session_is_kept(scene: Scene) -> None:
     empty = START, 0, 0.1, "empty_file_is_saved", "duplicate_start_is_acked"
     rows = (LAST, 1.0, KEEP_FINISHED - 0.35), (FIRST, 0, 0, _TWO_CLIENTS_CHECK), empty
     server.each(rows, lambda row: scenario(*row), most_failures=1)
+
+
+def _finished_client(server: Server, last: int, before: float, after: float) -> FakeClient:
+    """Send a file, with pauses of so many seconds before and after its last message."""
+    client = FakeClient(server, size=last * server.habits.piece)
+    client.send_up_to(last - 1)
+    server.pause(before)
+    client.send(last)
+    if not (after or server.habits.has_one_session):
+        FakeClient(server).offer(START)
+    server.pause(after)
+    return client
+
+
+def _acks_a_duplicate(server: Server) -> bool:
+    """Tell whether a duplicate in the middle of a file gets its ack."""
+    client = FakeClient(server)
+    with without_a_cap():
+        client.send_up_to(FIRST)
+    try:
+        return client.offer(FIRST, _LISTEN_TIME) > FIRST
+    except Failed:  # The server has ended.
+        return False
+
+
+def _shows_a_session(server: Server, finished_client: Callable[[], FakeClient]) -> bool:
+    """Tell whether a server that ignores duplicates shows a finished session in another way.
+
+    The task demands neither way, so these steps can only excuse a failure.
+    """
+    for probe in _acks_a_further_piece, _ignores_a_replay:
+        is_kept = False
+        is_late = False
+        with contextlib.suppress(Failed):
+            client = finished_client()
+            is_late = client.silence() > KEEP_FINISHED
+            is_kept = probe(server, client)
+        server.restart()
+        if is_kept:
+            return True
+        if is_late:
+            raise Spoiled("the grader sends within the session's time", "it was held up")
+    return False
+
+
+def _acks_a_further_piece(server: Server, client: FakeClient) -> bool:
+    """Tell whether data beyond the file's end gets an ack, but not if a stranger sends it."""
+    number = client.awaited
+    size = number * server.habits.piece
+    same_address = FakeClient(server, size=size, udp=client.udp)
+    if same_address.offer(number, _LISTEN_TIME) < number:
+        return False
+    stranger = FakeClient(server, size=size)
+    return stranger.offer(number, _LISTEN_TIME) < number
+
+
+def _ignores_a_replay(server: Server, client: FakeClient) -> bool:
+    """Tell whether the file's first messages begin a new upload only if a stranger sends them."""
+    client.offer(START)
+    client.offer(FIRST, _LISTEN_TIME)
+    stranger = FakeClient(server, client.file.data, name=client.file.name)
+    stranger.send_up_to(FIRST)  # Its acks also prove that the server has read the replay.
+    return not client.is_acked(FIRST)
 
 
 @_check(points=2, requirement="R9", name="A finished session is removed")
