@@ -1,5 +1,6 @@
 """The checks of the server's workers: several at once, none lost, all stopped."""
 
+import contextlib
 import functools
 
 import psutil
@@ -230,4 +231,8 @@ def ctrl_c_stops_the_workers(scene: Scene) -> None:
     server.check_serves()
     scene.note_step("connect a client that says nothing and stays")
     server.connect()
+    # Once a later client is served, a worker has taken this one from the queue. If none is served,
+    # the workers have had seconds for that, and the checks of R8 and R9 judge the missing answer.
+    with contextlib.suppress(Failed):
+        server.check_serves()
     _check_stops(server.program, "with a client connected, the server and its workers end")
