@@ -12,7 +12,7 @@ from unittest.mock import Mock
 
 from labtools.author import HOST
 from labtools.catalog import plain_folder
-from labtools.grading.checks.lab01 import disk, fake_client, fake_server, peers, server
+from labtools.grading.checks.lab01 import client, disk, fake_client, fake_server, peers, server
 from labtools.grading.checks.lab01.protocol import OWN_NAME, Habits
 from labtools.grading.harness.scenarios import RowCount
 from labtools.grading.harness.steps import Steps
@@ -111,7 +111,7 @@ class World:
             "start_server": self._start_server,
             "start_client": self._start_client,
         }
-        for module in disk, fake_client, fake_server, peers, server:
+        for module in client, disk, fake_client, fake_server, peers, server:
             for name in fakes.keys() & vars(module).keys():
                 monkeypatch.setattr(module, name, fakes[name])
         monkeypatch.setattr(disk.Target, "_files", lambda _: [*map(PurePath, self.files)])

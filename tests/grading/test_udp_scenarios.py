@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.author import Failed, Spoiled, Unsafe
+from labtools.author import Failed, NotReached, Spoiled, Unsafe
 from labtools.grading.checks.lab01.disk import Target
 from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, Server
 from labtools.grading.checks.lab01.protocol import STALLED
@@ -196,3 +196,18 @@ def test_a_session_that_a_busy_grader_has_let_expire_blames_no_server(monkeypatc
     world = World(monkeypatch)
     with pytest.raises(Spoiled):
         world.run(scenario)
+
+
+@pytest.mark.parametrize(
+    "name, scenario, edits",
+    [
+        ("busy_server_abandons_sessions", 0, LACKING["busy_server_abandons_sessions"]),
+        ("client_waits_half_a_second", 1, HARMLESS["client_waits_half_a_second"][1:]),
+    ],
+)
+def test_a_bug_does_not_pass_because_the_grader_was_held_up(monkeypatch, name, scenario, edits):
+    world = World(monkeypatch, *edits)
+    sleep = world.sleep
+    world.sleep = lambda seconds: sleep(seconds + 0.6 if seconds >= 0.05 else seconds)
+    with pytest.raises(NotReached):
+        world.run(CHECKS[name].steps(scenario))

@@ -6,10 +6,21 @@ client, a lost message is a lost ack. Each `FakeServer` starts a new client.
 """
 
 import contextlib
+import itertools
 import statistics
+import time
 from functools import partial
 
-from labtools.author import Scene, check, each_row, relying_on, require, scenario_of, setting_up
+from labtools.author import (
+    NotReached,
+    Scene,
+    check,
+    each_row,
+    relying_on,
+    require,
+    scenario_of,
+    setting_up,
+)
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines, if_demanded
 from labtools.grading.checks.lab01 import peers
 from labtools.grading.checks.lab01.fake_server import FIRST, LAST, MIDDLE, START, FakeServer
@@ -217,12 +228,22 @@ def old_acks_do_not_put_off_a_retry(scene: Scene) -> None:
     server = _server_at(scene, MIDDLE)
     with setting_up(client_repeats_what_is_not_acked):
         server.lose_ack()
-    with relying_on(scene, client_takes_the_awaited_ack_only), setting_up():
+    times = [time.monotonic()]
+
+    def retries_after_an_old_ack() -> bool:
         has_retried = server.send_other_ack(-1, seconds=0.2)
+        times.append(time.monotonic())
+        return has_retried
+
+    with relying_on(scene, client_takes_the_awaited_ack_only), setting_up():
+        has_retried = retries_after_an_old_ack()
     with if_demanded(scene, "wait only for the rest of the 0.5 s"), peers.without_a_cap():
-        if not (has_retried or any(server.send_other_ack(-1, seconds=0.2) for _ in range(6))):
+        if not (has_retried or any(retries_after_an_old_ack() for _ in range(6))):
             seen = "none in 1.4 s. Count the 0.5 s from the send, not from the last datagram"
             raise server.wrong("a retry after 0.5 s, also while old acks come", seen, certain=False)
+        # In so long a gap, a client also retries if each ack restarts its timeout.
+        if any(later - earlier > 0.45 for earlier, later in itertools.pairwise(times)):
+            raise NotReached("the grader was held up between two old acks")
 
 
 @_early(

@@ -9,7 +9,18 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
 
-from labtools.author import GRADER, Failed, Scene, Spoiled, UdpPeer, Unsafe, each_row, require, wait
+from labtools.author import (
+    GRADER,
+    Failed,
+    NotReached,
+    Scene,
+    Spoiled,
+    UdpPeer,
+    Unsafe,
+    each_row,
+    require,
+    wait,
+)
 from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab01 import peers, protocol
 from labtools.grading.checks.lab01.disk import Target
@@ -23,6 +34,7 @@ LAST = 5
 
 _TIMEOUT = 0.15  # s for an ack before a retry; one that is merely slow costs only a duplicate
 _BUSY_GAP = 0.05  # s between the messages of a busy client, so that a timeout of 0.1 s never ends
+_MOST_DELAY = 0.4  # s of one such message; with more, even a timeout of 0.5 s may end
 
 
 class Server:
@@ -76,12 +88,23 @@ class Server:
         self.scene.tried.append(step)
         self.scene.trace.fault(self.program.lane, step)
         if is_busy:
-            other = FakeClient(self, size=30_000)
-            gap = _BUSY_GAP + self.habits.ack_time
-            for message in other.messages[: math.ceil(seconds / gap)]:
-                other.udp.post(message)
-                self.program.ends(gap)
+            self._keep_busy(seconds)
         self._expect_running(0 if is_busy else seconds)
+
+    def _keep_busy(self, seconds: float) -> None:
+        """Send another file so steadily that the server's socket never times out."""
+        other = FakeClient(self, size=30_000)
+        gap = _BUSY_GAP + self.habits.ack_time
+        for message in other.messages[: math.ceil(seconds / gap)]:
+            due = time.monotonic() + gap
+            other.udp.post(message)
+            if self.program.ends(gap):
+                return
+            delay = time.monotonic() - due
+            if delay > _MOST_DELAY:
+                raise NotReached("the grader was held up, and did not keep the server busy")
+            if delay > _BUSY_GAP:
+                self.scene.is_in_doubt = True
 
     def pause_until_expiry(self, lifetime: float, is_busy: bool = False) -> None:
         """Pause until a session with this lifetime must be gone."""
