@@ -4,7 +4,7 @@ import functools
 import itertools
 import re
 
-from labtools.author import HOST, Scene, check, require, wait
+from labtools.author import HOST, GrpcRelay, Scene, check, require, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
@@ -73,12 +73,35 @@ def client_tells_registry_from_node(scene: Scene) -> None:
         is_right = re.search(r"\w", text) and is_agreed and not is_mistaken
         require(is_right, f"Connected to {kind}", program.tail())
         require(relay.calls[before:], f"connect calls the {relay.receiver}", program.tail())
+    _check_dead_address(scene, terminal)
+    _check_silence(ring, terminal)
+    program.stop()
+    _check_first_connect(ring)
+
+
+def _check_dead_address(scene: Scene, terminal: Terminal) -> None:
+    """Connect to a port on which nothing listens."""
+    program = terminal.program
     text = terminal.answer(f"connect {HOST}:{scene.new_port()}", None, _CONNECT_TIME).printed
     is_denied = re.search(DENIED, text, re.I) or not re.search(r"(?i)\bconnected", text)
     expected = "a line that nothing answers there, and the client goes on"
     is_told = re.search(r"\w", text) and is_denied
     require(is_told and not program.ends(0.3), expected, program.tail())
-    _check_silence(ring, terminal)
+
+
+def _check_first_connect(ring: Cluster) -> None:
+    """Give a dead address to a client that has had no connection yet, and then a right one."""
+    terminal = Terminal(ring.scene, "new client")
+    _check_dead_address(ring.scene, terminal)
+    _require_call(terminal, ring.front, "the client goes on, and connect calls the registry")
+
+
+def _require_call(terminal: Terminal, relay: GrpcRelay, expected: str) -> None:
+    """Connect, and ignore the output, since some of it may belong to the command before."""
+    program = terminal.program
+    before = len(relay.calls)
+    terminal.answer(f"connect {HOST}:{relay.port}", relay, _CONNECT_TIME)
+    require(wait(lambda: relay.calls[before:], program), expected, program.tail())
 
 
 def _check_silence(ring: Cluster, terminal: Terminal) -> None:
@@ -97,10 +120,7 @@ def _check_silence(ring: Cluster, terminal: Terminal) -> None:
     expected = "where no call gets a reply, connect gives up within 8 s, and the client goes on"
     require(goes_on, expected, f"it has not read the next command\n{program.tail()}", certain=True)
     wait(program.awaits_input, timeout=1)
-    before = len(relay.calls)
-    terminal.answer(f"connect {HOST}:{relay.port}", relay, _CONNECT_TIME)
-    expected = "connect calls a registry that answers again"
-    require(wait(lambda: relay.calls[before:], program), expected, program.tail())
+    _require_call(terminal, relay, "connect calls a registry that answers again")
 
 
 @check(
