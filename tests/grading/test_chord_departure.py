@@ -3,13 +3,14 @@
 from types import SimpleNamespace
 
 import pytest
+from google.protobuf.type_pb2 import Field
 
 from labtools.author import Call
 from labtools.grading.checks.lab05.departure import Departure
 from labtools.grading.checks.lab05.steps import Answer, Ask, Key
 
 POLL = SimpleNamespace(name="populate_finger_table")
-DEPARTURE = Departure("leaver", "neighbour", began=10.0)
+DEPARTURE = Departure("leaver", "neighbour", began=10.0, keys=["key", "stored"])
 PROBE = Answer(Ask("save", Key(9, 0), 2), "key", False, called=10.5, returned=10.6)
 
 
@@ -41,8 +42,8 @@ LEAVE = [
     ],
 )
 def test_a_neighbour_may_be_told_in_any_way_but_by_its_polls(notice):
-    assert not DEPARTURE.has_reached_neighbour(LEAVE)
-    assert DEPARTURE.has_reached_neighbour([*LEAVE, notice])
+    assert not DEPARTURE.has_reached_neighbour(LEAVE, [PROBE])
+    assert DEPARTURE.has_reached_neighbour([*LEAVE, notice], [PROBE])
 
 
 def test_a_node_is_silent_only_after_it_has_deregistered_and_made_its_last_call():
@@ -61,3 +62,46 @@ def test_a_node_is_silent_only_after_it_has_deregistered_and_made_its_last_call(
 )
 def test_a_probe_does_not_count_if_the_neighbour_acts_on_a_notice_later(further, is_too_early):
     assert DEPARTURE.has_gone_on([*LEAVE, further], PROBE) == is_too_early
+
+
+def save(sender, receiver, began, key, **further_fields):
+    record = call(sender, receiver, began, SimpleNamespace(name="save"))
+    record.requests = [Field(name=key, **further_fields)]
+    return record
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        save("neighbour", "leaver", 10.55, "key"),
+        call("neighbour", "leaver", 10.55, SimpleNamespace(name="next_hop")),
+        save("successor", "neighbour", 10.55, "key", number=2),
+        save("leaver", "neighbour", 11.1, "stored"),
+    ],
+)
+def test_neither_a_hop_of_the_probe_nor_a_handoff_by_save_is_a_notice(other):
+    calls = [*LEAVE, save("client", "neighbour", 10.5, "key"), other]
+    assert not DEPARTURE.has_reached_neighbour(calls, [PROBE])
+    assert not DEPARTURE.has_gone_on(calls, PROBE)
+
+
+def test_a_save_with_a_further_field_may_be_a_notice():
+    notice = save("leaver", "neighbour", 10.2, "stored", number=2)
+    calls = [*LEAVE, save("client", "neighbour", 10.5, "key"), notice]
+    assert DEPARTURE.has_reached_neighbour(calls, [PROBE])
+
+
+def with_polls(*times):
+    polls = [call("neighbour", "registry", began, seconds=0.1) for began in times]
+    return [record for record in LEAVE if record.sender != "neighbour"] + polls
+
+
+def test_a_poll_that_spans_the_deregistration_by_chance_is_no_notice():
+    assert not DEPARTURE.has_reached_neighbour(with_polls(9.05, 10.05), [PROBE])
+
+
+@pytest.mark.parametrize(
+    "polls, proves_nothing", [((9.3, 10.3), True), ((9.7, 10.7), False), ((9.7, 10.2), False)]
+)
+def test_a_probe_proves_nothing_after_a_poll_of_the_neighbours_timer(polls, proves_nothing):
+    assert DEPARTURE.has_polled_first(with_polls(*polls), [PROBE]) == proves_nothing

@@ -36,6 +36,7 @@ class Driver:
         self.keys: list[Key] = []  # of all scenarios that have used this ring
         self._requests = Requests(self._cluster)
         self._has_shrunk = False
+        self._sees_hops = False  # A probe has passed a relay between two nodes.
         self._clients = {node: Client(scene, f"client of {node}") for node in ids}
 
     def _require_nodes(self) -> None:
@@ -134,7 +135,8 @@ class Driver:
         """
         history = self._scene.history
         neighbour = self._cluster.node(probe.node)
-        departure = Departure(node.lane, neighbour.lane, time.perf_counter())
+        keys = self._requests.words.values()  # a view, so it will have the probes' keys too
+        departure = Departure(node.lane, neighbour.lane, time.perf_counter(), keys)
         early: list[Answer] = []
 
         def is_lingering() -> bool:
@@ -150,14 +152,16 @@ class Driver:
                 early.append(answer)
 
         self._cluster.leave(node, probe_early)
-        if early:
-            self.free(probe.key.id)
+        removes = self.free(probe.key.id) if early else []
         last = self.ask(probe)
         last.is_certain = True
         calls = history.of(Call)
         answers = [answer for answer in early if not departure.has_gone_on(calls, answer)]
-        # A hop shows that the calls between these nodes do pass the relays.
-        lacks_notice = len(last.route) > 1 and not departure.has_reached_neighbour(calls)
+        probes = [*early, *removes, last]
+        # Nodes that send addresses in an unknown form call each other past the relays.
+        self._sees_hops |= len(last.route) > 1
+        lacks_notice = self._sees_hops and not departure.has_reached_neighbour(calls, probes)
+        self._scene.is_in_doubt |= departure.has_polled_first(calls, probes)
         return [*answers, last], lacks_notice
 
     def _handoff(self, keys: list[Key], before: Topology, began: float) -> Change:

@@ -110,7 +110,7 @@ def judge_arrival(ring: Topology, answer: Answer) -> None:
 def judge_notice(gone: int, neighbour: int, change: Change) -> None:
     """R14: a node that leaves tells its neighbours, and does not leave that to their polls."""
     expected = f"node {gone} tells its neighbour, node {neighbour}, that it leaves"
-    seen = f"node {neighbour} got no call, so it learns of the leave only by asking the registry"
+    seen = f"node {neighbour} got no notice, so it learns of the leave only by asking the registry"
     require(not change.lacks_notice, expected, seen)
 
 
