@@ -110,6 +110,7 @@ def _check_silence(ring: Cluster, terminal: Terminal) -> None:
     relay = ring.front
     node = ring.nodes[0].front
     program = terminal.program
+    scene.network.reaches_streams = True  # The list of nodes may be a stream.
     silence = scene.network.hold(lambda call: call in relay.calls, "the registry is silent")
     before = len(node.calls)
     for port in relay.port, node.port:
@@ -169,6 +170,8 @@ def client_prints_the_results(scene: Scene) -> None:
         expected = f"the result of {command}: True and the node's id, or False and a reason"
         require(result.success is None or is_printed(result), expected, str(result))
         require(result.success is not None or len(commands) > 1, "a reply to save", str(result))
+        if result.call and (not result.call.done or result.call.error == "DEADLINE_EXCEEDED"):
+            scene.is_in_doubt = True  # The client has had no result to print.
 
 
 def _prints_the_reply(owner: int, result: Result) -> bool:

@@ -10,6 +10,7 @@ from labtools.grading.checks.lab05 import steps, traffic
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import LEAVE_TIME, Cluster, M, Node
 from labtools.grading.checks.lab05.departure import Departure
+from labtools.grading.checks.lab05.overlap import Overlap
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
 from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key, Table
@@ -63,7 +64,10 @@ class Driver:
         return (cluster.m, len(cluster.nodes)) == (m, count) and is_sound and not is_used_up
 
     def ask(self, step: Ask) -> Answer:
-        return self._requests.ask(step)
+        answer = self._requests.ask(step)
+        # A check may leave a missing answer to another check, which load need not fail too.
+        self._scene.is_in_doubt |= answer.success is None and answer.has_timed_out
+        return answer
 
     def free(self, k: int) -> list[Answer]:
         """Remove the keys with this id as far as that works; return the answers."""
@@ -119,6 +123,9 @@ class Driver:
         if not probe:
             cluster.leave(node)
             fault = cluster.drop(node, began)
+            # A handoff that has timed out shows neither wrong texts nor old copies.
+            own = [call for call in cluster.calls_between_nodes(began) if call.sender == node.lane]
+            self._scene.is_in_doubt |= any(call.error == "DEADLINE_EXCEEDED" for call in own)
             return replace(self._handoff(keys, before, began), fault=fault)
         answers, lacks_notice = self._leave_with_probes(node, probe)
         fault = cluster.drop(node, began)
@@ -197,31 +204,43 @@ class Driver:
             if not self.has_hung:
                 answers += self._at_once(requests, kind)
         fault.lift()
+        # The model ignores a read that has timed out, and a hang ends the rounds.
+        reads = [answer for answer in answers if answer.step.command in steps.READS]
+        self._scene.is_in_doubt |= self.has_hung or any(read.has_timed_out for read in reads)
         return answers
 
     def _at_once(self, requests: list[Ask], kind: str) -> list[Answer]:
         cluster = self._cluster
         nodes = {request.node for request in requests}
-        start = threading.Barrier(len(nodes))
-        held = None
+        for command, _, node in requests:
+            self._clients[node].prepare(cluster.node(node).front, command)
+        overlap = self._overlap(requests, kind)
+        start = threading.Barrier(len(nodes) + 1)
 
         def run(node: int) -> list[Answer]:
             own = [request for request in requests if request.node == node]
-            is_chosen = start.wait() == 0  # true in exactly one of the threads
-            if is_chosen and held:
-                threading.Timer(0.2, held.lift).start()
-            return [self._requests.ask(request, self._clients[node]) for request in own]
+            start.wait()
+            answers = [self._requests.ask(request, self._clients[node]) for request in own]
+            if overlap:
+                overlap.answered.add(cluster.node(node).lane)
+            return answers
 
-        for command, _, node in requests:
-            self._clients[node].prepare(cluster.node(node).front, command)
-        if kind == steps.CROSSING:
-            held = self._scene.network.hold(cluster.is_between_nodes, "all calls wait")
-        elif kind == steps.MEETING:
-            # The routes to one key meet before its owner, so a node has several calls in flight.
-            owner = cluster.node(self.topology.successor(requests[0].key.id)).lane
-            held = self._scene.network.hold(
-                lambda call: cluster.is_between_nodes(call) and call.receiver == owner,
-                "the calls to the key's owner wait",
-            )
-        done = self._scene.concurrently(*(functools.partial(run, node) for node in nodes))
+        def release() -> list[Answer]:
+            start.wait()
+            if overlap:
+                overlap.release()
+            return []
+
+        done = self._scene.concurrently(release, *(functools.partial(run, node) for node in nodes))
         return [answer for answers in done for answer in answers]
+
+    def _overlap(self, requests: list[Ask], kind: str) -> Overlap | None:
+        cluster = self._cluster
+        asked = {cluster.node(request.node).lane for request in requests}
+        if kind == steps.CROSSING:
+            return Overlap(self._scene, cluster, asked)
+        if kind == steps.MEETING:
+            # The routes to one key meet before its owner, so a node has several calls in flight.
+            owner = cluster.node(self.topology.successor(requests[0].key.id))
+            return Overlap(self._scene, cluster, asked, owner.lane)
+        return None

@@ -46,7 +46,10 @@ def nodes_ask_the_registry_every_second(scene: Scene) -> None:
         begun = time.perf_counter()
         for tick in range(1, 8):
             meanwhile()
-            pass_time(max(0, begun + 0.4 * tick - time.perf_counter()))
+            due = begun + 0.4 * tick
+            pass_time(max(0, due - time.perf_counter()))
+            # A late tick gives a slow timer, or one that each request resets, the time to run out.
+            scene.is_in_doubt |= time.perf_counter() > due + 0.5
         counts = Counter(call.method.name for call in node.polls(begun))
         return set(counts.values()), f"in 2.8 s: {dict(counts) or 'no call'}"
 

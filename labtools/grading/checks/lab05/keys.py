@@ -2,6 +2,7 @@
 
 import functools
 import itertools
+from collections.abc import Sequence
 
 from labtools.author import Scene, check, each_row, relying_on, require, scenario_of, setting_up
 from labtools.grading.checks.lab05 import model, steps
@@ -61,21 +62,24 @@ def _cross(scene: Scene, ring: Ring) -> None:
 
 
 def _overlap(scene: Scene, ring: Ring) -> None:
-    def from_all_nodes(command: str, key: Key) -> list[Ask]:
-        return [Ask(command, key, node) for node in ring.nodes]
+    def rounds(key: Key, commands: list[str], nodes: Sequence[int]) -> list[list[Ask]]:
+        return [[Ask(command, key, node) for node in nodes] for command in commands]
 
-    def rounds(key: Key, commands: list[str]) -> list[list[Ask]]:
-        return [from_all_nodes(command, key) for command in commands]
+    def meet(commands: list[str]) -> None:
+        # A request at the owner itself is not held, so it would end before the others arrive.
+        key = ring.key()
+        others = [node for node in ring.nodes if node != ring.owner(key)]
+        ring.judge_together(steps.MEETING, rounds(key, commands, others))
 
     commands = ["save", ring.read, "remove", "find"]
     with relying_on(scene, _SAVES, _FINDS, _REFUSES):
-        ring.judge_together(steps.MEETING, rounds(ring.key(), commands[:2]))
+        meet(commands[:2])
     with relying_on(scene, _SAVES, _FINDS, _REFUSES, _REMOVES, _MISSES):
-        ring.judge_together(steps.MEETING, rounds(ring.key(), commands))
+        meet(commands)
         for key in ring.key(), ring.key(ring.nodes[0]):
             turns = zip(itertools.cycle(commands), ring.nodes * 3)
             mixed = [Ask(command, key, node) for command, node in turns]
-            ring.judge_together(steps.LATE, [*rounds(key, commands), mixed])
+            ring.judge_together(steps.LATE, [*rounds(key, commands, ring.nodes), mixed])
 
 
 def _lose(scene: Scene, ring: Ring) -> None:

@@ -79,9 +79,12 @@ class Requests:
         answer.asked_registry = any(has_key(call, key) for call in node.polls(called))
         calls = cluster.calls_between_nodes(called)
         self._add_calls(answer, calls)
-        if result.call and is_steady and returned - called < _TIMEOUT:
-            errors = {call.error.partition(":")[0] for call in (result.call, *calls)}
-            answer.has_raised = "UNKNOWN" in errors and "DEADLINE_EXCEEDED" not in errors
+        all_calls = [result.call, *calls] if result.call else calls
+        errors = {call.error.partition(":")[0] for call in all_calls}
+        is_late = returned - called >= _TIMEOUT or "DEADLINE_EXCEEDED" in errors
+        answer.has_timed_out = is_late and not success
+        if result.call and is_steady and not is_late:
+            answer.has_raised = "UNKNOWN" in errors
         is_clear = success is not None and not answer.is_doubtful
         is_broken = has_hung or answer.has_raised or answer.has_looped
         answer.is_certain = cluster.is_orderly and (is_clear or is_broken)

@@ -11,6 +11,7 @@ LATE = "late calls"
 LOST_CALL = "a lost call"
 LOST_REPLY = "a lost reply"
 LOSSES = LOST_CALL, LOST_REPLY
+READS = "find", "get"
 
 
 class Key(NamedTuple):
@@ -47,6 +48,7 @@ class Answer:
     is_certain: bool = True  # If it is wrong, another try would be no better.
     has_hidden_route: bool = False  # Nodes have called each other, but no call shows the key.
     has_raised: bool = False  # It has ended at once, since a handler has raised an exception.
+    has_timed_out: bool = False  # It is not True, and was slow or has exceeded a deadline.
     called: float = 0.0
     returned: float = 0.0
     words: str = ""  # the reply, for a report

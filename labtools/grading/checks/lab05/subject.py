@@ -200,6 +200,7 @@ class Ring:
             except Failed as failed:
                 self.last_failure = f"{failed.expected}; but: {failed.seen}"
                 misses += 1
+                self._scene.is_in_doubt |= not failed.certain  # A bug may need this very id.
 
     def example(self) -> tuple[Key, int]:
         """Return the key and the node of the task's example."""
