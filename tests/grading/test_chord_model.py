@@ -123,6 +123,25 @@ def test_a_ring_may_lack_what_its_task_lacks(old, new, dropped):
     assert not failures(changed(old, new), kept, dropped=[dropped.__name__])
 
 
+@pytest.mark.parametrize(
+    "old, new, check, marked",
+    [
+        ("del texts[key]", "pass", REMOVES, "remove"),
+        ("if key in texts:", "if key in texts and not texts.update({key: text}):", REFUSES, "save"),
+        ("k = key.id", 'k = node if command == "find" else key.id', FINDS, "find"),
+        ("old.pop(key)", "old[key]", STAYS_GONE, "start a further node"),
+        ("old.pop(key)", "old.pop(key)[:1]", FETCHES, "start a further node"),
+        ("].update(texts)", "] = texts", HANDS_OVER, "press Ctrl-C"),
+    ],
+)
+def test_the_step_that_went_wrong_is_marked_and_not_the_one_that_shows_it(old, new, check, marked):
+    failed = failures(changed(old, new), [check])[check]
+    notes = failed._labtools_notes
+    number = notes.wrong_step or len(failed.steps)
+    assert failed.steps[number - 1].startswith(marked)
+    assert notes.has_a_reply
+
+
 def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():
     ring = changed("return self.predecessor(node)", "return node")
     assert failures(ring, [keys.larger_ring_works])

@@ -97,7 +97,7 @@ class Keys:
             for call, answer in history.items()
             if answer.success and answer.step.command in _WRITES
         }
-        for expected, seen, _ in contradictions([*history.values()]):
+        for expected, seen, *_ in contradictions([*history.values()]):
             self._broken.add(key)
             expected += ", also after a join (R13) or a leave (R14)"
             yield Unsafe(expected, seen.replace("\n", "; "), evidence=list(history)[-4:])

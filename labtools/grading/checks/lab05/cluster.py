@@ -18,6 +18,7 @@ M = 5
 DEREGISTER = "(de|un)regist|^leave$"  # in the name of that RPC
 _REGISTRY = 0  # its place among the programs
 _LETTERS = "bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ"  # No vowels, so no key spells a word.
+WORD = rf"\b[{_LETTERS}]{{8}}\b"  # matches a key or a text
 _JOIN_TIME = 3.0  # s for a node that listens to be in the ring
 _POLL_TIME = 11.0  # s; some ask for their finger table every 10 s
 LEAVE_TIME = _POLL_TIME  # Some nodes wait for the thread that polls.

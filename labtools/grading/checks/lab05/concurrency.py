@@ -10,15 +10,16 @@ from labtools.grading.checks.lab05.wording import told
 _WRITES = "save", "remove"
 
 
-def contradictions(answers: list[Answer]) -> Iterator[tuple[str, str, bool]]:
-    """Yield each key's first impossible answer: expected, seen, and whether that is proven."""
+def contradictions(answers: list[Answer]) -> Iterator[tuple[str, str, bool, Answer]]:
+    """Yield each key's first impossible answer: expected, seen, whether it is proven, itself."""
     for key in dict.fromkeys(answer.key for answer in answers):
         of_key = [answer for answer in answers if answer.key == key]
         of_key.sort(key=lambda answer: answer.returned)
         if not _is_possible(of_key, FOREVER):
             wrong = next(answer for answer in of_key if not _is_possible(of_key, answer.returned))
             expected = f"the answers about the key {key} are those of one dictionary"
-            yield expected, _describe(wrong, of_key), all(answer.is_proof for answer in of_key)
+            is_proof = all(answer.is_proof for answer in of_key)
+            yield expected, _describe(wrong, of_key), is_proof, wrong
 
 
 def _describe(wrong: Answer, answers: list[Answer]) -> str:

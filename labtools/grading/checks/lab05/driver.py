@@ -99,7 +99,7 @@ class Driver:
         self._require_nodes()
         if self._cluster.was_late and not self._has_received_its_keys(node, began):
             self._cluster.is_orderly = False
-        return self._handoff(keys, before, began)
+        return self._change(node, keys, before, began)
 
     def _has_received_its_keys(self, node: Node, began: float) -> bool:
         """Tell whether a handoff has shown all keys of a new node, so that no race has cost one."""
@@ -126,12 +126,12 @@ class Driver:
             # A handoff that has timed out shows neither wrong texts nor old copies.
             own = [call for call in cluster.calls_between_nodes(began) if call.sender == node.lane]
             self._scene.is_in_doubt |= any(call.error == "DEADLINE_EXCEEDED" for call in own)
-            return replace(self._handoff(keys, before, began), fault=fault)
+            return replace(self._change(node, keys, before, began), fault=fault)
         answers, lacks_notice = self._leave_with_probes(node, probe)
         fault = cluster.drop(node, began)
         for answer in answers:  # Load can be the cause only if a call was late.
             answer.is_certain &= cluster.is_orderly and not self.had_a_timeout()
-        change = self._handoff(keys, before, began)
+        change = self._change(node, keys, before, began)
         return replace(change, answers=answers, lacks_notice=lacks_notice, fault=fault)
 
     def _leave_with_probes(self, node: Node, probe: Ask) -> tuple[list[Answer], bool]:
@@ -170,6 +170,23 @@ class Driver:
         lacks_notice = self._sees_hops and not departure.has_reached_neighbour(calls, probes)
         self._scene.is_in_doubt |= departure.has_polled_first(calls, probes)
         return [*answers, last], lacks_notice
+
+    def _change(self, node: Node, keys: list[Key], before: Topology, began: float) -> Change:
+        """Return what the join or the leave of this node has shown."""
+        cluster = self._cluster
+        change = self._handoff(keys, before, began)
+        change.lane = node.lane
+        successor = cluster.node(self.topology.successor(node.id + 1)) if cluster.nodes else node
+        has_joined = node in cluster.nodes
+        change.giver = successor.lane if has_joined else node.lane
+        change.taker = node.lane if has_joined else successor.lane
+        for call in self._scene.history.of(Call):
+            is_involved = node.lane in (call.sender, call.receiver)
+            if is_involved and call.began > began and not call.sender.startswith("client"):
+                change.calls.append(call)
+        if not any(call.sender == node.lane for call in change.calls):
+            change.calls += node.polls(0)[-1:]  # Its last poll leads to where Ctrl-C has found it.
+        return change
 
     def _handoff(self, keys: list[Key], before: Topology, began: float) -> Change:
         """Wait for the keys that move, for which the task sets no time; read their texts."""

@@ -14,7 +14,7 @@ from labtools.author import (
     require,
     setting_up,
 )
-from labtools.grading.checks.lab05 import model
+from labtools.grading.checks.lab05 import model, origins
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, M
 from labtools.grading.checks.lab05.concurrency import contradictions
@@ -108,10 +108,10 @@ def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     for node, neighbour in (second, first), (third, fourth):
         probe = Ask("save", ring.key(ring.topology.middle(node)), neighbour)
         change = ring.leave(node, probe)
-        with ring.judging():
+        with ring.judging(origin=origins.of_leave(change)):
             model.judge_notice(node, neighbour, change)
         for answer in change.answers:
-            with ring.judging(answer):
+            with ring.judging(answer, origins.of_probe(change, answer, node)):
                 model.judge_bypass(node, answer)
 
 
@@ -122,8 +122,9 @@ def finger_tables_follow_a_leave(scene: Scene) -> None:
     """On Ctrl-C a node deregisters and ends."""
     ring = Ring(scene, nodes=3)
     for node in sorted(ring.nodes, reverse=True):
-        fault = ring.leave(node).fault
-        with ring.judging():
+        change = ring.leave(node)
+        fault = change.fault
+        with ring.judging(origin=origins.of_leave(change)):
             require(not fault, f"node {node} deregisters and ends", fault, certain=True)
         ring.judge_tables(model.judge_members)
         with relying_on(scene, "finger_tables_are_right"):
@@ -169,7 +170,7 @@ def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) ->
         answers.append(ask(Ask("save", new_key, node)))
         answers.append(ask(Ask(read, scene.random.choice(keys), node)))
     last = [ask(Ask(read, key, node)) for key in keys]
-    for expected, seen, _ in contradictions(answers + last):
+    for expected, seen, *_ in contradictions(answers + last):
         raise Failed(expected, seen)
     require(last[0].success, f"{read} {last[0].key}: True", last[0].words)
 

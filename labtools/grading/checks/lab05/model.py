@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from labtools.author import Failed, Unobservable, Unsafe, require
 from labtools.grading.checks.lab05.concurrency import contradictions
-from labtools.grading.checks.lab05.steps import CROSSING, LOSSES, Answer, Change, Table
+from labtools.grading.checks.lab05.steps import CROSSING, LOSSES, READS, Answer, Change, Table
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.wording import command, outcome
 
@@ -124,10 +124,12 @@ def judge_bypass(gone: int, answer: Answer) -> None:
 
 def judge_concurrent(fault: str, answers: list[Answer]) -> None:
     """R11 for concurrent clients. Only a lost call may fail a request."""
-    for expected, seen, is_proof in contradictions(answers):
+    writes = [answer for answer in answers if answer.step.command not in READS]
+    for expected, seen, is_proof, wrong in contradictions(answers):
+        suspect = writes[-1] if fault in LOSSES else wrong  # The last write has met the loss.
         if is_proof:
-            raise Unsafe(expected, seen, harm=IMPOSSIBLE_ANSWERS)
-        raise Failed(expected, seen)
+            raise Unsafe(expected, seen, evidence=suspect.calls, harm=IMPOSSIBLE_ANSWERS)
+        raise Failed(expected, seen, evidence=suspect.calls)
     for answer in answers:
         if answer.success is None and fault not in LOSSES:
             expected = f"{command(answer)}: an answer, while other clients work too"

@@ -79,8 +79,8 @@ class Requests:
         answer.asked_registry = any(has_key(call, key) for call in node.polls(called))
         calls = cluster.calls_between_nodes(called)
         self._add_calls(answer, calls)
-        all_calls = [result.call, *calls] if result.call else calls
-        errors = {call.error.partition(":")[0] for call in all_calls}
+        answer.calls = [result.call] if result.call else []
+        errors = {call.error.partition(":")[0] for call in answer.calls + calls}
         is_late = returned - called >= _TIMEOUT or "DEADLINE_EXCEEDED" in errors
         answer.has_timed_out = is_late and not success
         if result.call and is_steady and not is_late:

@@ -52,6 +52,7 @@ class Answer:
     called: float = 0.0
     returned: float = 0.0
     words: str = ""  # the reply, for a report
+    calls: list[Call] = field(default_factory=list)  # the client's call, if it has made one
 
     @property
     def has_looped(self) -> bool:
@@ -70,7 +71,7 @@ class Table:
     source: list[Call] = field(default_factory=list)  # its last call to the registry
 
 
-@dataclass
+@dataclass(eq=False)
 class Change:
     """What a join or a leave has shown."""
 
@@ -80,3 +81,7 @@ class Change:
     answers: list[Answer] = field(default_factory=list)  # to requests right after a leave
     lacks_notice: bool = False  # Only its polls can have told the asked node of the leave.
     fault: str = ""  # why a leave had to be finished by force
+    lane: str = ""  # of the node that has joined or left
+    giver: str = ""  # the lane of the arc's old owner
+    taker: str = ""  # and that of its new owner
+    calls: list[Call] = field(default_factory=list)  # from and to `lane`, but for those of clients

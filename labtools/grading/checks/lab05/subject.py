@@ -7,10 +7,11 @@ from dataclasses import dataclass, replace
 
 from labtools.author import Failed, Scene, Span, Unsafe, failure, require, setting_up
 from labtools.grading.checks.habits import unless_failed_before
-from labtools.grading.checks.lab05 import model, wording
+from labtools.grading.checks.lab05 import model, origins, wording
 from labtools.grading.checks.lab05.cluster import M
 from labtools.grading.checks.lab05.driver import Driver
 from labtools.grading.checks.lab05.model import Entry
+from labtools.grading.checks.lab05.origins import Origin
 from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key, Table
 from labtools.grading.checks.lab05.topology import Topology
 
@@ -25,6 +26,11 @@ class _Step:
     words: str
     span: Span | None  # The start of a ring has none if an earlier check has started it.
     answer: Answer | None = None
+    change: Change | None = None
+
+    @property
+    def event(self) -> Answer | Change | None:
+        return self.answer or self.change
 
 
 class Ring:
@@ -79,20 +85,33 @@ class Ring:
         return keys[-1]
 
     @contextlib.contextmanager
-    def judging(self, answer: Answer | None = None) -> Iterator[None]:
-        """Give a failure the steps that bear on this answer."""
+    def judging(self, answer: Answer | None = None, origin: Origin | None = None) -> Iterator[None]:
+        """Give a failure the steps that bear on this answer, and mark the step of its origin."""
         try:
             yield
         except Failed as failed:
-            k = answer.step.key.id if answer else None
-            steps = self._steps_up_to(answer)
-            own = [step for step in steps if step.answer and step.answer.step.key.id == k]
-            own = own[:1] + own[-_LAST_REQUESTS:]
-            shown = [step for step in steps if not step.answer or step in own]
-            failed.steps = [step.words for step in shown]
-            failed.spans = {number: step.span for number, step in enumerate(shown, 1) if step.span}
-            failed.picture = wording.picture(self.topology, answer) if answer else None
+            self._explain(failed, answer, origin)
             raise
+
+    def _explain(self, failed: Failed, answer: Answer | None, origin: Origin | None) -> None:
+        k = answer.step.key.id if answer else None
+        steps = self._steps_up_to(answer)
+        wrong = [step for step in steps if origin and step.event is origin.event]
+        own = [step for step in steps if step.answer and step.answer.step.key.id == k]
+        own = own[:1] + wrong + own[-_LAST_REQUESTS:]
+        shown = [step for step in steps if not step.answer or step in own]
+        failed.steps = [step.words for step in shown]
+        failed.spans = {number: step.span for number, step in enumerate(shown, 1) if step.span}
+        failed.picture = wording.picture(self.topology, answer) if answer else None
+        notes = failed._labtools_notes
+        if answer:
+            notes.has_a_reply = answer.success is not None or not answer.has_timed_out
+        elif origin:
+            notes.has_a_reply = True  # The long wait was the grader's own, for the polls.
+        if origin:
+            notes.wrong_step = shown.index(wrong[0]) + 1
+            failed.lane = origin.lane
+            failed.evidence = list(origin.calls)
 
     def _steps_up_to(self, answer: Answer | None) -> list[_Step]:
         """Leave out the steps after an answer, since a report marks the last step as wrong."""
@@ -125,9 +144,14 @@ class Ring:
     def _judged(self, answer: Answer) -> Answer:
         key = answer.step.key
         entry = self.entries.pop(key, Entry())  # After a wrong answer, nothing is known of the key.
-        with self.judging(answer):
+        try:
             model.judge_verdict(entry, answer)
             model.judge_text(entry, answer)
+        except Failed as failed:
+            earlier = [step.event for step in self._steps_up_to(answer)[:-1] if step.event]
+            origin = origins.of_read(answer, entry, self.owner(key), earlier)
+            self._explain(failed, answer, origin)
+            raise
         self.entries[key] = entry.after(answer, self.owner(key))
         return answer
 
@@ -244,6 +268,7 @@ class Ring:
         with self._step("start a further node") as step:
             change = self._driver.join(list(self.entries))
         step.words += f" -> node {self.nodes[-1]} joins"
+        step.change = change
         return self._changed(change)
 
     def leave(self, node: int, probe: Ask | None = None) -> Change:
@@ -251,8 +276,10 @@ class Ring:
         stored = [key for key, entry in self.entries.items() if entry.text]
         with self._step(f"press Ctrl-C in node {node}") as step:
             change = self._driver.leave(node, stored, probe)
+        step.change = change
         for answer in change.answers:
-            step.words += f", and at once {wording.told(answer)}"
+            span = Span(answer.called, answer.returned)
+            self._steps.append(_Step(f"at once: {wording.told(answer)}", span, answer))
         return self._changed(change)
 
     def _changed(self, change: Change) -> Change:
