@@ -105,3 +105,9 @@ def test_a_poll_that_spans_the_deregistration_by_chance_is_no_notice():
 )
 def test_a_probe_proves_nothing_after_a_poll_of_the_neighbours_timer(polls, proves_nothing):
     assert DEPARTURE.has_polled_first(with_polls(*polls), [PROBE]) == proves_nothing
+
+
+@pytest.mark.parametrize("began, is_stale", [(9.7, False), (10.07, True), (10.2, False)])
+def test_a_poll_between_the_handoff_and_the_deregistration_brings_the_old_ring(began, is_stale):
+    calls = [*LEAVE, call("successor", "registry", began)]
+    assert DEPARTURE.has_stale_poll(calls, "successor") == is_stale

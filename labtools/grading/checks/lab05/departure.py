@@ -11,6 +11,7 @@ from labtools.grading.checks.lab05.cluster import DEREGISTER
 from labtools.grading.checks.lab05.steps import Answer
 
 _SILENCE = 0.35  # s; a leave begins just after a poll, and this must end before the next
+_READ_TIME = 0.1  # s that a busy node may take to act on a reply
 _POLL_GAP = 0.9  # s; a poll that follows another one sooner does not come from the timer of R7
 
 
@@ -86,6 +87,21 @@ class Departure:
         notices = self._notices(self._without_requests(calls))
         last_notice = max((call.began for call in notices), default=self.began)
         return first.called < last_notice < poll.began < probes[-1].returned
+
+    def has_stale_poll(self, calls: list[Call], lane: str) -> bool:
+        """Tell whether a node may have read a reply with the old ring after it got a notice.
+
+        That reply undoes the notice until the next poll. Only the optional R16 rules this out.
+        """
+        deregistration = self._deregistration(calls)
+        notices = [call for call in self._notices(calls) if call.receiver == lane]
+        if not deregistration or not notices:
+            return False
+        polls = (call for call in calls if (call.sender, call.receiver) == (lane, "registry"))
+        return any(
+            poll.began < deregistration.answered and poll.returned > notices[0].began - _READ_TIME
+            for poll in polls
+        )
 
     def _timer_poll(self, calls: list[Call]) -> Call | None:
         """Return the first poll that can show the leave to the neighbour, unless it was early."""

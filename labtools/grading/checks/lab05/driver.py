@@ -161,8 +161,9 @@ class Driver:
         self._cluster.leave(node, probe_early)
         removes = self.free(probe.key.id) if early else []
         last = self.ask(probe)
-        last.is_certain = True
         calls = history.of(Call)
+        lanes = [member.lane for member in self._cluster.nodes]
+        last.is_certain = not any(departure.has_stale_poll(calls, lane) for lane in lanes)
         answers = [answer for answer in early if not departure.has_gone_on(calls, answer)]
         probes = [*early, *removes, last]
         # Nodes that send addresses in an unknown form call each other past the relays.
