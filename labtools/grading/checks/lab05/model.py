@@ -111,12 +111,17 @@ def judge_notice(gone: int, neighbour: int, change: Change) -> None:
     """R14: a node that leaves tells its neighbours, and does not leave that to their polls."""
     expected = f"node {gone} tells its neighbour, node {neighbour}, that it leaves"
     seen = f"node {neighbour} got no notice, so it learns of the leave only by asking the registry"
-    require(not change.lacks_notice, expected, seen)
+    has_harmed = any(answer.is_certain and _is_astray(gone, answer) for answer in change.answers)
+    require(not change.lacks_notice, expected, seen, certain=has_harmed)
+
+
+def _is_astray(gone: int, answer: Answer) -> bool:
+    return not answer.success or answer.has_looped or gone in answer.route
 
 
 def judge_bypass(gone: int, answer: Answer) -> None:
     """R14: the neighbours of a node that has left serve its ids. A loop can end with a poll."""
-    if not answer.success or answer.has_looped or gone in answer.route:
+    if _is_astray(gone, answer):
         raise _wrong(
             answer, f"{command(answer)}: True, with no call to node {gone}, which has left"
         )
