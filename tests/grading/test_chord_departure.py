@@ -111,3 +111,8 @@ def test_a_probe_proves_nothing_after_a_poll_of_the_neighbours_timer(polls, prov
 def test_a_poll_between_the_handoff_and_the_deregistration_brings_the_old_ring(began, is_stale):
     calls = [*LEAVE, call("successor", "registry", began)]
     assert DEPARTURE.has_stale_poll(calls, "successor") == is_stale
+
+
+def test_a_probe_that_waits_at_the_leaver_has_come_before_the_poll():
+    calls = [*with_polls(9.55, 10.55), save("neighbour", "leaver", 10.51, "key")]
+    assert not DEPARTURE.has_polled_first(calls, [PROBE])

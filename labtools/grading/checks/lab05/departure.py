@@ -82,7 +82,11 @@ class Departure:
         if not poll:
             return False
         first = probes[0]
-        if poll.began < first.returned:
+        # A probe that has come to the leaver was in time, however long it has waited there.
+        was_in_time = any(
+            call.receiver == self.leaver and self._is_hop(call, first) for call in calls
+        )
+        if poll.began < first.returned and not was_in_time:
             return True
         notices = self._notices(self._without_requests(calls))
         last_notice = max((call.began for call in notices), default=self.began)

@@ -167,7 +167,7 @@ class Driver:
         answers = [answer for answer in early if not departure.has_gone_on(calls, answer)]
         probes = [*early, *removes, last]
         # Nodes that send addresses in an unknown form call each other past the relays.
-        self._sees_hops |= len(last.route) > 1
+        self._sees_hops |= any(len(answer.route) > 1 for answer in probes)
         lacks_notice = self._sees_hops and not departure.has_reached_neighbour(calls, probes)
         self._scene.is_in_doubt |= departure.has_polled_first(calls, probes)
         return [*answers, last], lacks_notice
