@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
+from google.protobuf.struct_pb2 import ListValue
 from google.protobuf.wrappers_pb2 import StringValue
 
 from labtools.author import Call
@@ -43,3 +44,11 @@ def test_a_lost_key_leads_to_the_last_node_that_had_its_text(change, lane, rpc):
 )
 def test_a_neighbour_is_shown_only_if_it_has_ignored_a_usable_notice(text, lane):
     assert origins.of_probe(leave(text), MISS, 16).lane == lane
+
+
+@pytest.mark.parametrize("message, lane", [(StringValue(), "successor"), (ListValue(), "leaver")])
+def test_a_handoff_without_keys_is_not_taken_for_a_request_to_poll(message, lane):
+    change = leave("")
+    change.calls.append(call("tell", "successor", began=3))
+    change.calls[-1].requests = [message]
+    assert origins.of_probe(change, MISS, 16).lane == lane

@@ -43,7 +43,8 @@ def of_probe(change: Change, probe: Answer, gone: int) -> Origin | None:
         return leave
     notice = notices[-1]
     # An empty notice can only ask for a poll, which is of no use before the deregistration.
-    asks_for_a_poll = not text_of(notice.requests) and notice.began > leave.calls[0].began
+    is_empty = not text_of(notice.requests) and not _can_move_keys(notice)
+    asks_for_a_poll = is_empty and notice.began > leave.calls[0].began
     is_usable = asks_for_a_poll or ports_in(notice.requests)
     return Origin(change, [notice], misled if is_usable else change.lane)
 
