@@ -73,7 +73,7 @@ def test_the_simulation_s_column_sorts_and_its_screen_does_not_widen_a_phone(bro
     browser.get((tmp_path / "index.html").as_uri())
     element(browser, "th.text").click()
     column = texts(browser, ".row td.text")
-    assert column.index("nothing in 200 runs") < column.index("No deadlock")
+    assert column.index("nothing in 200 runs") < column.index("broken rule: No deadlock")
     look(browser, 390)
     browser.get((tmp_path / "ann/report.html").as_uri())
     assert element(browser, ".simulation .screen").is_displayed() and fits_the_window(browser)

@@ -52,7 +52,7 @@ def test_the_report_on_a_race_has_a_command_that_repeats_its_screen(tmp_path):
     rubric = write_rubric(tmp_path / "rubric.json", 6, old_terms_are_refused=10)
     out = tmp_path / "out"
     done = labs("grade", tmp_path / "subs", out, "--rubric", rubric, "--simulate")
-    assert "ann, lab 6: A server votes once in a term" in done.stderr
+    assert "ann, lab 6: broken rule: A server votes once in a term" in done.stderr
     assert scores(out) == {"ann": 10}
     entry = json.loads((out / "ann/results.json").read_bytes())["tests"][-1]
     _heading, *screen, _invitation, command = entry["output"].splitlines()

@@ -64,7 +64,9 @@ def verdict(simulation: Simulation) -> str:
     """Return a result in one line."""
     if simulation.obstacle:
         return shorten(f"not simulated: {' '.join(simulation.obstacle.split())}")
-    return shorten(simulation.rule) or f"nothing in {counted(simulation.runs, 'run')}"
+    if simulation.rule:  # By itself, a rule such as "No deadlock" would read as good news.
+        return shorten(f"broken rule: {simulation.rule}")
+    return f"nothing in {counted(simulation.runs, 'run')}"
 
 
 def tone(simulation: Simulation | None) -> str:

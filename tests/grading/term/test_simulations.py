@@ -11,6 +11,7 @@ from tests.grading.term.works import RUBRIC, work
 from tests.support.releases import LATEST
 
 ONE_VOTE = "A server votes once in a term (R4 of lab 6)"
+BROKEN = f"broken rule: {ONE_VOTE}"
 FINDING = Simulation(11, ONE_VOTE, "> server 1 votes <again>", seed="11.5", faults="ds5r,2uky")
 NOTHING = Simulation(200)
 REPEAT = "labs simulate . --lab 6 --seed 11.5 --faults ds5r,2uky"
@@ -47,7 +48,7 @@ def column(teacher):
 def test_a_finding_is_in_every_report_and_changes_no_mark(teacher):
     assert "has found a bug in 1 of 1 submission" in search(teacher, FINDING)
     assert teacher.marks() == {"ann": ["100"]}
-    assert column(teacher) == [ONE_VOTE]
+    assert column(teacher) == [BROKEN]
     assert ONE_VOTE in teacher.section("marks")
     assert "votes &lt;again&gt;" in (teacher.out / "ann/report.html").read_text("utf-8")
     entry = json.loads((teacher.out / "ann/results.json").read_bytes())["tests"][-1]
@@ -97,16 +98,16 @@ def test_graded_work_is_searched_without_its_checks_and_only_once(teacher):
     teacher.grade("week6.zip")
     search(teacher)
     assert teacher.marks() == {"ann": ["50"]}
-    assert column(teacher) == [ONE_VOTE]
+    assert column(teacher) == [BROKEN]
 
 
 def test_new_work_does_not_inherit_a_finding(teacher):
     teacher.download("week6.zip", raft("ann"), raft("bob"))
     search(teacher, FINDING, FINDING)
     teacher.grade(teacher.download("appeal.zip", raft("ann", "# with a lock")))
-    assert column(teacher) == ["not simulated: graded without --simulate", ONE_VOTE]
+    assert column(teacher) == ["not simulated: graded without --simulate", BROKEN]
     search(teacher, NOTHING, subs="appeal.zip")
-    assert column(teacher) == ["nothing in 200 runs", ONE_VOTE]
+    assert column(teacher) == ["nothing in 200 runs", BROKEN]
 
 
 def test_a_search_that_was_broken_off_is_repeated_and_erases_nothing(teacher, monkeypatch):
@@ -116,7 +117,7 @@ def test_a_search_that_was_broken_off_is_repeated_and_erases_nothing(teacher, mo
     search(teacher, FINDING)
     monkeypatch.setattr(basis, "__version__", "next")
     search(teacher, late)
-    assert column(teacher) == [ONE_VOTE]
+    assert column(teacher) == [BROKEN]
     search(teacher, NOTHING)
     assert column(teacher) == ["nothing in 200 runs"]
 
@@ -125,7 +126,7 @@ def test_a_group_is_searched_once_and_an_absent_lab_never(teacher):
     roster = teacher.write("class.csv", "Name,Group\nAnn,red\nBob,red\nCy,blue\n")
     teacher.download("week6.zip", raft("red"), work("blue/lab1/"))
     search(teacher, FINDING, more=("--roster", roster))
-    assert column(teacher) == [ONE_VOTE, ONE_VOTE, ""]
+    assert column(teacher) == [BROKEN, BROKEN, ""]
 
 
 def test_the_option_says_if_it_has_no_lab(teacher):
@@ -141,6 +142,6 @@ def test_the_marks_of_the_last_release_stay_when_their_work_is_searched(teacher)
     teacher.grade_with(LATEST, "week6.zip")
     search(teacher, FINDING)
     assert teacher.marks() == {"ann": ["10"]}
-    assert column(teacher) == [ONE_VOTE]
+    assert column(teacher) == [BROKEN]
     assert "Explained it" in teacher.section("marks")
     assert "from a newer grader" in teacher.grade_with(LATEST, "week6.zip", status=2)
