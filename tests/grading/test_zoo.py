@@ -1,5 +1,6 @@
 """The rubric and the zoo fit the checks, and the zoo notices a wrong verdict."""
 
+import os
 import shlex
 
 import pytest
@@ -10,6 +11,7 @@ from labtools.grading.common import results
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from tests.grading.zoo import __main__ as zoo
 from tests.grading.zoo import specimens
+from tests.grading.zoo.spinners import spinning
 from tests.support.marks import next_stage
 
 ALL = [*REQUIRED, *OPTIONAL]
@@ -111,3 +113,31 @@ def test_a_miss_is_not_retried_and_the_last_line_repeats_it(monkeypatch, capsys)
     assert zoo.main(["--sample", "1", "--seed", "7", "-k", "bug:"])
     arguments = shlex.split(capsys.readouterr().out.splitlines()[-1])[3:]
     assert zoo.choose(zoo.parse_args(arguments)) == examined
+
+
+def test_a_run_of_the_unsafe_programs_takes_only_the_capped_ones():
+    chosen = zoo.choose(zoo.parse_args(["6b", "--unsafe"]))
+    assert chosen and all(specimen.row["capped"] for specimen in chosen)
+
+
+@pytest.mark.parametrize(
+    "status, score, notes, is_a_miss",
+    [
+        ("passed", 5, [], True),
+        ("passed", 5, ["in doubt"], False),
+        ("unsteady", 5, [], False),
+        ("unjudged", 0, [], False),
+        ("failed", 0, [], False),
+    ],
+)
+def test_an_unsafe_program_must_lose_points_or_be_listed(status, score, notes, is_a_miss):
+    result = results.Result(results.Test(1, "a", 5, "a", ""), score, status, seen="why")
+    lab = results.LabResult(1, "server.py", results=[result], notes=notes)
+    assert zoo.is_unnoticed(lab) == is_a_miss
+
+
+@pytest.mark.linux
+def test_a_spinner_has_its_own_session_and_ends_with_its_block():
+    with spinning(1) as [spinner]:
+        assert os.getsid(spinner.pid) == spinner.pid
+    assert spinner.returncode is not None

@@ -1,11 +1,13 @@
 """Test the grader with right and wrong programs: python -m tests.grading.zoo [LAB ...] [-k WORDS]
 
 The plain and full solutions must have all points. specimens.py describes the other programs.
+To see that a busy machine hides no violation of safety, use: 5 6 6b 6c --unsafe --spinners 15
 """
 
 import argparse
 import random
 import shlex
+import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -14,11 +16,25 @@ from pathlib import Path
 
 from labtools.catalog import OPTIONAL, REQUIRED, label, parse_lab
 from labtools.grading import reports, submissions
+from labtools.grading.common.results import LabResult
 from labtools.grading.engine import grade, tries
+from labtools.grading.reports.marks import Sheet
+from labtools.grading.reports.review import needs_review
 from labtools.grading.reports.words import status
 from labtools.grading.runner.machine import Machine
 from tests.grading.zoo import specimens
 from tests.grading.zoo.specimens import Specimen
+from tests.grading.zoo.spinners import spinning
+
+
+def notices(lab: LabResult) -> list[str]:
+    """Return what the teacher's list "Needs review" says of a lab."""
+    sheet = Sheet.of(submissions.Submission("specimen", Path()), [lab])
+    return [reason for _, reasons in needs_review([sheet]) for reason in reasons]
+
+
+def is_unnoticed(lab: LabResult) -> bool:
+    return lab.score == lab.most and not notices(lab)
 
 
 def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[bool, str]:
@@ -26,6 +42,8 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
     tests = [test for test in rubric if test.lab == specimen.lab]
     tests = [test for test in tests if test.requirement not in specimen.row.get("without", [])]
     needed = specimen.needed({test.test for test in tests})
+    if args.unsafe:
+        needed = specimen.failing() or {test.test for test in tests}
     if args.only:
         needed = set(args.only) | specimen.failing()
     chosen = [test for test in tests if args.whole or test.test in needed]
@@ -40,12 +58,19 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
             return False, f"{title}: {error}"
         found = submissions.find_lab(folder, specimen.lab)
         lab = grader.grade_lab(specimen.lab, found, folder, chosen)
-    misses = list(specimen.misses(lab, is_partial=bool(args.only)))
+        if args.unsafe and is_unnoticed(lab) and chosen != tests:
+            lab = grader.grade_lab(specimen.lab, found, folder, tests)
+    if args.unsafe:
+        misses = ["all points, and no notice"] if is_unnoticed(lab) else []
+    else:
+        misses = list(specimen.misses(lab, is_partial=bool(args.only)))
     notable = [r for r in lab.results if args.verbose or r.status != "passed" or r.tries > 1]
     lines = ["; ".join([f"{title}: {lab.score:g} of {lab.most:g}", *misses])]
     lines += [
         f"       {r.test.test}: {status(r)}, {r.tries} x {r.seconds} s" for r in notable if r.tries
     ]
+    shown = notices(lab) if args.unsafe else lab.notes
+    lines += [f"       needs review: {notice}" for notice in shown]
     if misses or args.verbose:
         lines.append(reports.terminal(lab))
     return not misses, "\n".join(lines)
@@ -55,6 +80,8 @@ def choose(args: argparse.Namespace) -> list[Specimen]:
     labs = args.labs or [*REQUIRED, *OPTIONAL]
     found = specimens.edited(labs) + specimens.solutions(labs) * (0 if args.bugs else args.repeat)
     found = [each for each in found if any(words in each.title for words in args.k or [""])]
+    if args.unsafe:
+        found = [specimen for specimen in found if specimen.row.get("capped")]
     if args.sample:
         found = random.Random(args.seed).sample(found, min(args.sample, len(found)))
     return [replace(each, seed=args.seed + k) for k in range(args.seeds) for each in found]
@@ -75,6 +102,9 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--repeat", type=int, default=1, help="runs of the labs that are right")
     add("--jobs", type=int, help="most tests at a time")
     add("--bugs", action="store_true", help="leave the solutions out")
+    add("--unsafe", action="store_true", help="only capped bugs; a loss or a notice is enough")
+    add("--spinners", type=int, default=0, metavar="N", help="beside so many spinning processes")
+    add("--child", action="store_true", help=argparse.SUPPRESS)
     args = parser.parse_args(argv)
     if not choose(args):
         parser.error("no title has these words")
@@ -83,13 +113,24 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 def repeat_command(specimen: Specimen, args: argparse.Namespace) -> str:
     words = [label(specimen.lab), "-k", specimen.title, "--seed", str(specimen.seed)]
-    words += ["--whole"] * args.whole + ["--once"] * args.once
+    words += ["--whole"] * args.whole + ["--once"] * args.once + ["--unsafe"] * args.unsafe
+    if args.spinners:
+        words.append(f"--spinners={args.spinners}")
     words += [f"--only={test}" for test in args.only or ()]
     return shlex.join([sys.executable, "-m", "tests.grading.zoo", *words])
 
 
+def run_beside_spinners(args: argparse.Namespace, argv: list[str]) -> int:
+    """Grade in a child process, since the grader takes its own children for no outside load."""
+    command = [sys.executable, "-m", "tests.grading.zoo", *argv, "--child"]
+    with spinning(args.spinners):
+        return subprocess.call(command)
+
+
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
+    if args.spinners and not args.child:
+        return run_beside_spinners(args, argv or sys.argv[1:])
     if args.once:
         tries.TRIES = 1
     rubric = submissions.read_rubric(submissions.DEFAULT_RUBRIC)
