@@ -46,7 +46,7 @@ def graded(machine, *rows, folder=None, **options):
         ([DELAYED, DELAYED, DELAYED], "failed", 0, [False, False, True]),
         ([DELAYED, UNDELAYED, DELAYED], "failed", 0, [False, False, False]),
         ([DELAYED_PASS, CERTAIN], "failed", 0, [False, False]),
-        ([DELAYED_PASS, DELAYED, DELAYED], "passed", 5, [False, False, True]),
+        ([DELAYED_PASS, DELAYED, DELAYED], "unsteady", 5, [False, False, True]),
         (
             [DELAYED_PASS, DELAYED_PASS, UNDELAYED, DELAYED_PASS],
             "unsteady",

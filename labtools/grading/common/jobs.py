@@ -81,6 +81,8 @@ class Outcome:
     seconds: float = 0.0
     certain: bool = False  # another try would end the same way
     delayed: bool = False  # timing may have caused this result; see engine/tries.py
+    # Of all tries together: a test case has had a doubtful try, and no clear result.
+    is_in_doubt: bool = field(default=False, kw_only=True)
     starved: bool = field(default=False, kw_only=True)  # so long that an answer could time out
     under_load: bool = field(default=False, kw_only=True)  # of processes outside the grader
     error: str = ""  # the traceback of a fault of the grader

@@ -33,7 +33,7 @@ from labtools.grading.engine.order import simplest_first
 from labtools.grading.engine.retries import Retries
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, scored, without_unsafe_parts
-from labtools.grading.engine.tries import Tries
+from labtools.grading.engine.tries import Tries, with_notice_of_doubt
 from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
@@ -234,6 +234,7 @@ class Grader:
             self.listener.changed(replace(lab))
 
         def conclude(test: Test, deciding_job: Job, outcome: Outcome) -> None:
+            outcome = with_notice_of_doubt(test, outcome)
             with lock:
                 self.decided[test.lab, test.test] = deciding_job, outcome
                 lab.notes += [note for note in outcome.notes if note not in lab.notes]

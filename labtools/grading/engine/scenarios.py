@@ -69,6 +69,7 @@ class Scenarios:
             remarks=list(dict.fromkeys(remarks)),
             notes=list(dict.fromkeys(notes)),
             decided=decided,
+            is_in_doubt=not self.has_failed and any(outcome.is_in_doubt for outcome in outcomes),
             violations=all_violations(outcomes),
             counts={owner: dict(tried) for owner, tried in counts.items()},
             scenarios=dict(scenarios),

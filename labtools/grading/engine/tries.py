@@ -6,15 +6,18 @@ docs/grading.md. They apply to each scenario of a check, or to the check if it h
   1. A failure is retried, up to TRIES tries in all, unless another try would tell nothing new.
   2. One pass is enough, unless the last try ends in a failure that is certain.
   3. A pass after a failure that no delay explains is flaky, and is listed for the teacher.
-  4. A pass that a busy machine may have caused is repeated. Two failures overrule it, unless a busy
-     machine may have caused all the failures too.
+  4. A doubtful try is repeated: a pass that a busy machine may have caused, or a try that has not
+     reached its situation. Two failures overrule it, unless load may have caused all failures.
   5. If a busy machine may have decided the first two tries, any further try runs alone.
   6. The report says so if a busy machine can have caused a failure.
   7. A safety violation counts, even if the test case passes later.
+  8. A doubtful pass keeps its points, but is listed for the teacher unless a clear pass follows. It
+     is flaky if a later try fails, or if an earlier one has failed and no clear pass follows.
+  9. Without any pass, a try that has not reached its situation leaves the test case unjudged.
 
 `Outcome.delayed` says that timing may have caused the result of a try: it is a failure that a
-measured delay can explain, or a pass that the check itself doubts. `Outcome.under_load` says only
-that processes outside the grader were busy meanwhile. retries.py runs the tries.
+measured delay can explain, or a doubtful try. `Outcome.under_load` says only that processes outside
+the grader were busy meanwhile. retries.py runs the tries.
 """
 
 import sys
@@ -23,10 +26,15 @@ from dataclasses import dataclass, field, replace
 
 from labtools.grading.common.failures import Kind
 from labtools.grading.common.jobs import Job, Outcome, outline
-from labtools.grading.common.results import LOST
+from labtools.grading.common.results import LOST, Test
 from labtools.grading.engine.load import a_delay_explains
 
 TRIES = 3  # Rule 4 may add one.
+_DOUBT = "A pass that is in doubt can hide a bug. Run that check again on an idle machine."
+
+
+def _is_doubtful(outcome: Outcome) -> bool:
+    return outcome.delayed and outcome.status in ("passed", "unjudged")
 
 
 # Whether to try again
@@ -55,15 +63,15 @@ class Tries:
     def _has_tries_left(self, outcome: Outcome) -> bool:
         count = len(self.earlier) + 1
         if count == TRIES and outcome.status == "failed":
-            # Rule 4: if all earlier tries have passed, one more may bring the second failure.
-            return {earlier.status for earlier in self.earlier} == {"passed"}
+            # Rule 4: if all earlier tries are doubtful, one more may bring the second failure.
+            return bool(self.earlier) and all(map(_is_doubtful, self.earlier))
         return count < TRIES
 
     def next_runs_alone(self) -> bool:
         """Tell whether the next try has to wait until no other check runs (rule 5)."""
         if not self.earlier or len(self.earlier) < TRIES - 1:
             return False
-        if _with_status("passed", self.earlier):  # Only a delayed pass is repeated.
+        if any(map(_is_doubtful, self.earlier)):
             return True
         return all(outcome.delayed or outcome.status == "unjudged" for outcome in self.earlier)
 
@@ -119,13 +127,15 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     tries = [*earlier, last]
     deciding = _deciding_try(last, earlier)
     outcome = replace(deciding, tries=len(tries), violations=all_violations(tries))
-    earlier_failures = _with_status("failed", earlier)
-    if outcome.status == "passed":
-        _mark_if_flaky(outcome, earlier_failures)
+    outcome.is_in_doubt = _is_doubtful(deciding)
+    failures = _with_status("failed", tries)
+    if outcome.status == "passed" and _is_flaky(deciding, tries):
+        outcome.status = "unsteady"  # as results.json calls a flaky pass
+        outcome.expected = failures[0].expected
     elif outcome.status == "failed":
-        _mark_if_machine_was_busy(outcome, _with_status("failed", tries))
-    elif outcome.status == "unjudged" and earlier_failures:
-        first = earlier_failures[0]
+        _mark_if_machine_was_busy(outcome, failures)
+    elif outcome.status == "unjudged" and failures:
+        first = failures[0]
         outcome.seen += f"\nA try had failed. Expected: {first.expected}\n{first.seen}"
     if outcome.error:
         print(outcome.error, file=sys.stderr)  # for the teacher, not for the student
@@ -136,16 +146,22 @@ def _deciding_try(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the try whose result counts."""
     if last.status in LOST and last.certain:
         return last  # rule 2: neither chance nor a delay explains it
-    passes = [last] if last.status == "passed" else _with_status("passed", earlier)
-    if not passes:
-        return last
-    failures = _with_status("failed", [*earlier, last])
-    if passes[0].delayed and _overrule_a_pass(failures):
+    if last.status == "passed" and not last.delayed:
+        return last  # rule 2
+    tries = [*earlier, last]
+    doubtful = [outcome for outcome in tries if _is_doubtful(outcome)]
+    failures = _with_status("failed", tries)
+    if doubtful and _overrule_a_doubtful_try(failures):
         return failures[-1]  # rule 4
-    return passes[0]  # rule 2
+    if passes := _with_status("passed", tries):
+        return passes[-1]  # rules 2 and 8
+    # A failure that has ended the tries early needs no second one: it is known, or it is excused.
+    if doubtful and len(tries) >= TRIES:
+        return doubtful[-1]  # rule 9
+    return last
 
 
-def _overrule_a_pass(failures: list[Outcome]) -> bool:
+def _overrule_a_doubtful_try(failures: list[Outcome]) -> bool:
     """Tell whether there are two failures, and a busy machine cannot have caused them all."""
     may_all_be_load = all(failure.delayed or failure.under_load for failure in failures)
     return len(failures) >= 2 and not may_all_be_load
@@ -159,11 +175,24 @@ def all_violations(outcomes: list[Outcome]) -> dict[str, Outcome]:
     return violations
 
 
-def _mark_if_flaky(passed: Outcome, earlier_failures: list[Outcome]) -> None:
-    """Rule 3: the program may have a rare bug. The pass keeps its points."""
-    if any(not failure.delayed for failure in earlier_failures):
-        passed.status = "unsteady"  # as results.json calls a flaky pass
-        passed.expected = earlier_failures[0].expected
+def _is_flaky(passed: Outcome, tries: list[Outcome]) -> bool:
+    """Rules 3 and 8: tell whether the program may have a rare bug. The pass keeps its points."""
+    has_passed = False
+    for outcome in tries:
+        if outcome.status == "failed" and (has_passed or passed.delayed or not outcome.delayed):
+            return True
+        has_passed |= outcome.status == "passed"
+    return False
+
+
+def with_notice_of_doubt(test: Test, outcome: Outcome) -> Outcome:
+    """Rule 8: return a check's outcome, with a note and a remark if a doubt is left."""
+    affects_the_mark = test.points or test.cap is not None
+    is_reported = outcome.status == "unjudged" or test.test in outcome.violations
+    if not outcome.is_in_doubt or is_reported or not affects_the_mark:
+        return outcome
+    note = f'"{test.name}" is in doubt: timing has disturbed every try of a test case'
+    return replace(outcome, notes=[*outcome.notes, note], remarks=[*outcome.remarks, _DOUBT])
 
 
 def _mark_if_machine_was_busy(failed: Outcome, failures: list[Outcome]) -> None:

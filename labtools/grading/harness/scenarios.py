@@ -10,7 +10,14 @@ from labtools.grading.common.results import LOST
 from labtools.grading.harness import tested
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
-from labtools.grading.harness.verdicts import Failed, LeftOut, Spoiled, Unobservable, Unsafe
+from labtools.grading.harness.verdicts import (
+    Failed,
+    LeftOut,
+    NotReached,
+    Spoiled,
+    Unobservable,
+    Unsafe,
+)
 from labtools.records.trace import GRADER, Event
 
 _Row = TypeVar("_Row")
@@ -90,6 +97,7 @@ def each_row(
     All rows share the scene, and no program is stopped between them, so `take` must not depend on
     the row before. A failure shows the steps before the table and those of its own row. The table
     goes on after a failure, but ends at an Unobservable, or at an Unsafe outside `relying_on`.
+    It also goes on after a NotReached, which it raises in the end if no row has failed.
 
     Args:
         most_failures: skip the remaining rows after so many failures, if each takes a long wait.
@@ -100,6 +108,7 @@ def each_row(
     before = list(scene.tried)
     count["all"] += len(table)
     failures: list[Failed] = []
+    not_reached: NotReached | None = None
     for row in table:
         try:
             take(row)
@@ -107,6 +116,8 @@ def each_row(
             tested.add()
         except LeftOut:
             count["all"] -= 1
+        except NotReached as why:
+            not_reached = not_reached or why
         except Unobservable:
             if not any(_is_own(failure) or isinstance(failure, Unsafe) for failure in failures):
                 raise
@@ -121,11 +132,17 @@ def each_row(
                 break
         scene.tried[:] = before
         scene.steps.end_last()
-    if failures:
-        worst, *others = sorted(failures, key=_severity, reverse=True)
-        notes = worst._labtools_notes
-        notes.others = others if notes.set_up_by else []
-        raise worst
+    ending = _worst(failures) if failures else not_reached
+    if ending:
+        raise ending
+
+
+def _worst(failures: list[Failed]) -> Failed:
+    """Return the most serious failure. If it can be excused, it carries the others with it."""
+    worst, *others = sorted(failures, key=_severity, reverse=True)
+    notes = worst._labtools_notes
+    notes.others = others if notes.set_up_by else []
+    return worst
 
 
 def _ends_the_table(failures: list[Failed], most_failures: int) -> bool:

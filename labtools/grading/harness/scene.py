@@ -66,6 +66,7 @@ class Scene(contextlib.ExitStack):
         milestone: the value of --milestone, or 0. Use it to leave out steps that need later work.
         is_in_doubt: set it to True if load may have caused a pass, for example by stretching a
             short timeout. The check is then tried again, and later failures can overrule the pass.
+            If every pass is in doubt, the check keeps its points and is listed for review.
         is_attached: whether `labs check --attach` lets the student stop the server in a debugger.
             Calls and `receive` then have no deadline. See also `wait` and `allow`.
         expects_failure: whether `labs check -x` is repeating a check that failed last time.

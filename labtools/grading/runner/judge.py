@@ -27,6 +27,7 @@ from labtools.grading.harness.verdicts import (
     Failed,
     LeftOut,
     NothingToJudge,
+    NotReached,
     Spoiled,
     Unobservable,
     Unsafe,
@@ -294,7 +295,9 @@ def verdict(
         if unknown := scene.network.lanes - scene.trace.lanes:
             raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
     except Unobservable as why:
-        return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=why.certain)
+        seen = f"{UNOBSERVED}: {why}"
+        is_doubtful = isinstance(why, NotReached)
+        return Outcome("unjudged", seen=seen, certain=why.certain, delayed=is_doubtful)
     except LeftOut:
         pass
     except Found as found:
