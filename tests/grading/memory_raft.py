@@ -65,6 +65,9 @@ class MemoryLink:
     def now(self):
         return self.time
 
+    def measure_delay(self):
+        return lambda: 0.0
+
     def has_ended(self):
         return getattr(self.raft, "has_crashed", False)
 

@@ -6,6 +6,8 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
+from labtools.common.processor_waits import waits_by_thread
+
 TICK = 0.025  # s
 MAX_LATE = 0.04  # s; the shortest time that the assignment names is a heartbeat of 50 ms
 STALL = 0.15  # s in which a program's timer can run out
@@ -67,12 +69,7 @@ def too_much(late: float, waited: float, seconds: float) -> bool:
 
 def _waited(pid: int) -> float:
     """Return the most seconds that a thread has waited for a processor; 0 except on Linux."""
-    longest = 0
-    with contextlib.suppress(OSError, IndexError):
-        for path in Path(f"/proc/{pid}/task").glob("*/schedstat"):
-            nanoseconds = int(path.read_text().split()[1])
-            longest = max(longest, nanoseconds)
-    return longest / 1e9
+    return max(waits_by_thread([pid]).values(), default=0.0)
 
 
 def _is_runnable(pid: int) -> bool:

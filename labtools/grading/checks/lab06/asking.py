@@ -9,6 +9,7 @@ from labtools.author import Scene, Spoiled, check, each_row, relying_on, scenari
 from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
+from labtools.grading.checks.lab06.driver.delays import NOTABLE
 from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.driver.subject import (
     ADOPTS,
@@ -24,6 +25,7 @@ from labtools.grading.checks.lab06.driver.wire import Command, Step
 from labtools.rules.specs.lab6 import ME, AppendEntries, RequestVote
 
 _WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
+_PROBE_TIME = 0.1  # s in which a server that is awake answers
 _MOST_STARTS = 3  # of a server that is to get a request before its timer runs out
 _SLEEPS = "suspended_server_is_silent"
 _check = partial(check, milestone=4)
@@ -87,7 +89,9 @@ def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> 
     asleep = server.link.now()
     calls = len(server.link.passed_on)
     for probe in probes:
-        answer = server.call(probe, timeout=0.1)
+        delay = server.measure_delay()
+        answer = server.call(probe, _PROBE_TIME)
+        server.scene.is_in_doubt |= answer.is_late and delay() > _PROBE_TIME - NOTABLE
         # An empty reply is as good as none.
         has_content = answer.leader is not None if probe == GET_LEADER else (answer.term or 0) > 0
         has_value = answer.value and probe in more

@@ -53,11 +53,13 @@ def late_votes_do_not_count(scene: Scene) -> None:
     """An election ends when the timer runs out or a higher term arrives."""
     server = start(scene)
     for stands_again in False, True:
+        delay = server.measure_delay()
         term = server.stand()
         server.send(server.ballot(server.next_term(), 2))
         if stands_again:
             server.next_election(server.soon, keep=True)
         server.vote(term, granted=[0], lost=[2])
+        server.doubt_late_replies(server.peers.ballots_of(term), delay)
         server.judge_defeat(term)
         server.send(server.ballot(server.next_term(), 2))
     server.lead()  # A server that never leads has shown nothing.
@@ -68,10 +70,12 @@ def votes_after_the_timer_do_not_count(scene: Scene) -> None:
     server = start(scene)
     server.stand()
     server.refuse()
+    delay = server.measure_delay()
     began = server.send(server.ballot(server.next_term(), 0)).began
     term = server.stand()
     timing.expire(server, max(server.times.longest, server.link.now() - began))
     server.vote(term, granted=server.others)
+    server.doubt_late_replies(server.peers.ballots_of(term), delay)
     if server.leads(term):  # They are a real majority, so they do no harm.
         expected = "it does not lead: its timer has ended the election"
         raise server.wrong(expected, "it sends heartbeats", certain=False)

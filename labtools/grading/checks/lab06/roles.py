@@ -43,7 +43,9 @@ def keeping_its_vote(server: Subject) -> Iterator[None]:
 
     def is_given() -> bool:
         rival = 0 if state.voted_for == 2 else 2
-        return server.ask(server.ballot(state.term, rival)).result
+        answer = server.ask(server.ballot(state.term, rival))
+        server.doubt_later_term(answer)
+        return answer.result
 
     # It is asked twice, since a refusal that frees the vote is for the check of R4.
     is_refused = state.voted_for is not None and not (is_given() or is_given())
@@ -67,6 +69,7 @@ def second_votes(*roles: str) -> list[Row[Subject]]:
             server.send(beat)
         answer = server.ask(vote) if role in (CANDIDATE, LEADER) else server.judge(vote)
         if not answer.result:
+            server.doubt_later_term(answer)
             return  # Whether it steps down is for other checks.
         if role == CANDIDATE:
             server.note(f"its own call for a vote gets the reply (term {term}, False)")

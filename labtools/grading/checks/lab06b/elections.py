@@ -130,6 +130,7 @@ def _with_a_log(scene: Scene) -> LogSubject:
     except Failed as obstacle:
         if isinstance(obstacle, Spoiled):
             raise obstacle from None
+        scene.is_in_doubt |= not obstacle.certain
         raise Unobservable("no log") from None
     return server
 

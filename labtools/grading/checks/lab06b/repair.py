@@ -5,12 +5,14 @@ from functools import partial
 from labtools.author import Failed, Scene, check, relying_on, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
+from labtools.grading.checks.lab06.driver.delays import LONG
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.subject import APPLIES, LogSubject
 from labtools.rules.specs.lab6 import CANDIDATE, FOLLOWER, LEADER, ME, AppendEntries, RequestVote
 
+_APPEND_TIME = 0.5  # s in which a leader has appended a write to its own log
 _check = partial(check, milestone=3, starts_early=True)  # They need only one server.
 
 
@@ -108,6 +110,7 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
         server.leader.commit = commit
         request = server.leader.request(*piece)
         answer = server.ask(request)
+        server.check_timer(answer)  # After an election, it would ignore this row and all others.
         if request.previous <= 3:
             server.require_answer(request, answer)
         elif answer.result:  # That it must refuse this is for the checks of R7.
@@ -216,14 +219,19 @@ def a_replaced_write_gets_no_true(scene: Scene) -> None:
         server.lead()
         server.write()
         server.reach([])
+        delay = server.measure_delay()
         write = server.begin_write()
-        if server.answer_to(write, 2 * server.log_habits.round):
+        # If the gate has measured a round under load, two whole rounds can outlast the write.
+        seconds = min(2 * server.log_habits.round, _APPEND_TIME)
+        if server.answer_to(write, seconds):
+            scene.is_in_doubt |= delay() > LONG
             server.is_spent = True
             return  # Its SetVal does not wait so long.
         leader = server.new_leader(keeps=server.state.commit)
         server.take(2, ELECTIONS, key=write.key if has_its_key else "")
         leader.commit = len(leader.log)
         server.judge(leader.request(leader.commit))
+        scene.is_in_doubt |= delay() > LONG  # The write may have timed out by now.
         answer = server.answer_to(write, server.times.soon)
         expected = "SetVal does not return True: another entry has replaced its own"
         with relying_on(scene, "true_means_committed"):

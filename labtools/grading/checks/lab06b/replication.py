@@ -6,6 +6,7 @@ from functools import partial
 from labtools.author import Scene, check, each_row, require, scenario_of, setting_up, show
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.sharing import rows, table
+from labtools.grading.checks.lab06.driver.subject import REPLY_TIME
 from labtools.grading.checks.lab06.elections import lone_leader
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS, StoreCluster, pair
@@ -65,7 +66,7 @@ def a_follower_waits_for_the_commit_index(scene: Scene) -> None:
         server.take(2)
         server.leader.commit += commit
         beat = server.leader.request(server.agreed)
-        server.ask(beat)
+        server.check_timer(server.ask(beat))
         if then != "nothing":
             roles.enter(server, then)
             beat = server.new_leader().request(server.agreed)
@@ -98,7 +99,7 @@ def _while_no_peer_answers(server: LogSubject) -> None:
     def have_ended() -> bool:
         return all(server.writes[write].done() for write in writes)
 
-    server.wait(have_ended, OUTAGE)
+    server.watch(OUTAGE, until=have_ended)
     for write in writes:
         server.judge_not_true(server.answer_to(write, 0), _NO_TRUE)
 
@@ -208,7 +209,7 @@ def missing_key_has_no_value(scene: Scene) -> None:
         if answer.value != write.value:
             expected = f"GetVal returns {write.value} from its own store"
             raise server.missed(expected, answer.error or f"it returns {answer.value or False}")
-        server.pause(2 * server.log_habits.round if role == LEADER else 0)
+        server.watch(2 * server.log_habits.round if role == LEADER else 0)
         is_same = all(before.issuperset(request.entries) for request in server.sent())
         server.require(is_same, "only a write adds an entry", "a read does")
 
@@ -310,7 +311,7 @@ def waiting_entries_are_committed_later(scene: Scene) -> None:
     def in_its_next_term(server: LogSubject) -> None:
         server.reach([], is_silent=True)
         write = server.begin_write()
-        if server.wait(lambda: server.index_of(write), 2 * server.log_habits.round):
+        if server.watch(2 * server.log_habits.round, until=lambda: server.index_of(write)):
             server.follow()
             server.reach(server.others)
             server.lead()
@@ -355,9 +356,11 @@ def _overtake_the_replies(server: LogSubject, has_entry: bool) -> Entry:
 
     peers.delays = is_delayed
     server.note("its next requests arrive, but the replies are slow")
-    server.wait(lambda: peers.delayed, 3 * server.log_habits.round)
+    delay = server.measure_delay()
+    if not server.watch(3 * server.log_habits.round, until=lambda: peers.delayed):
+        server.doubt_if_delayed(delay)
     # A reply that comes after the deadline of its call would show nothing.
-    due = min((call.deadline for call, _ in peers.delayed), default=0) - 0.03
+    due = min((call.deadline for call, _ in peers.delayed), default=0) - REPLY_TIME
 
     def time_left() -> float:
         return min(due - server.link.now(), 2 * server.times.heartbeat)
@@ -365,7 +368,13 @@ def _overtake_the_replies(server: LogSubject, has_entry: bool) -> Entry:
     server.wait(lambda: len(peers.delayed) >= count, time_left() - 0.01)
     peers.silent = server.others
     write = server.begin_write()
-    server.wait(lambda: server.index_of(write) or server.writes[write].done(), time_left())
+
+    def is_time_to_reply() -> bool:
+        return server.index_of(write) > 0 or server.writes[write].done() or time_left() <= 0
+
+    server.watch(time_left(), until=is_time_to_reply)
     server.note("the slow replies arrive; no later request reaches a peer")
+    held = [call for call, _ in peers.delayed]
     peers.release()
+    server.doubt_late_replies(held, delay)
     return write

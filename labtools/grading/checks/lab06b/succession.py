@@ -6,7 +6,8 @@ from labtools.author import Failed, Scene, check, relying_on, scenario_of, setti
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.link import PeerCall
 from labtools.grading.checks.lab06.driver.sharing import rows, table
-from labtools.grading.checks.lab06.driver.subject import ELECTIONS
+from labtools.grading.checks.lab06.driver.subject import ELECTIONS, REPLY_TIME
+from labtools.grading.checks.lab06b.driver.slow_reply import SlowReply
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import (
     APPLIES,
@@ -25,7 +26,6 @@ _LONGER_BUT_OLDER = 1, -1
 # That log comes again at the end, since later answers can show that it is not.
 _ENDS = *_OLDER_ENDS, (0, 0), _LONGER_BUT_OLDER, (1, 0), (1, 1), (0, 1), (-1, 1), _LONGER_BUT_OLDER
 _MOST_WAITS = 3  # for a leader that repairs a log slowly, but makes progress
-_REPLY_TIME = 0.03  # s that a reply needs to arrive before the deadline of its call
 _check = partial(check, milestone=3, starts_early=True)  # Most need only one server.
 
 
@@ -111,7 +111,7 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
         server.note("from now on, requests with an entry of its own term fail")
         server.peers.loses = _has_entry_of_its_term
         term = server.lead(lacking=lacking)
-        server.pause(2 * server.log_habits.round)
+        server.watch(2 * server.log_habits.round)
         why = f"no majority has an entry of term {term}, so a later leader can replace it"
         for entry in leader.log[-2:]:
             server.judge_uncommitted(entry, why)
@@ -131,19 +131,16 @@ def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
     with setting_up():
         for write in [server.begin_write() for _ in range(3)]:
             server.judge_sent(write)
-    server.note("the next reply of server 2 is slow")
-    server.peers.delays = lambda request: not server.peers.delayed and request.term == write.term
-    server.wait(lambda: server.peers.delayed, 2 * server.log_habits.round)
+    slow_reply = SlowReply(server, write)
     server.new_leader(keeps=server.state.commit)
     with relying_on(scene, CONFLICTS):
         server.take(1, ELECTIONS)
     server.reach([3])
     server.lead()
     later = server.begin_write()
-    server.wait(lambda: server.index_of(later), 2 * server.log_habits.round)
-    server.note("the slow reply arrives")
-    server.peers.release()
+    slow_reply.release_after(later)
     server.judge_uncommitted(later, "server 2 has confirmed other entries, in an earlier term")
+    slow_reply.require_arrival()
 
 
 @_check(points=7, requirement="R8", name="A restarted follower gets the whole log")
@@ -226,6 +223,7 @@ def _hold_two_refusals(server: LogSubject, peer: int) -> bool:
     def refusals() -> list[PeerCall]:
         return [call for call, reply in peers.delayed if not reply.result]
 
+    delay = server.measure_delay()
     peers.delays = lambda request: request.previous == 1
     server.wait(lambda: refusals() or peers.logs[peer], server.write_timeout)
     if refusals():
@@ -233,7 +231,7 @@ def _hold_two_refusals(server: LogSubject, peer: int) -> bool:
     peers.delays = lambda request: False
     if len(refusals()) > 1:
         return True
-    server.scene.is_in_doubt |= peers.has_stalled
+    server.doubt_if_delayed(delay)
     peers.release()
     return False
 
@@ -241,7 +239,7 @@ def _hold_two_refusals(server: LogSubject, peer: int) -> bool:
 def _release_the_refusals(server: LogSubject, peer: int, retries_fail: bool) -> None:
     """Let it act on both refusals before a success can set the peer's next index right."""
     call, _ = server.peers.delayed[-1]
-    seconds = min(2 * server.log_habits.round, call.deadline - call.time - _REPLY_TIME)
+    seconds = min(2 * server.log_habits.round, call.deadline - call.time - REPLY_TIME)
     if retries_fail:
         server.peers.down = [peer]
         fate = "fail"
@@ -259,7 +257,7 @@ def _release_the_refusals(server: LogSubject, peer: int, retries_fail: bool) -> 
 
 def _time_to_hold(server: LogSubject, call: PeerCall) -> float:
     """Return the seconds to wait for a further request, such that this call does not time out."""
-    time_left = call.deadline - server.link.now() - _REPLY_TIME
+    time_left = call.deadline - server.link.now() - REPLY_TIME
     return min(time_left, 4 * server.log_habits.round)
 
 

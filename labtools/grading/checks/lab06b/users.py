@@ -93,7 +93,9 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
     """
 
     def steps(server: LogSubject, role: str, is_down: bool = False) -> None:
+        delay = server.measure_delay()
         roles.enter(server, role)
+        passed_on_before = len(server.link.passed_on)
         why = "its leader returns False" if role == FOLLOWER else "it knows no leader"
         if is_down:
             server.link.failing.add("SetVal")
@@ -104,6 +106,8 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
             expected = f"SetVal returns False, or waits: {why}"
             server.judge_not_true(answer, expected)
             server.require(not answer.error or answer.is_late or is_down, expected, answer.error)
+        if role == FOLLOWER and len(server.link.passed_on) == passed_on_before:
+            server.doubt_if_delayed(delay)  # Its timer may have run out before the write came.
         if not server.read(write.key, timeout=0.5).error:  # Some answer no read while they wait.
             server.judge_value(write.key, LOSS)
             roles.enter(server, roles.VOTER)

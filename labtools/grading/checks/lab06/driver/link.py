@@ -18,6 +18,8 @@ import grpc
 from google.protobuf.message import Message
 
 from labtools.author import HOST, Call, GrpcPeer, Scene, fill, pass_time, status_of, wait
+from labtools.common.processor_waits import ProcessorWait
+from labtools.grading.checks.lab06.driver.delays import Delay
 from labtools.grading.checks.lab06.driver.extras import Sample
 from labtools.grading.checks.lab06.driver.wire import Dialect, Step, rpc_of, sign
 from labtools.grading.checks.lab06.programs.habits import Habits
@@ -112,6 +114,9 @@ class Link:
 
     def now(self) -> float:
         return time.perf_counter()
+
+    def measure_delay(self) -> Delay:
+        return ProcessorWait([self.server.program.pid]).seconds
 
     def has_ended(self) -> bool:
         return not self.server.program.running

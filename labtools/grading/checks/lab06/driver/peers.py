@@ -36,12 +36,24 @@ class Peers:
         self.delayed: list[tuple[PeerCall, Reply]] = []
         self.term = 0  # the highest that they know
         self.decided = 0  # the highest term in which one has answered a call for its vote
-        self.has_stalled = False  # A busy machine has held the grader up.
         self.was_late = False  # A reply was not sent, and a busy machine may be the cause.
         self._link = link
         self._on_call = on_call
         self._last_poll = link.now()
         self._open: list[PeerCall] = []
+        self._stalls: dict[float, float] = {}  # the seconds of each, by the time of its end
+
+    @property
+    def has_stalled(self) -> bool:
+        """Whether a busy machine has held the grader up."""
+        return bool(self._stalls)
+
+    def stalled_since(self, moment: float) -> float:
+        """Return the seconds of the grader's stalls that have ended after this moment."""
+        return sum(seconds for end, seconds in self._stalls.items() if end > moment)
+
+    def ballots_of(self, term: int) -> list[PeerCall]:
+        return [call for call in self.ballots if call.request.term == term]
 
     def serve(self, fact: Callable[[], object], seconds: float) -> bool:
         """Answer calls until a fact holds, or the time or the server ends; return the fact."""
@@ -53,7 +65,9 @@ class Peers:
                 pause = 0.0
             before = self._last_poll
             self._last_poll = self._link.now()
-            self.has_stalled |= self._last_poll - before > _POLL_INTERVAL + _STALL
+            lateness = self._last_poll - before - _POLL_INTERVAL
+            if lateness > _STALL:
+                self._stalls[self._last_poll] = lateness
             self._open = [call for call in self._open if not self._handle(call)]
             holds = bool(fact())
             if holds or self._last_poll >= deadline or self._link.has_ended():

@@ -8,9 +8,11 @@ rules of these roles, so `stand` and `lead` have only the `excuses` that a scena
 
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import partial
 from typing import NoReturn
 
 from labtools.author import Failed, RowsPicture, Scene, Spoiled, Unsafe, setting_up
+from labtools.grading.checks.lab06.driver.delays import LONG, NOTABLE, Delay, wait_with_extensions
 from labtools.grading.checks.lab06.driver.link import Answer, Link, PeerCall, Reply
 from labtools.grading.checks.lab06.driver.peers import Peers
 from labtools.grading.checks.lab06.driver.wire import Command, Step, rpc_of
@@ -39,8 +41,10 @@ ELECTIONS = "elections_keep_their_rules"  # In lab 6b, this one check stands for
 
 GET_LEADER = Command("GetLeader")
 IN_FLIGHT = 0.15  # s in which a call that was made has arrived
+REPLY_TIME = 0.03  # s that a reply needs to arrive before the deadline of its call
 BLOCKS = "does it hold its lock during a call, call its peers in turn, or run out of threads?"
 _BLOCKED = 0.1  # s without a reply, after which the server may be waiting for its own calls
+_SURELY_BLOCKED = 0.4  # s; the same while a test case holds a reply back, which it needs later
 _MOST_ELECTIONS = 3  # for one victory, since a busy machine can make the votes late
 
 
@@ -65,6 +69,7 @@ class Subject:
         self.link = Link(scene, size)
         refusal = None if self.habits.counts_refusals else False
         self.peers = Peers(self.link, refusal, self._on_call)
+        self.delay_since_start = self.measure_delay()
         self._stood: set[int] = set()  # terms of the elections for which the scenario has waited
         self._sends_false_as_a_vote = self.habits.counts_only_refusals
         scene.tried[-1] += f", in a cluster of {size} whose other servers are fake"
@@ -164,6 +169,35 @@ class Subject:
     def pause(self, seconds: float) -> None:
         self.wait(lambda: False, seconds)
 
+    def measure_delay(self) -> Delay:
+        """Begin to measure how long a busy machine holds up the server or the grader."""
+        began = self.link.now()
+        of_the_server = self.link.measure_delay()
+        return lambda: max(of_the_server(), self.peers.stalled_since(began))
+
+    def watch(self, seconds: float, until: Callable[[], object] = lambda: False) -> bool:
+        """Do as `wait`, but longer under load. It is for waits that can run out in a pass."""
+        wait = partial(self.wait, until)
+        return wait_with_extensions(self.scene, wait, seconds, self.measure_delay())
+
+    def doubt_if_delayed(self, delay: Delay) -> None:
+        """Doubt a pass whose situation has not come about, if load can be the cause."""
+        self.scene.is_in_doubt |= delay() > NOTABLE
+
+    def doubt_late_replies(self, calls: Iterable[PeerCall], delay: Delay) -> None:
+        """Doubt a pass if the replies to these calls, sent just now, may be late through load."""
+        deadline = min((call.deadline for call in calls), default=math.inf)
+        time_left = deadline - self.link.now()
+        lost = delay()
+        # The replies may be held up as long as the steps before. Those may have lost twice what
+        # was measured, since the delays of different threads add up.
+        self.scene.is_in_doubt |= lost > NOTABLE and -2 * lost < time_left < lost
+
+    def doubt_later_term(self, answer: Answer) -> None:
+        """Doubt a pass if an election may have made a request stale, so that it shows nothing."""
+        if (answer.term or 0) > self.state.term:
+            self.doubt_if_delayed(self.delay_since_start)
+
     # Requests to the server
 
     def next_term(self) -> int:
@@ -189,7 +223,8 @@ class Subject:
         if not isinstance(step, Command):
             self.peers.term = max(self.peers.term, step.term)
         pending = self.link.begin(step, timeout)
-        while not self.wait(pending.done, _BLOCKED):
+        seconds = _SURELY_BLOCKED if self.peers.delayed else _BLOCKED
+        while not self.wait(pending.done, seconds):
             self.peers.drop()
         answer = pending.result()
         if not isinstance(step, Command):
@@ -247,6 +282,7 @@ class Subject:
 
         if self.wait(has_stood, IN_FLIGHT if is_wrong else 0):
             self.start_over()
+        self.doubt_later_term(answer)  # The calls of its election may still be in flight.
 
     def require_answer(self, step: Step, answer: Answer) -> None:
         if answer.error:
@@ -318,7 +354,7 @@ class Subject:
             return next((call for call in peers.ballots if call.request.term >= least), None)
 
         self.note("nothing comes")
-        self.wait(first, seconds)
+        self.watch(seconds, until=first)
         if call := first():
             self.saw(f"it sends {self.words(call.request)}")
             self._stood.add(call.request.term)
@@ -378,13 +414,16 @@ class Subject:
         latest = self.state.term
         is_unanimous = all(self.peers.votes.get((latest, peer)) for peer in self.others)
         seconds = self.habits.patience if is_unanimous else self.soon
-        self.wait(lambda: beat() or self.peers.term > latest, seconds)
+        self.watch(seconds, until=lambda: beat() or self.peers.term > latest)
         if call := beat():
             self.saw(f"it sends {self.words(call.request)}")
         return bool(call)
 
     def judge_defeat(self, term: int) -> None:
         """Judge that the answers to its calls of this term make no leader."""
+        delay = self.measure_delay()
+        if self.state.role == CANDIDATE:
+            self._doubt_late_votes()
         if self.leads(term) and self.state.role != LEADER:
             state = self.state
             if state.term == term:
@@ -392,7 +431,19 @@ class Subject:
             else:
                 why = f"the votes are for term {term}, which is over"
             raise self.wrong(f"it does not lead: {why}", "it sends heartbeats", TWO_LEADERS)
-        self.scene.is_in_doubt |= self.peers.was_late
+        # After a long delay, its calls may have timed out before it has read the replies.
+        self.scene.is_in_doubt |= self.peers.was_late or delay() > LONG
+
+    def _doubt_late_votes(self) -> None:
+        """Doubt a defeat if its timer may end the election before it has counted the votes."""
+        now = self.link.now()
+        calls = self.peers.ballots_of(self.state.term)
+        began = min((call.time for call in calls), default=now)
+        # A call that comes during a stall gets the time of the stall's end.
+        age = max(now - began, self.peers.stalled_since(began - self.times.often))
+        delay = self.measure_delay()
+        self.watch(self.times.often)
+        self.scene.is_in_doubt |= age + delay() > self.times.shortest - self.times.often
 
     def judge_victory(
         self,

@@ -88,8 +88,11 @@ def judge_reset(server: Subject, request: Request, what: str, rises: int = 0) ->
 def judge_no_reset(server: Subject, request: Request, what: str) -> None:
     """Judge that a follower's timer runs out, however often a request comes."""
     seconds = 3 * longest(server)
+    delay = server.measure_delay()
     _, election = _repeat(server, request, seconds)
     if election:
+        # After such a gap between two requests, the timer runs out even if each resets it.
+        server.scene.is_in_doubt |= delay() > server.times.shortest - server.times.often
         return
     ended = server.link.now()
     step = len(server.scene.tried)
@@ -106,7 +109,8 @@ def judge_delay(server: Subject, waited: float, what: str) -> None:
     if waited < server.times.shortest / 2:
         seen = f"it starts an election only {in_ms([max(waited, 0)])} later"
         raise server.missed(f"{what} resets the timer", seen)
-    server.scene.is_in_doubt |= waited < 0.9 * server.times.shortest
+    own_timeout = server.habits.timeout or server.times.shortest  # Lab 6b accepts a shorter one.
+    server.scene.is_in_doubt |= waited < 0.9 * min(server.times.shortest, own_timeout)
 
 
 def judge_heartbeats(

@@ -344,7 +344,7 @@ class LogSubject(Subject):
 
     def answer_to(self, write: Entry, seconds: float) -> Answer | None:
         """Return the answer to a write, if it comes in time."""
-        if not self.wait(self.writes[write].done, seconds):
+        if not self.watch(seconds, until=self.writes[write].done):
             return None
         answer = self.writes[write].result()
         end = "fails" if answer.error else f"returns {answer.result}"
@@ -458,7 +458,7 @@ class LogSubject(Subject):
 
     def judge_uncommitted(self, entry: Entry, why: str) -> None:
         """Judge that neither its store nor its next requests show an entry as committed."""
-        self.pause(max(2 * self.log_habits.round, 0.15))
+        self.watch(max(2 * self.log_habits.round, 0.15))
         # Some leaders ask a majority before they answer, so this read may never return.
         answer = self.read(entry.key, timeout=0.5)
         if answer.error and self.call(RequestVote(0, 0), timeout=0.5).error:
