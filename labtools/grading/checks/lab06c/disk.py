@@ -39,7 +39,8 @@ def _keeps_its_term(server: LoneServer, role: str, message: str) -> None:
         server.write("a")
     server.become(role)
     server.next_term()
-    MESSAGES[message](server)
+    with server.just_before_a_kill():
+        MESSAGES[message](server)
     server.restart()
     term = server.term_of(1)
     server.require(term >= server.term, f"a term of at least {server.term}", f"the term {term}")
@@ -57,7 +58,8 @@ def _votes_once(server: LoneServer, role: str, knows_term: bool, chosen: int, ki
     server.next_term()
     if knows_term:
         require(not server.vote(0, is_behind=True).result, "no vote for an empty log", "a vote")
-    server.elect(chosen)
+    with server.just_before_a_kill():
+        server.elect(chosen)
     _keeps_its_vote(server, chosen, kills)
 
 
@@ -105,7 +107,8 @@ def _keeps_entries(server: LoneServer, keys: list[str], are_older: bool, known: 
     server.write(*keys)
     if are_older:
         server.has(server.place(end))  # The term comes first, so the entries must cause a save.
-    server.take(after=end - known, commit=end)
+    with server.just_before_a_kill():
+        server.take(after=end - known, commit=end)
     _keeps_its_log(server, absent=(len(server.log) + 1, server.log[-1]["term"]))
 
 
@@ -153,8 +156,7 @@ def leader_saves_its_own_entry(scene: Scene) -> None:
     store.other.set(key, "a").send()
     leader = store.leader()
     store.kill(leader, 1 - leader)
-    terms = [term for _, term in store.entries(key)]
-    store.doubt_after(min(terms, default=store.term))
+    store.doubt_after_write(key)
     store.cluster.start(leader, 2)
     store.require_kept({key: "a"}, f"server {leader} has saved the entry that it has counted")
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from labtools.author import Call, Failed, Scene, Unsafe, check, each_row, require, show, wait
 from labtools.grading.checks.habits import forget
-from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
+from labtools.grading.checks.lab06.programs.settings import HEARTBEAT, SHORTEST
 from labtools.grading.checks.lab06c.driver.split import Split
 from labtools.grading.checks.lab06c.driver.store import SENDING_TIME, Store, is_append, new_key
 from labtools.rules.specs import lab6c as spec
@@ -49,7 +49,7 @@ def _confirms(store: Store, key: str, value: str) -> None:
 
 def _cannot_confirm(store: Store, key: str, number: int, role: str) -> None:
     if role == "candidate":
-        wait(store.watch(number, VOTE), timeout=_CALL_TIMEOUT)
+        store.give_time(_CALL_TIMEOUT, until=store.watch(number, VOTE))
     elif role == "leader":
         store.lose_calls_to(number)
         store.hold_calls(number)
@@ -83,6 +83,7 @@ def _is_deposed(store: Store, arrival: str) -> None:
     scene = store.scene
     client = store.client()
     key = store.settle()
+    delay = store.measure_delay()
     client.read(key)
     store.doubt_after(store.term)
     old = store.leader()
@@ -98,13 +99,15 @@ def _is_deposed(store: Store, arrival: str) -> None:
     reads.append(client.begin_read(old, key))
     store.other.set(key, "a").send()
     reads.append(client.begin_read(old, key))
-    scene.is_in_doubt |= bool(wait(reads[-1].done, timeout=HEARTBEAT))  # It may not lead any more.
+    if wait(reads[-1].done, timeout=HEARTBEAT):
+        # Load may have deposed it before the cut. But a leader may also step down by itself.
+        scene.is_in_doubt |= delay() > SHORTEST - HEARTBEAT
     faults[arrival].lift()
     scene.is_in_doubt |= arrival == "old replies" and time.perf_counter() > began + _CALL_TIMEOUT
     # New requests would bring the new value, and so hide a wrong confirmation.
     if arrival != "new requests":
         reads[-1].result()
-    wait(reads[-1].done, timeout=2 * HEARTBEAT)
+    store.give_time(2 * HEARTBEAT, until=reads[-1].done)
     store.heal()
     scene.concurrently(*(read.result for read in reads))
     store.judge(key, f"server {old} confirms no old value, since it has been replaced", STALE)
@@ -193,6 +196,7 @@ def new_leader_commits_before_it_confirms(scene: Scene) -> None:
     )
     client.set(key, "a").send()
     blocked = store.block_commits()
+    store.doubt_after_write(key)  # After an election, both servers may know of the commit.
     store.kill(store.leader())
     lost_commits.lift()
     # It is elected by server 2, whose empty log makes it refuse. A refusal shows that the leader

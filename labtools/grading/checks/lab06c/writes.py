@@ -8,6 +8,7 @@ from functools import partial
 from itertools import product
 
 from labtools.author import Scene, check, relying_on, setting_up
+from labtools.grading.checks.lab06.driver.delays import LONG
 from labtools.grading.checks.lab06b.driver.store import LOSS
 from labtools.grading.checks.lab06c.driver.row import ANY, Kind, Row
 from labtools.grading.checks.lab06c.driver.store import Store
@@ -61,11 +62,13 @@ def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
     first = [Row(store, SET), Row(store, CHANGE)]
     later = [Row(store, SET), Row(store, CHANGE)]
     store.scene.concurrently(*(partial(row.write.send_once, old) for row in first))
+    delay = store.measure_delay()
     waiting = [store.begin(row.write.send_once, old) for row in later]
     for _ in later:  # The new leader's log grows beyond their indexes.
         store.settle()
     store.heal()
     store.scene.concurrently(*(write.result for write in waiting))
+    store.scene.is_in_doubt |= delay() > LONG  # They may have timed out before they were replaced.
     return first + later
 
 

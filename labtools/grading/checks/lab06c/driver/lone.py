@@ -1,5 +1,8 @@
 """Lab 6c: one server of a cluster of three, which the grader calls in the name of its peers."""
 
+import contextlib
+import time
+from collections.abc import Iterator
 from typing import Any
 
 from labtools.author import (
@@ -13,6 +16,7 @@ from labtools.author import (
     setting_up,
     show,
 )
+from labtools.grading.checks.lab06.driver.delays import NOTABLE
 from labtools.grading.checks.lab06c.driver.store import Servers
 from labtools.rules.task import APPEND, VOTE
 
@@ -97,6 +101,15 @@ class LoneServer(Servers):
             self.scene.note_step(f"server 0 answers its {APPEND} with the term {self.term}")
             return reply(term=self.term)
         return None
+
+    @contextlib.contextmanager
+    def just_before_a_kill(self) -> Iterator[None]:
+        """Doubt a pass if load delays these steps: a late save, or an election, may come first."""
+        delay = self.measure_delay()
+        began = time.monotonic()
+        yield
+        is_slow = time.monotonic() - began > NOTABLE  # Otherwise `delay` must not hold the kill up.
+        self.scene.is_in_doubt |= is_slow and delay() > NOTABLE
 
     def restart(self) -> None:
         self.kill(*self.cluster.alive)

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, NamedTuple, TypeVar
@@ -22,7 +23,9 @@ from labtools.author import (
     setting_up,
     wait,
 )
+from labtools.common.processor_waits import ProcessorWait
 from labtools.grading.checks.habits import unless_failed_before
+from labtools.grading.checks.lab06.driver.delays import Delay, wait_with_extensions
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.driver.store import pair
 from labtools.rules.specs import lab6c as spec
@@ -104,6 +107,19 @@ class Servers:
     def doubt_after(self, term: int) -> None:
         """Ask for another try if a later election has begun, which can hide a bug."""
         self.scene.is_in_doubt |= any(request.term > term for _, request in self.sent(VOTE))
+
+    def measure_delay(self) -> Delay:
+        """Begin to measure how long a busy machine holds up a server or the grader."""
+        pids = [self.cluster[number].pid for number in self.cluster.alive]
+        return ProcessorWait([os.getpid(), *pids]).seconds
+
+    def give_time(self, seconds: float, until: Callable[[], object]) -> None:
+        """Wait for a fact that need not come, and longer under load."""
+
+        def wait_once(timeout: float) -> object:
+            return wait(until, timeout=timeout, every=0.02)
+
+        wait_with_extensions(self.scene, wait_once, seconds, self.measure_delay())
 
     def until(self, fact: Callable[[], _T | None], expected: str) -> _T:
         """Wait for a fact, but not beyond an exception of a server."""
@@ -219,6 +235,11 @@ class Store(Servers):
                     found[index, entry.term] = entry
         return found
 
+    def doubt_after_write(self, key: str) -> None:
+        """Ask for another try if an election has begun since the first entry with this key."""
+        terms = [term for _, term in self.entries(key)]
+        self.doubt_after(min(terms, default=self.term))
+
     # Clients
 
     def client(self) -> "Client":
@@ -236,7 +257,7 @@ class Store(Servers):
         """Send a write in the background, and wait until the leader has sent the entry."""
         before = len(self.entries(key))
         pending = self.begin(send)
-        wait(lambda: len(self.entries(key)) > before, timeout=SENDING_TIME, every=0.02)
+        self.give_time(SENDING_TIME, until=lambda: len(self.entries(key)) > before)
         return pending
 
     def overlap(self, key: str, *writes: "Write") -> None:
@@ -320,7 +341,7 @@ class Client:
     def begin_read(self, number: int, key: str) -> Future[Any]:
         """Ask one server, which may leave the read unconfirmed; return when it has the request."""
         pending = self._store.begin(self.connection.attempt, "GetVal", number, key=key)
-        wait(pending.done, timeout=2 * HEARTBEAT)
+        self._store.give_time(2 * HEARTBEAT, until=pending.done)
         return pending
 
     def call(self, name: str, **fields: object) -> Any:
