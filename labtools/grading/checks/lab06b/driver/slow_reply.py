@@ -50,11 +50,10 @@ class SlowReply:
         peers.release()
         if not server.index_of(write) and self._time_left() > 0:
             server.doubt_if_delayed(self._delay)
-        # Only further calls show that it was running in time to read the reply.
-        enough = len(peers.beats) + len(server.others)
-        server.wait(
-            lambda: len(peers.beats) >= enough, min(self._time_left(), server.write_timeout)
-        )
+        # Only a further call shows that it was running in time to read the reply.
+        arrival = server.link.now() + REPLY_TIME
+        seconds = min(self._time_left(), server.write_timeout)
+        server.wait(lambda: peers.beats[-1].time > arrival, seconds)
         self._has_arrived = is_held and self._time_left() > 0
 
     def require_arrival(self) -> None:
