@@ -69,8 +69,8 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
     lines += [
         f"       {r.test.test}: {status(r)}, {r.tries} x {r.seconds} s" for r in notable if r.tries
     ]
-    shown = notices(lab) if args.unsafe else lab.notes
-    lines += [f"       needs review: {notice}" for notice in shown]
+    if lab.score == lab.most:
+        lines += [f"       needs review: {notice}" for notice in notices(lab)]
     if misses or args.verbose:
         lines.append(reports.terminal(lab))
     return not misses, "\n".join(lines)
