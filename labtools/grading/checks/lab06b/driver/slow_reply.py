@@ -59,7 +59,8 @@ class SlowReply:
     def require_arrival(self) -> None:
         """Keep a late reply from making a plain pass, unless it would be late on any machine."""
         server = self._server
-        is_impossible = 0 < self._timeout < server.times.shortest
+        least_time = server.times.shortest + 2 * server.times.heartbeat
+        is_impossible = 0 < self._timeout < least_time
         if self._has_arrived or is_impossible:
             return
         # Its timer may draw twice what the gate has measured.
