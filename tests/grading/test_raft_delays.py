@@ -2,6 +2,7 @@
 
 import math
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
@@ -11,6 +12,7 @@ from labtools.grading.checks.lab06 import leader
 from labtools.grading.checks.lab06.driver.delays import wait_with_extensions
 from labtools.grading.checks.lab06b import repair, succession
 from labtools.grading.checks.lab06b.driver.wire import LogHabits
+from labtools.grading.checks.lab06c import reads
 from labtools.grading.checks.lab06c.driver import lone
 from tests.grading.memory_raft import MemoryLink, core, failure_of
 
@@ -125,3 +127,11 @@ def test_a_late_kill_is_in_doubt_unless_the_save_itself_is_slow(monkeypatch, del
     with lone.LoneServer.just_before_a_kill(server):
         pass
     assert scene.is_in_doubt == is_in_doubt
+
+
+@pytest.mark.parametrize("in_time", [[True], [False, True], [False] * 6])
+def test_a_slow_election_on_an_idle_machine_is_repeated_without_a_doubt(in_time):
+    scene = SimpleNamespace(is_in_doubt=False, is_attached=False)
+    with mock.patch.object(reads, "_depose", side_effect=in_time) as depose:
+        reads._is_deposed(SimpleNamespace(scene=scene), "old replies")
+    assert (depose.call_count, scene.is_in_doubt) == (len(in_time), False)

@@ -16,6 +16,8 @@ from labtools.rules.task import APPEND, VOTE
 STALE = "a confirmed read that is stale"
 _CALL_TIMEOUT = 1.0  # s after which the starter no longer waits for a reply
 _LEAST_WAIT = 0.8  # s for a majority; the task says 1 to 2
+_SLACK = SHORTEST - HEARTBEAT  # s of delay that can cause an election
+_MOST_LEADERS = 6  # that are deposed, if their elections are slow
 _MOST_CLUSTERS = 3  # of five servers, if their set-up fails
 _MOST_SPLITS = 3  # of one cluster, if elections disturb them
 _check = partial(check, milestone=3, outcome=STALE, starts_early=True)
@@ -79,7 +81,18 @@ def deposed_leader_does_not_confirm(scene: Scene) -> None:
 
 
 def _is_deposed(store: Store, arrival: str) -> None:
-    """Read at a leader as it is cut off, and when it is replaced. Then let `arrival` reach it."""
+    """Depose leaders until `arrival` is in time. With slow saves it is late on any machine."""
+    for _ in range(_MOST_LEADERS):
+        is_in_time = _depose(store, arrival)
+        if is_in_time or store.scene.is_in_doubt or store.scene.is_attached:
+            return
+
+
+def _depose(store: Store, arrival: str) -> bool:
+    """Read at a leader as it is cut off, and when it is replaced. Then let `arrival` reach it.
+
+    Return False if that was too late to show a bug.
+    """
     scene = store.scene
     client = store.client()
     key = store.settle()
@@ -101,9 +114,10 @@ def _is_deposed(store: Store, arrival: str) -> None:
     reads.append(client.begin_read(old, key))
     if wait(reads[-1].done, timeout=HEARTBEAT):
         # Load may have deposed it before the cut. But a leader may also step down by itself.
-        scene.is_in_doubt |= delay() > SHORTEST - HEARTBEAT
+        scene.is_in_doubt |= delay() > _SLACK
     faults[arrival].lift()
-    scene.is_in_doubt |= arrival == "old replies" and time.perf_counter() > began + _CALL_TIMEOUT
+    is_late = arrival == "old replies" and time.perf_counter() > began + _CALL_TIMEOUT
+    scene.is_in_doubt |= is_late and delay() > _SLACK
     # New requests would bring the new value, and so hide a wrong confirmation.
     if arrival != "new requests":
         reads[-1].result()
@@ -122,6 +136,7 @@ def _is_deposed(store: Store, arrival: str) -> None:
             steps = store.steps(key, read)
             seen = f"no peer had: {read}"
             raise Failed(expected, seen, certain=True, evidence=calls_of_the_read, steps=steps)
+    return not is_late
 
 
 def _leads_two_of_five(scene: Scene) -> None:
