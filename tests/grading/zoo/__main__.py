@@ -5,6 +5,7 @@ To see that a busy machine hides no violation of safety, use: 5 6 6b 6c --unsafe
 """
 
 import argparse
+import contextlib
 import random
 import shlex
 import subprocess
@@ -124,7 +125,10 @@ def run_beside_spinners(args: argparse.Namespace, argv: list[str]) -> int:
     """Grade in a child process, since the grader takes its own children for no outside load."""
     command = [sys.executable, "-m", "tests.grading.zoo", *argv, "--child"]
     with spinning(args.spinners):
-        return subprocess.call(command)
+        child = subprocess.Popen(command)
+        with contextlib.suppress(KeyboardInterrupt):  # The child gets it too, and cleans up.
+            child.wait()
+    return child.wait()
 
 
 def main(argv: list[str] | None = None) -> int:
