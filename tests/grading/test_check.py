@@ -113,6 +113,18 @@ def test_x_begins_with_what_has_failed_and_tries_that_once(machine, arguments):
     assert len(machine.jobs["file_is_saved"]) == 1
 
 
+def test_a_cap_is_explained_first_and_x_then_begins_with_it(machine, arguments, capsys):
+    capping = "duplicate_data_is_acked_once_saved"
+    command = [*arguments[:2], "--milestone", "2"]
+    machine.outcomes["start_is_acked"] = [FAILURE] * 4
+    machine.outcomes[capping] = [Outcome("unsafe", "one copy", "two", certain=True)] * 20
+    check_lab.main(command)
+    assert re.findall("Expected: (.*)", capsys.readouterr().out) == ["one copy"]
+    machine.jobs.clear()
+    check_lab.main([*command, "-x"])
+    assert list(machine.jobs)[:3] == ["gate", capping, "start_is_acked"]
+
+
 @pytest.mark.parametrize("status, code", [("passed", 0), ("failed", 1), ("unjudged", 2)])
 def test_the_older_option_lab_does_the_same(machine, arguments, status, code):
     machine.outcomes["file_is_saved"] = [Outcome(status, certain=True)]

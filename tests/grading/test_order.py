@@ -6,14 +6,18 @@ import pytest
 
 from labtools.catalog import OPTIONAL, REQUIRED
 from labtools.grading.common.failures import Failure
-from labtools.grading.common.results import Result
+from labtools.grading.common.results import LabResult, Result
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.loader import basic_jobs, known
+from labtools.grading.reports import words
+from labtools.records.trace import Event
 
 PAIR = "own_programs_survive_a_bad_network"
 CORNER = "data_without_a_session_is_survived"
 SENDS = "client_sends_file"
 ACKS = "data_is_acked"
+AWAITS = "client_takes_the_awaited_ack_only"
+TWICE = "duplicate_data_is_acked_once_saved"
 
 
 def failed(name, passed=0, **fields):
@@ -59,3 +63,28 @@ def test_each_lab_has_a_basic_job_and_its_parts_are_checks_of_that_lab():
         assert own and all(checks >= set(basic_jobs.PARTS[job]) for job in own)
         jobs += own
     assert jobs == list(basic_jobs.PARTS)
+
+
+def unsafe(name, cap=70, **fields):
+    result = failed(name, **fields)
+    trace = [Event(0, "failure", "grader", "a whole file")]
+    return replace(result, test=replace(result.test, cap=cap), status="unsafe", trace=trace)
+
+
+@pytest.mark.parametrize(
+    "failures, first",
+    [
+        pytest.param([unsafe(AWAITS)], AWAITS, id="a cap"),
+        pytest.param([unsafe(TWICE), unsafe(AWAITS, cap=50)], AWAITS, id="the lowest cap"),
+        pytest.param([unsafe(AWAITS, cap=None)], ACKS, id="no cap"),
+        pytest.param([replace(unsafe(AWAITS), score=2)], ACKS, id="the teacher gave points"),
+        pytest.param([unsafe(AWAITS), failed(PAIR)], ACKS, id="the basic job fails"),
+        pytest.param([unsafe(AWAITS), failed(CORNER, gap=2)], ACKS, id="an earlier TODO"),
+        pytest.param([unsafe(TWICE), failed(SENDS, gap=5)], TWICE, id="a later TODO"),
+        pytest.param([replace(unsafe(TWICE), trace=[]), unsafe(AWAITS)], AWAITS, id="withheld"),
+    ],
+)
+def test_the_first_step_lifts_the_cap_of_work_that_is_written_and_does_its_job(failures, first):
+    lab = LabResult(1, "lab1", results=[failed(ACKS), *failures])
+    assert failed(first).test.name in words.first_step(lab)
+    assert len(words.by_urgency(lab)) == len(lab.results)

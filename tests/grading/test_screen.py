@@ -68,6 +68,18 @@ def test_a_failure_shows_at_once_makes_way_for_a_simpler_one_and_goes_if_a_retry
     assert screen() == ""
 
 
+def test_a_violation_is_shown_and_traced_at_once_and_stays_if_another_try_passes():
+    violation = replace(LATE, status="unsafe", test=replace(LATE.test, cap=70))
+    lines = Lines(ScriptedMachine(), False)
+    lines.changed(WAITING)
+    for attempt in WRONG, LATE, violation, replace(LATE, status="passed"):
+        lines.tried(attempt, 0)
+    traced = []
+    with lines.showing(traced.append):
+        wait_until(lambda: traced)
+    assert traced == [violation]
+
+
 @pytest.mark.parametrize("count, is_first", [(3, True), (40, False)])
 def test_other_failures_get_a_row_each_and_leave_the_first_on_the_screen(
     monkeypatch, count, is_first

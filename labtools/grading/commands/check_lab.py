@@ -111,6 +111,7 @@ def check(args: argparse.Namespace) -> int:
         options.milestone = max(checks[test.test].milestone for test in due)
     if args.exitfirst:
         options.first = last_failures.failed(top, args.lab)
+        options.foremost = last_failures.foremost(top, args.lab)
     with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
         options.site = site
         if args.attach:

@@ -6,27 +6,51 @@ import os
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading.common.results import LOST, PASSED, LabResult
+from labtools.grading.common.results import LOST, PASSED, LabResult, Result
+from labtools.grading.engine.order import simplest_first
 
 
 def failed(folder: Path, lab: LabId) -> list[str]:
     """Return the names of the checks that failed last time."""
-    try:
-        return cache_path(folder, lab).read_text("utf-8").split()
-    except (OSError, ValueError, RuntimeError):
-        return []
+    return _read(folder, lab, "failed")
+
+
+def foremost(folder: Path, lab: LabId) -> list[str]:
+    """Return the checks that repeat the failure to fix first, if the mark was capped last time.
+
+    Beside the other failed checks, `-x` would stop at whichever is fastest.
+    """
+    return _read(folder, lab, "foremost")
 
 
 def remember(folder: Path, lab: LabResult) -> None:
     """Note the failures of a run, and keep those of checks that it has not judged."""
     passed = {result.test.test for result in lab.results if result.status in PASSED}
-    names: list[str] = []
-    for result in lab.results:
-        if result.status in LOST:
-            names += filter(None, [result.test.test, result.witness])
-    names += [name for name in failed(folder, lab.lab) if name not in passed]
+    lost = [result for result in lab.results if result.status in LOST]
+    kept = [name for name in failed(folder, lab.lab) if name not in passed]
+    _write(folder, lab.lab, "failed", [*_checks_behind(lost), *kept])
+    if lab.capped_by:
+        urgent = _checks_behind(simplest_first(lost)[:1])
+    else:
+        urgent = [name for name in foremost(folder, lab.lab) if name not in passed]
+    _write(folder, lab.lab, "foremost", urgent)
+
+
+def _checks_behind(failures: list[Result]) -> list[str]:
+    """Return the names of the failed checks, and of those that have seen their violations."""
+    return [name for result in failures for name in (result.test.test, result.witness) if name]
+
+
+def _read(folder: Path, lab: LabId, kind: str) -> list[str]:
+    try:
+        return cache_path(folder, lab, kind).read_text("utf-8").split()
+    except (OSError, ValueError, RuntimeError):
+        return []
+
+
+def _write(folder: Path, lab: LabId, kind: str, names: list[str]) -> None:
     with contextlib.suppress(OSError, RuntimeError):  # such as a user without a home folder
-        path = cache_path(folder, lab.lab)
+        path = cache_path(folder, lab, kind)
         if names:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("\n".join(dict.fromkeys(names)), "utf-8")

@@ -24,7 +24,7 @@ _WRAP_LONG_ROWS = "\x1b[?7h"
 class Lines(Listener):
     """Follows a run. A pipe gets a row for each check, and a terminal a view that is overwritten.
 
-    That view shows the first failure as soon as one try has failed. A simpler failure replaces it,
+    That view shows the first failure as soon as one try has failed. A more urgent one replaces it,
     and it disappears if a retry passes.
     """
 
@@ -38,10 +38,14 @@ class Lines(Listener):
         self._drawn: list[str] = []
 
     def tried(self, result: Result, scenario: int) -> None:
-        if result.status in LOST:
-            self._failed_tries.setdefault((result.test.test, scenario), result)
-        else:
-            self._failed_tries.pop((result.test.test, scenario), None)
+        key = result.test.test, scenario
+        earlier = self._failed_tries.get(key)
+        if earlier and earlier.status == "unsafe":
+            return  # No later try takes a violation back.
+        if result.status not in LOST:
+            self._failed_tries.pop(key, None)
+        elif not earlier or result.status == "unsafe":
+            self._failed_tries[key] = result
 
     def judged(self, result: Result) -> None:
         if not self.is_live and (result.status != "unjudged" or not self._machine.stopped):

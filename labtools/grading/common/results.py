@@ -119,20 +119,13 @@ class LabResult:
 
     @property
     def violations(self) -> list[Result]:
-        """The results that cap it; none for which the teacher has given points."""
-        unsafe = [result for result in self.results if result.status == "unsafe"]
-        return [result for result in unsafe if not result.score and result.test.cap is not None]
+        """The results that cap it."""
+        return capping(self.results)
 
     @property
     def capped_by(self) -> Result | None:
-        """The violation with the lowest cap."""
-        # With equal caps, prefer the one without `tried`: it names its own steps, and the other
-        # is a late effect.
-        return min(
-            self.violations,
-            key=lambda result: (result.test.cap or 0, bool(result.tried)),
-            default=None,
-        )
+        """The violation that decides the cap."""
+        return next(iter(self.violations), None)
 
     @property
     def most(self) -> float:
@@ -143,6 +136,15 @@ class LabResult:
     @property
     def judged(self) -> bool:
         return all(result.status != "unjudged" for result in self.results)
+
+
+def capping(results: list[Result]) -> list[Result]:
+    """Return the violations with a cap, the lowest first; none that the teacher gave points."""
+    unsafe = [result for result in results if result.status == "unsafe"]
+    with_cap = [result for result in unsafe if not result.score and result.test.cap is not None]
+    # With equal caps, prefer the one without `tried`: it names its own steps, and the other is a
+    # late effect.
+    return sorted(with_cap, key=lambda result: (result.test.cap or 0, bool(result.tried)))
 
 
 def _rounded(points: float) -> float:

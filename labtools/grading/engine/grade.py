@@ -247,7 +247,9 @@ class Grader:
         publish([])
         # What has failed before runs by itself, so that nothing else takes its processor.
         failed_before = [test for test in tests if test.test in self.options.first]
-        self._each(judge, _batches(failed_before))
+        foremost = [test for test in failed_before if test.test in self.options.foremost]
+        self._each(judge, _batches(foremost))
+        self._each(judge, _batches([test for test in failed_before if test not in foremost]))
         batches = _batches([test for test in tests if test.test not in self.options.first])
         # The first few start at once, whatever their rank.
         batches.sort(key=lambda batch: _place(batch, tests))

@@ -26,6 +26,7 @@ class Options:
     milestone: int = 0  # the last that the submission is to have built; 0 for all
     tasks: dict[LabId, Task] = field(default_factory=dict)  # that the class had
     hunts: bool = False  # a lab's walk takes its steps from the seed
+    foremost: list[str] = field(default_factory=list)  # of `first`, those that run before the rest
 
     def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]

@@ -1,19 +1,25 @@
-"""The order in which a student should mend the failed checks: a cause before its effects."""
+"""The order in which a student should mend the failed checks.
+
+A broken basic job comes first, then what caps the mark, and then a cause before its effects.
+"""
 
 import math
 import re
 
 from labtools.grading.common.failures import Kind
-from labtools.grading.common.results import LOST, Result
+from labtools.grading.common.results import LOST, Result, capping
 from labtools.grading.loader import basic_jobs
 
 
 def simplest_first(results: list[Result]) -> list[Result]:
     """Return the results of a lab in that order; those without a failure come last."""
-    urgent = _behind_a_broken_job(results)
-    names = {result.test.test for result in urgent}
-    others = [result for result in results if result.test.test not in names]
-    return [*urgent, *sorted(others, key=_rank)]
+    ordered = [
+        *_behind_a_broken_job(results),
+        *_behind_the_cap(results),
+        *sorted(results, key=_rank),
+    ]
+    each_once = {id(result): result for result in ordered}
+    return list(each_once.values())
 
 
 def _behind_a_broken_job(results: list[Result]) -> list[Result]:
@@ -32,6 +38,20 @@ def _behind_a_broken_job(results: list[Result]) -> list[Result]:
         parts.sort(key=lambda part: (_works_sometimes(part), _rank(part)))
         return [*parts, job]
     return []
+
+
+def _behind_the_cap(results: list[Result]) -> list[Result]:
+    """Return the violations that cap the mark, since no other fix can raise it above the cap."""
+    violations = capping(results)
+    lost = [result for result in results if result.status in LOST]
+    gaps = [result.failure.gap for result in lost if result.failure.gap]
+    if gaps:
+        # From the first open TODO on, a violation may come from code that is not written yet.
+        written = range(1, min(gaps))
+        violations = [result for result in violations if result.test.milestone in written]
+        violations = [result for result in violations if not result.failure.gap]
+    # One without events has only failed with its part, or a hidden check has seen it.
+    return sorted(violations, key=lambda result: not result.trace)
 
 
 def _works_sometimes(result: Result) -> bool:
