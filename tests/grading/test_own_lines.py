@@ -75,6 +75,7 @@ What server.py ran for step 4:
     9      breakpoint()
    10      {1}.sleep(0.1)
    11      if not values:
+  ...
    13      return store_pb2.Text(text=values["<k>"])
 `values` comes from Put(), in step 3:
     5  print("got", request.text)

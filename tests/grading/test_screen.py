@@ -132,3 +132,12 @@ def test_each_failed_check_says_how_many_of_its_test_cases_pass():
         "FAIL  It ends (R1, 10 points)",
     ]
     assert console.so_far(WAITING, first, is_final=False)[0] == "FAIL? It acks (R1, 10 points)"
+
+
+def test_each_gap_is_marked_and_the_last_functions_make_way_for_the_marks(monkeypatch):
+    monkeypatch.setenv("LINES", "40")
+    source = [f"line {number}" for number in range(1, 10)]
+    code = [Excerpt(f"{name}.py", 1, source, few=[1, 2, 4, 7, 9]) for name in "abcde"]
+    text = reports.terminal(lab(replace(WRONG, failure=Failure("wrong", code=code))), 1)
+    assert "1 line 1 2 line 2 ... 4 line 4 ... 7 line 7 ... 9 line 9" in " ".join(text.split())
+    assert len(text.splitlines()) < 40 and "a.py" in text and "e.py" not in text

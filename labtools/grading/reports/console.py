@@ -19,7 +19,7 @@ TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
 _USUAL_SCREEN = 100, 40  # columns and rows, for output that is piped
 _COMMAND = re.compile(r"(\S[\w ]*: )?(labs|python -m labtools) (?:check|simulate) ")
 # The hanging indent of a wrapped line: its indentation, a label, a step's number.
-_MARGIN = re.compile(r"(.{0,13}  (?=\S))?(> )?(\d+\. |Expected: |Seen: +|Rule: )?")
+_MARGIN = re.compile(r"(.{0,13}  (?=\S))?(> ?)?(\d+\. |Expected: |Seen: +|Rule: )?")
 
 
 def columns() -> int:
@@ -84,23 +84,23 @@ def terminal(
     brief = bool(most)
     groups = [[lab.gate]] if lab.gate else words.to_explain(lab)
     shown = [alike[0] for alike in groups[:most]]
+    closing = _closing(lab, shown if brief else [], command)
     if lab.fault and not (brief and lab.gate):
         code = (words.lines_of(result) for result in shown)
         blocks = [f"No check was run:\n{indent(lab.fault, '    ')}", *code]
     elif brief:
-        blocks = [_explanation(result, brief) for result in shown]
+        blocks = [_on_one_screen(result, closing) for result in shown]
     else:
         blocks = [words.tried_rules(lab), *(_in_full(lab, alike, command) for alike in groups)]
     rest = _others(lab, shown) if brief and not are_listed and not lab.fault else []
     rest += _notes_and_remarks(lab, shown, brief)
-    closing = _closing(lab, shown if brief else [], command)
     text = _joined(*blocks, "\n".join(rest), closing)
     # A long list goes first, or it would push the explanation off the screen.
     if brief and not are_listed and not _fits(text):
         text = _joined("\n".join(rest), *blocks, closing)
     # The details have pushed the verdict off the screen, so it comes again.
     if not brief and shown and shown[0].status in LOST and not _fits(text):
-        verdict = f"In short:\n{_explanation(shown[0], brief=True)}"
+        verdict = f"In short:\n{_on_one_screen(shown[0], closing)}"
         text = _joined(*blocks, "\n".join(rest), verdict, closing)
     return text
 
@@ -153,6 +153,22 @@ def _explanation(result: Result, brief: bool, is_final: bool = True) -> str:
     told = indent(words.explain(result, brief), " " * 2)
     code = indent(words.lines_of(result, brief), " " * 2)
     return _joined(f"{heading}\n{told}", code)
+
+
+def _on_one_screen(result: Result, closing: str) -> str:
+    """Explain a failure briefly. If it is too long for a usual screen, leave out far functions."""
+    usual_width, usual_height = _USUAL_SCREEN
+    # A small terminal has to scroll in any case, so it loses no code for that.
+    width = max(columns(), usual_width)
+    height = max(shutil.get_terminal_size(_USUAL_SCREEN).lines, usual_height)
+    code = list(result.failure.code)
+    while True:
+        failure = replace(result.failure, code=code)
+        text = _explanation(replace(result, failure=failure), brief=True)
+        rows = wrap(_joined(text, closing), width).count("\n") + 1
+        if rows < height or len(code) <= 1:
+            return text
+        code.pop()
 
 
 def _in_full(lab: LabResult, alike: list[Result], command: str) -> str:

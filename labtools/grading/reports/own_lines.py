@@ -40,8 +40,15 @@ def as_text(failure: Failure, brief: bool) -> Iterator[str]:
         numbers = excerpt.few if brief else excerpt.lines
         if numbers:
             yield f"{title(excerpt)}:"
-            code = "\n".join(excerpt.text[number - excerpt.first] for number in numbers)
-            for number, line in zip(numbers, textwrap.dedent(code).split("\n"), strict=True):
-                yield f"{number:5}  {line[:_WIDTH]}"
+            yield from _numbered(excerpt, numbers)
     if failure.untraced:
         yield UNTRACED[failure.untraced]
+
+
+def _numbered(excerpt: Excerpt, numbers: list[int]) -> Iterator[str]:
+    """Yield these lines of a function, and a mark wherever lines between them are left out."""
+    code = "\n".join(excerpt.text[number - excerpt.first] for number in numbers)
+    for number, line in zip(numbers, textwrap.dedent(code).split("\n"), strict=True):
+        if number > numbers[0] and number - 1 not in numbers:
+            yield "  ..."
+        yield f"{number:5}  {line[:_WIDTH]}"

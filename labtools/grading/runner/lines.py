@@ -18,12 +18,11 @@ from labtools.grading.harness.scenarios import steps_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.harness.verdicts import Failed
+from labtools.grading.runner import short_form
 from labtools.grading.runner.line_log import Frame, LineLog, Row, before
 from labtools.records.calls import Call
 
 _MAX_STATEMENTS = 40  # in all
-_SCREEN_LINES = 12
-_SCREEN_FUNCTIONS = 4
 _SENDS = re.compile(r"send.*|write.*")
 # Distances from the wrong step.
 _HOP = 0.25  # to a line before
@@ -69,7 +68,7 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
         return _STEP * steps_apart
 
     leads = _search(starts, span, log, age)
-    few = _few(leads, log)
+    few = short_form.choose({lead.row: lead.distance for lead in leads}, log)
     return _excerpts(leads, few, starts[0].statement.function, spans, number)
 
 
@@ -197,25 +196,6 @@ def _preceding(row: Row, why: str, age: _Age) -> Iterator[_Lead]:
         if not is_earlier_round and (is_recent or is_used):
             link = f"{statement.function} is called by {{}}" if is_caller else ""
             yield _Lead(_HOP, earlier, link)
-
-
-def _few(leads: list[_Lead], log: LineLog) -> list[Row]:
-    """Choose for one screen the rows that are near, compute something, and run seldom."""
-
-    def rank(lead: _Lead) -> float:
-        statement = lead.row.statement
-        for_set_up = 1 if statement.is_start else 0
-        for_repetition = math.log(log.times_run(statement)) / 2
-        return lead.distance - statement.weight + for_set_up + for_repetition
-
-    few = [leads[0].row]
-    for lead in sorted(leads[1:], key=rank):
-        more = [*few, lead.row]
-        line_count = sum(len(row.statement.numbers) for row in more)
-        frames = {row.frame for row in more}
-        if line_count <= _SCREEN_LINES and len(frames) <= _SCREEN_FUNCTIONS:
-            few = more
-    return few
 
 
 def _last_rows(suspect: str, span: Span, log: LineLog) -> list[Row]:
