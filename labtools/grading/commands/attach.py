@@ -43,7 +43,8 @@ def attach(
     steps = usual.failure.steps
     if usual.status in LOST and steps:
         number = usual.failure.wrong_step or len(steps)
-        say(plain(f"It fails at step {number}: {steps[number - 1]}\nExpected: {usual.expected}"))
+        where = f" at step {number}: {steps[number - 1]}" if number > 0 else "."
+        say(plain(f"It fails{where}\nExpected: {usual.expected}"))
     say(_ADVICE)
     # The folder keeps its name from run to run, for the settings of a debugger.
     home = last_failures.cache_path(top, found.lab, "attach")

@@ -7,6 +7,7 @@ from enum import Enum
 from typing import Any
 
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # a starter prints it; see course/gaps.py
+NO_STEP = -1  # as `Failure.wrong_step`: none of the steps is known to be the wrong one
 _OUTPUT = re.compile(r"(?m)^(?=.*:\n\s)")  # where a text begins to quote a program
 _LAST_LINES = 4  # of a program's output, in a short account; a SyntaxError has so many
 
@@ -43,7 +44,7 @@ class Failure:
     harm: str = ""  # the harm that a violation does, if that is not the check's `outcome`
     was_busy: bool = False  # a busy machine can have caused it; see engine/load.py
     steps: list[str] = field(default_factory=list)
-    wrong_step: int = 0  # its number, if the later steps only show its effect
+    wrong_step: int = 0  # its number, if it is not the last step; or NO_STEP
     printed: list[list[str]] = field(default_factory=list)  # in each of the steps
     error: str = ""  # of a crash: the exception
     stacks: list[str] = field(default_factory=list)  # of a crash or a timeout; see runner/stacks.py

@@ -21,6 +21,7 @@ from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.steps import OwnStep
 from labtools.grading.harness.subclasses import replaceable
 from labtools.grading.harness.udp import UdpLink
 from labtools.grading.harness.verdicts import require
@@ -228,7 +229,7 @@ class Cluster:
             text = self.config_text(self._config_line, ports)
             script = folder / scene.scripts.get(self._role, "-")
             script.with_name(self._config).write_text(text)
-            step = f"write {self._config} with the ports {self.ports}"
+            step = OwnStep(f"write {self._config} with the ports {self.ports}")
             if step not in scene.tried:
                 scene.note_step(step)
         values: dict[str, object] = {"ID": number, "PORT": ports[number]}

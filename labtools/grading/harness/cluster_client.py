@@ -7,6 +7,7 @@ from typing import Any
 
 import grpc
 
+from labtools.grading.common.failures import NO_STEP
 from labtools.grading.harness.calls import Caller
 from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.grpc_server import method_named, request_of
@@ -55,6 +56,14 @@ def _describe_possible_states(
     ]
     alternatives = "\nor from the state ".join(states[:3])
     return f"\nThe right answer comes from the state {alternatives}"
+
+
+def _step_of(operation: Operation, scene: Scene) -> int:
+    """Return the number of an operation's step. Earlier steps may have the same words."""
+    for number, span in scene.steps.spans(scene.tried).items():
+        if span.began >= operation.called and scene.tried[number - 1] == str(operation):
+            return number
+    return NO_STEP
 
 
 class ClusterClient:
@@ -112,7 +121,10 @@ class ClusterClient:
             seen += _describe_possible_states(self._cluster.operations, wrong[-1], apply)
             steps = self._scene.tried
             calls = [operation.last_try for operation in wrong if operation.last_try]
-            raise Unsafe(expected, seen, wrong[-1].receiver, evidence=calls, steps=steps, harm=harm)
+            last = wrong[-1]
+            unsafe = Unsafe(expected, seen, last.receiver, evidence=calls, steps=steps, harm=harm)
+            unsafe._labtools_notes.wrong_step = _step_of(last, self._scene)
+            raise unsafe
 
     def _perform(
         self, name: str, ids: Sequence[int], fields: dict[str, object], timeout: float

@@ -19,7 +19,7 @@ import psutil
 from labtools.grading.harness import ports, tested
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.output import Output
-from labtools.grading.harness.steps import Steps
+from labtools.grading.harness.steps import OwnStep, Steps
 from labtools.grading.harness.tracebacks import OF_LOAD
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.sandbox.plain import Sandbox, family
@@ -294,7 +294,7 @@ class Program:
         self.stop()
 
     def _report_fault(self, step: str, event: str) -> None:
-        self.scene.tried.append(f"{step} {self.lane}")
+        self.scene.tried.append(OwnStep(f"{step} {self.lane}"))
         self.scene.trace.fault(self.lane, event)
 
     def stop(self) -> None:

@@ -8,8 +8,8 @@ from typing import TypeVar
 
 from labtools.grading.common.results import LOST
 from labtools.grading.harness import tested
+from labtools.grading.harness.blame import steps_of, wrong_step
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import (
     Failed,
     LeftOut,
@@ -163,18 +163,10 @@ def _freeze_report(scene: Scene, failed: Failed) -> Failed:
     """Store the steps, the output and the diagram in a failure before the next row changes them."""
     failed.trace = trace_of(scene, failed)
     failed.seen = scene.with_exceptions(failed.seen)
+    failed._labtools_notes.wrong_step = wrong_step(scene, failed)
     failed.steps, failed.spans = steps_of(scene, failed)
     scene._on_row_failure(failed)
     return failed
-
-
-def steps_of(scene: Scene, failed: Failed) -> tuple[list[str], dict[int, Span]]:
-    """Return the steps of a failure, and their spans by their numbers."""
-    steps = failed.steps or failed._labtools_notes.tried or list(scene.tried)
-    # A teacher's subclass may be older than `spans`, and mean something else by it.
-    given = failed.spans.items() if isinstance(failed.spans, dict) else ()
-    spans = {number: span for number, span in given if isinstance(span, Span)}
-    return steps, spans or scene.steps.spans(steps)
 
 
 def trace_of(scene: Scene, failed: Failed) -> list[Event]:

@@ -23,7 +23,7 @@ from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
 from labtools.grading.harness.protos import Services
-from labtools.grading.harness.steps import Steps
+from labtools.grading.harness.steps import OwnStep, Steps
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, require
 from labtools.grading.harness.waits import wait, wait_for
 from labtools.grading.sandbox.plain import Sandbox, copy_work
@@ -157,10 +157,16 @@ class Scene(contextlib.ExitStack):
 
     # What the report says
 
-    def note_step(self, step: str, each_time: bool = False) -> None:
-        """Add a step to the report. A repeat of the last step is added only with `each_time`."""
+    def note_step(self, step: str, each_time: bool = False, *, is_own: bool = False) -> None:
+        """Add a step to the report. A repeat of the last step is added only with `each_time`.
+
+        Args:
+            is_own: it asks nothing of a program, so the report never marks it as the wrong step.
+        """
+        if is_own:
+            step = OwnStep(step)
         if self.tried[-_RECENT:].count(step) >= _MAX_REPEATS:  # The check polls.
-            step = "and so on"
+            step = OwnStep("and so on")
             each_time = False
         if each_time or not self.tried or self.tried[-1] != step:
             self.tried.append(step)
@@ -234,7 +240,7 @@ class Scene(contextlib.ExitStack):
         return seen.strip("\n")
 
     def _report_fault(self, text: str) -> None:
-        self.tried.append(f"network: {text}")
+        self.tried.append(OwnStep(f"network: {text}"))
         self.trace.fault(GRADER, text)
 
     # What the gate has found out

@@ -30,6 +30,10 @@ class Span:
     count: int = 0  # of all printed lines; `printed` has the lane and the text of some
 
 
+class OwnStep(str):
+    """A step that asks nothing of a program, such as a fault. No report marks it as wrong."""
+
+
 def step_at(time: float, spans: dict[int, Span]) -> int:
     """Return the number of the step at a time; 0 if the spans lack that step."""
     numbers = (number for number, span in spans.items() if span.began <= time < span.ended)

@@ -1,6 +1,8 @@
 """The ways in which a check ends without passing."""
 
 import functools
+import math
+import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
@@ -22,6 +24,7 @@ class Notes:
     examined: Failure | None = None  # taken while its programs still ran; see runner/leads.py
     tried: list[str] | None = None  # the scene's steps at that time
     wrong_step: int = 0  # as in a Failure
+    time: float = math.inf  # of `time.perf_counter`, at which the check has found the failure
     hung: str = ""  # as in a Failure
     has_a_reply: bool = False  # A reply came, and the check waited for a better one: no hang.
 
@@ -49,6 +52,7 @@ class Failed(Exception):
     may_be_late = True  # a busy machine could be the cause
     trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
     spans: dict[int, Span] | None = None  # of its steps by their numbers, if the check has them
+    __made = math.inf  # A subclass need not call __init__.
 
     def __init__(
         self,
@@ -71,11 +75,12 @@ class Failed(Exception):
         self.picture = picture
         self.steps = list(steps)
         self.harm = harm
+        self.__made = time.perf_counter()
 
     @functools.cached_property
     def _labtools_notes(self) -> Notes:
         """The grader's own state, under one name that no teacher's subclass is likely to have."""
-        return Notes()
+        return Notes(time=self.__made)
 
 
 class Unsafe(Failed):

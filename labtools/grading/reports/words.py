@@ -40,6 +40,8 @@ _EVENTS = 12  # in a full text: the last ones of the evidence
 _FEW = 3  # steps
 _LINES = 5  # of what was seen
 _WIDTH = 240  # characters
+# A slow step can also end with a wrong reply, so only these words of a check get "timed out".
+_NOTHING_CAME = re.compile(r"nothing|none|no (answer|reply)|it (did|does) not")
 
 
 def status(result: Result) -> str:
@@ -161,7 +163,8 @@ def explain(result: Result, brief: bool = False) -> str:
     # The steps of a run with random faults say little; its evidence has the few that matter.
     shown = list(_numbered(result, brief))
     if brief and events and result.tried:
-        shown = [*shown[-1:], *events[-_FEW:]]
+        marked = [row for row in shown if row.startswith(">")]
+        shown = [*marked, *events[-_FEW:]]
     has_stack_trace = result.failure.error and result.failure.stacks
     found = told(result) if brief or has_stack_trace else seen(result)
     found = found.replace("\n", "\n" + " " * 10)
@@ -211,7 +214,7 @@ def told(result: Result) -> str:
     text = "\n".join(line if len(line) < _WIDTH else f"{line[:_WIDTH]}..." for line in lines)
     if failure.error and failure.stacks:  # The stack trace ends with the exception.
         return text if own else "an exception"
-    if failure.kind == Kind.TIMEOUT and "DEADLINE" not in own:
+    if failure.kind == Kind.TIMEOUT and (not own or _NOTHING_CAME.fullmatch(own)):
         return f"{text} (timed out)" if own else f"timed out; {text}"
     more = failure.error
     heading, _, _ = output.partition("\n")
@@ -222,6 +225,7 @@ def told(result: Result) -> str:
 
 
 def wrong_step(result: Result) -> int:
+    """Return the number of the step to mark; less than 1 if there is none."""
     last = len(result.failure.steps or result.tried)
     return min(result.failure.wrong_step or last, last)
 
@@ -236,7 +240,7 @@ def steps(result: Result, brief: bool = False) -> list[tuple[int, str, list[str]
     if not brief:
         printed = dict(enumerate(result.failure.printed, 1))
         return [(number, text, printed.get(number, [])) for number, text in enumerate(texts, 1)]
-    wrong = wrong_step(result)
+    wrong = max(wrong_step(result), 0) or len(texts)
     chosen = {wrong, len(texts)} - {0}
     for number in range(max(wrong - _FEW, 0) + 1, wrong):
         if not texts[number - 1].startswith("start:"):

@@ -17,10 +17,11 @@ from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import BUILD, GATE, PROBE, SIMULATION, WALK, Job, Outcome
 from labtools.grading.common.results import LOST, UNOBSERVED
 from labtools.grading.harness import pictures, tested
+from labtools.grading.harness.blame import steps_of, wrong_step
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
-from labtools.grading.harness.scenarios import RowCount, steps_of, trace_of
+from labtools.grading.harness.scenarios import RowCount, trace_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import (
@@ -345,7 +346,7 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
     data = Failure(
         harm=failure.harm,
         steps=[without_folders(scene, step) for step in steps],
-        wrong_step=notes.wrong_step,
+        wrong_step=wrong_step(scene, failure),
         printed=[_printed(scene, spans.get(number, Span())) for number in step_numbers],
         set_up_by=notes.set_up_by,
         causes=list(failure.causes),

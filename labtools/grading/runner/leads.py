@@ -4,11 +4,11 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from labtools.grading.common.failures import Failure, Kind, split_off_output
+from labtools.grading.common.failures import NO_STEP, Failure, Kind, split_off_output
 from labtools.grading.common.jobs import GATE, Job, Outcome, outline
-from labtools.grading.harness.scenarios import steps_of
+from labtools.grading.harness.blame import named_program, steps_of, wrong_step
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import step_at
+from labtools.grading.harness.steps import OwnStep, step_at
 from labtools.grading.harness.verdicts import Failed, Unsafe
 from labtools.grading.loader.known import KnownLab
 from labtools.grading.runner import lines
@@ -16,6 +16,7 @@ from labtools.grading.runner.line_log import LineLog
 from labtools.grading.runner.source import Sources
 from labtools.grading.runner.stacks import Crash, Stacks, unanswered
 from labtools.grading.sandbox import python
+from labtools.records.calls import Call
 
 _MIN_TIMEOUT = 0.9  # s; a step or a call that fails sooner has not timed out
 
@@ -32,7 +33,7 @@ def with_leads(outcome: Outcome, failure: Failed) -> Outcome:
         own.error = found.error
         own.stacks = found.stacks
         own.code = found.code
-        own.wrong_step = own.wrong_step or found.wrong_step
+        own.wrong_step = found.wrong_step or own.wrong_step
     if own.kind == Kind.WRONG:
         own.kind = found.kind or own.kind
         own.untraced = found.untraced
@@ -114,19 +115,39 @@ class Leads:
         if not pending and not has_waited:
             return False
         # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
-        found.stacks, is_in_handler = self._stacks.of_threads(pending, failure.lane)
+        stacks, is_in_handler = self._stacks.of_threads(pending, named_program(scene, failure))
         ignores_ctrl_c = any(program.interrupted and program.running for program in scene.programs)
-        found.kind = Kind.TIMEOUT
-        return is_in_handler or ignores_ctrl_c
+        hangs = is_in_handler or ignores_ctrl_c
+        if hangs or not self._is_about_a_reply(failure):
+            found.stacks = stacks
+            found.kind = Kind.TIMEOUT
+        return hangs
+
+    def _is_about_a_reply(self, failure: Failed) -> bool:
+        """Tell whether the last step's calls got replies, and more time would not have helped."""
+        if isinstance(failure, Unsafe):
+            return True
+        scene = self._scene
+        steps, spans = steps_of(scene, failure)
+        span = spans.get(len(steps))
+        if not span or (failure.may_be_late and not failure.certain):
+            return False
+        # The calls of a program prove nothing: it may hang after its last one.
+        programs = {program.lane for program in scene.programs}
+        calls = [call for call in scene.history.of(Call) if call.sender not in programs]
+        calls = [call for call in calls if call.began > span.began]
+        return bool(calls) and all(call.done and not call.error for call in calls)
 
     def _note_crash(self, crash: Crash, failure: Failed, found: Failure) -> None:
         steps, spans = steps_of(self._scene, failure)
         step = step_at(crash.time, spans)
         # If the check has its own words for what it has seen, the mark stays at their step.
         own_words, _output = split_off_output(failure.seen)
-        if not own_words:
-            found.wrong_step = step
-        marked = failure._labtools_notes.wrong_step or found.wrong_step or len(steps)
+        marked = wrong_step(self._scene, failure)
+        if step and not own_words and marked <= 0:
+            marked = NO_STEP if isinstance(steps[step - 1], OwnStep) else step
+            found.wrong_step = marked
+        marked = marked or len(steps)
         found.kind = Kind.CRASH
         found.error = crash.error
         found.stacks = crash.rows(0 if step == marked else step)

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from labtools.common.statements import Function, Statement
-from labtools.grading.common.failures import Excerpt, split_off_output
-from labtools.grading.harness.scenarios import steps_of
+from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
+from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.harness.verdicts import Failed
@@ -43,7 +43,8 @@ class _Lead(NamedTuple):
 def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> list[Excerpt]:
     """Return `Failure.code`."""
     steps, spans = steps_of(scene, failure)
-    number = failure._labtools_notes.wrong_step or len(steps)
+    marked = wrong_step(scene, failure)
+    number = marked if marked > 0 else len(steps)
     is_complete = log.read()
     span = spans.get(number)
     if not is_complete or not span:
@@ -54,11 +55,17 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
         starts = _of_calls(failure, steps[number - 1], span, scene, log)
     else:
         starts = _of_messages(failure, span, scene, log)
-        if has_timed_out and not any(row.time > span.began for row in starts):
+        active = {row.frame.lane for row in starts if row.time > span.began}
+        if has_timed_out and not active:
             starts = _last_rows(suspect, span, log) + starts
+        elif active and not has_timed_out:  # A silent program has not made the wrong message.
+            starts = [row for row in starts if row.frame.lane in {*active, suspect}]
     starts.sort(key=lambda row: row.frame.lane != suspect)
     if not starts:
+        suspect = suspect or named_program(scene, failure)
         starts = _last_rows(suspect, span, log)
+        if marked == NO_STEP and not suspect:  # Nothing ties an idle program to this failure.
+            starts = [row for row in starts if row.time > span.began]
     if not starts:
         return []
 
@@ -212,23 +219,23 @@ def _last_rows(suspect: str, span: Span, log: LineLog) -> list[Row]:
 def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog) -> list[Row]:
     """Start at both ends of the calls that show the failure, or else at a request that it names."""
     evidence = [record for record in failure.evidence if isinstance(record, Call)]
-    calls = evidence[-2:] or _deciding(scene, failure.expected, step, span)
+    calls = evidence[-2:] or _deciding(scene, failure, step, span)
     seeds = list[Row]()
     for call in reversed(calls):
         seeds += map(Frame.result, _handlers(log, call))
         seeds += log.requests(call.sender, call.method.name, call.began)
     if seeds:
         return seeds
-    words = re.findall(r"\w+", f"{failure.seen} {failure.expected} {step}")
+    words = f"{failure.seen} {failure.expected} {step}"
     sent = [call for call in scene.history.of(Call) if call.sender in log.lanes]
-    named = [call for call in sent if call.method.name in words and call.began < span.ended]
+    named = [call for call in sent if mentions(words, call) and call.began < span.ended]
     if not named:
         return []
     last = named[-1]
     return log.requests(last.sender, last.method.name, last.began)
 
 
-def _deciding(scene: Scene, expected: str, step: str, span: Span) -> list[Call]:
+def _deciding(scene: Scene, failure: Failed, step: str, span: Span) -> list[Call]:
     """Return the call that a failure is about, if any, given the text of its wrong step."""
     history = scene.history.of(Call)
     servers = {call.receiver for call in history}
@@ -237,9 +244,10 @@ def _deciding(scene: Scene, expected: str, step: str, span: Span) -> list[Call]:
     # A step can also be about an earlier call, as in "SetVal(x, 1) returns True". But one that only
     # mentions an RPC, as in "it sends RequestVote", is not about the grader's own last such call.
     calls = [call for call in calls if call.began > span.began or step.startswith(call.method.name)]
-    words = re.findall(r"\w+", expected)
-    named = [call for call in calls if call.method.name in words]
-    return (named or calls)[-1:]
+    own_words, _output = split_off_output(failure.seen)
+    expected = [call for call in calls if mentions(failure.expected, call)]
+    seen = [call for call in calls if mentions(own_words, call)]
+    return (expected or seen or calls)[-1:]
 
 
 def _handlers(log: LineLog, call: Call) -> list[Frame]:

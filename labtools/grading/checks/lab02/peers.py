@@ -147,7 +147,8 @@ class Run:
         changes = {old: new for old, new in pairs if old != new}
         self.server = server
         self.relay = relay or TcpRelay(scene, server.port)
-        scene.note_step(f"relay port {self.relay.port} to {server.port}, to see the messages")
+        step = f"relay port {self.relay.port} to {server.port}, to see the messages"
+        scene.note_step(step, is_own=True)
         self.client = CLIENT.start(scene, self.relay.port, numbers=changes)
         self.client.close_stdin()  # some wait for Enter before they end
         self.relay.lanes = self.client.lane, server.program.lane

@@ -76,12 +76,12 @@ class Client:
             target = server.port
             lane = server.program.lane
             others = [server.program]
-            scene.note_step(f"relay port {port} to {target}, to see the calls")
+            scene.note_step(f"relay port {port} to {target}, to see the calls", is_own=True)
         else:
             target = fake_server(scene)
             lane = f"{GRADER} as server"
             others = []
-            scene.note_step(f"serve the .proto's functions on port {port}")
+            scene.note_step(f"serve the .proto's functions on port {port}", is_own=True)
         self.relay = GrpcRelay(scene, port, target, "client", lane)
         self.program = CLIENT.start(scene, port)
         self.programs = [self.program, *others]

@@ -1,0 +1,123 @@
+"""A report marks the step that went wrong, or none, and calls no reply a timeout."""
+
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from labtools.author import Call, Failed, Unsafe, each_row, require, setting_up
+from labtools.grading import reports
+from labtools.grading.common.failures import Failure
+from labtools.grading.harness import blame
+from labtools.grading.reports import words
+from labtools.grading.runner import judge
+from tests.grading import test_own_lines
+from tests.grading.samples import lab, put, result
+from tests.grading.test_own_lines import THREADS, planted
+
+folders = test_own_lines.folders
+unhurried = test_own_lines.unhurried
+
+
+def call_of(rpc, sender="grader"):
+    return Call(SimpleNamespace(name=rpc), sender=sender, began=time.perf_counter())
+
+
+def fails_under_a_fault(scene):
+    scene.network.hold(bool)
+    scene.note_step("call Get")
+    require(False, "a value", "none")
+
+
+def cleans_up(scene):
+    try:
+        fails_under_a_fault(scene)
+    finally:
+        scene.network.heal()
+        scene.note_step("call Close")
+
+
+def cleans_up_in_a_set_up(scene):
+    with setting_up():
+        cleans_up(scene)
+
+
+def cleans_up_in_a_table(scene):
+    each_row(scene, [scene], cleans_up)
+
+
+def fails_after_a_fault(scene):
+    scene.note_step("call Get")
+    scene.network.hold(bool).lift()
+    raise Failed("a leader", "none", steps=scene.tried)
+
+
+def judges_at_the_end(scene, rpc="Get"):
+    scene.note_step("call Get")
+    call = call_of(rpc)
+    scene.note_step("call Close")
+    raise Unsafe("a new value", "an old one", evidence=[call])
+
+
+def sees_a_call_of_no_step(scene):
+    judges_at_the_end(scene, "Heartbeat")
+
+
+@pytest.mark.parametrize(
+    "check, marked",
+    [
+        (fails_under_a_fault, ["call Get"]),
+        (cleans_up, ["call Get"]),
+        (cleans_up_in_a_set_up, ["call Get"]),
+        (cleans_up_in_a_table, ["call Get"]),
+        (judges_at_the_end, ["call Get"]),
+        (fails_after_a_fault, []),
+        (sees_a_call_of_no_step, []),
+    ],
+)
+def test_neither_the_graders_own_step_nor_a_later_one_is_marked(scene, check, marked):
+    failed = result("gets", "failed", failure=judge.verdict(scene, check).failure)
+    for brief in True, False:
+        text = reports.explain(failed, brief)
+        assert [row[5:] for row in text.splitlines() if row.startswith(">")] == marked
+        assert "call Get" in text
+    assert ('class="wrong"' in reports.html("ann", [lab(failed)])) == bool(marked)
+
+
+@pytest.mark.parametrize("name, lane", [("node 16", "b"), ("node 1", "a"), ("node 160", "")])
+def test_a_step_names_the_program_to_show(scene, monkeypatch, name, lane):
+    scene.note_step(f"press Ctrl-C in {name}")
+    scene.trace.rename("a", "node 1")
+    scene.trace.rename("b", "node 16")
+    programs = [SimpleNamespace(lane=letter, stopped=False) for letter in "ab"]
+    with monkeypatch.context() as patch:
+        patch.setattr(scene, "programs", programs)
+        assert blame.named_program(scene, Failed("it ends", "it does not")) == lane
+
+
+@pytest.mark.parametrize("seen, told", [("True 16", "True 16"), ("none", "none (timed out)")])
+def test_a_slow_step_has_timed_out_only_if_nothing_came(seen, told):
+    assert words.told(result("gets", "failed", seen=seen, failure=Failure("timeout"))) == told
+
+
+@pytest.mark.slow
+def test_a_slow_wrong_reply_gets_lines_and_no_stack_trace(folders, tmp_path, unhurried):
+    put(tmp_path, {"work/server.py": THREADS.replace("(0.1)", "(1)")})
+    out = unhurried(*folders)
+    assert "def Get" in out and "timed out" not in out and "Stack trace" not in out
+
+
+@pytest.mark.slow
+def test_a_connect_that_hangs_is_marked(unhurried, tmp_path):
+    right = " registry.get_chord_info(pb.Empty(), TIMEOUT)"
+    wrong = " registry.get_chord_info(pb.Empty())"
+    out = unhurried(5, planted(tmp_path, 5, "Client.py", right, wrong), "--only", "client_tells")
+    marked = [row for row in out.splitlines() if row.startswith("  >")]
+    assert "type in the client: connect" in marked[-1] and wrong in out
+
+
+@pytest.mark.slow
+def test_a_wrong_answer_shows_no_lines_of_the_other_worker(unhurried, tmp_path):
+    work = planted(tmp_path, 3, "gcd.py", 'f"gcd for', 'f"gcd of')
+    out = unhurried(3, work, "--only", "answers_have_the_given_words")
+    assert "What gcd.py ran" in out and "prime.py ran" not in out and "in prime.py" not in out
