@@ -112,7 +112,8 @@ class Cluster:
 
     def _relay(self, lane: str, number: int) -> GrpcRelay:
         relay: GrpcRelay = self._all.relay(lane, number)
-        self.scene.note_step(f"relay port {relay.port} to {relay.target}; by hand, use the latter")
+        step = f"relay port {relay.port} to {relay.target}; by hand, use the latter"
+        self.scene.note_step(step, is_own=True)
         return relay
 
     # The registry

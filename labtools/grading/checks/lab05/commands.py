@@ -113,13 +113,13 @@ def _check_silence(ring: Cluster, terminal: Terminal) -> None:
     scene.network.reaches_streams = True  # The list of nodes may be a stream.
     silence = scene.network.hold(lambda call: call in relay.calls, "the registry is silent")
     before = len(node.calls)
+    scene.note_step(f"type in the client: connect {HOST}:{relay.port}, and then a further command")
     for port in relay.port, node.port:
-        scene.note_step(f"type in the client: connect {HOST}:{port}")
         program.type(f"connect {HOST}:{port}")
     goes_on = wait(lambda: node.calls[before:], program, timeout=_CONNECT_TIME + 0.5)
-    silence.lift()
     expected = "where no call gets a reply, connect gives up within 8 s, and the client goes on"
     require(goes_on, expected, f"it has not read the next command\n{program.tail()}", certain=True)
+    silence.lift()
     wait(program.awaits_input, timeout=1)
     _require_call(terminal, relay, "connect calls a registry that answers again")
 
