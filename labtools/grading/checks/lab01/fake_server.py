@@ -201,7 +201,9 @@ class FakeServer:
             failed = self.wrong(expected, seen)
             if self.pieces and self._leaves_the_piece_out():
                 seen += "; it has ended without sending the lost piece again"
-                raise self.wrong(expected, seen, harm=protocol.INCOMPLETE)
+                unsafe = self.wrong(expected, seen, harm=protocol.INCOMPLETE)
+                unsafe._labtools_notes.wrong_step = len(failed.steps)
+                raise unsafe
             raise failed
 
     def _leaves_the_piece_out(self) -> bool:
