@@ -197,5 +197,6 @@ def writes_survive_a_kill_of_all(scene: Scene) -> None:
         store.other.set(key, value).send()
     store.restart_all()
     store.require_kept(values, "no write that has returned success is lost")
+    scene.note_step("look into the --data-dir of server 0")
     has_files = any(store.cluster.data(0).iterdir())
     require(has_files, "server 0 has files in its --data-dir", "that is empty", certain=True)
