@@ -84,6 +84,29 @@ def test_stacks_are_folded_and_do_not_disturb_the_next_row(folders, tmp_path, un
     assert "server.py:10 in &lt;module&gt;" in page.read_text()
 
 
+LEAVE = """
+from labtools.author import *
+
+lab = Lab("pair", programs={"server": "server.py"})
+
+@check(points=1)
+def leaves(scene):
+    for lane in "node 1", "node 2":
+        scene.run("server", lane=lane).expect("ready")
+    scene.programs[1].press_ctrl_c()
+    scene.programs[1].ends(30)
+    require(scene.programs[0].ends(1), "node 2 ends its peer", "it does not", certain=True)
+"""
+
+
+@pytest.mark.slow
+@with_signals
+def test_an_idle_peer_does_not_stand_in_for_a_program_that_has_left(folders, tmp_path, unhurried):
+    put(tmp_path, {"lab/checks.py": LEAVE, "work/server.py": POOL})
+    out = unhurried(*folders)
+    assert "node 2 ends its peer" in out and "Stack trace" not in out
+
+
 @next_stage
 @with_signals
 def test_a_task_that_hangs_in_the_gate_is_shown_with_its_call(folders, tmp_path, unhurried):

@@ -70,7 +70,9 @@ def named_program(scene: Scene, failed: Failed) -> str:
     steps, _spans = steps_of(scene, failed)
     number = wrong_step(scene, failed) or len(steps)
     step = steps[number - 1] if 0 < number <= len(steps) else ""
-    running = [program.lane for program in scene.programs if not program.stopped]
-    lanes = {scene.trace.name(lane): lane for lane in running}
+    lanes = {}
+    for program in scene.programs:
+        if not program.stopped or program.interrupted:  # One that was killed is not to blame.
+            lanes[scene.trace.name(program.lane)] = program.lane
     names = re.findall(r"[a-z]+ \d+\b", f"{step}; {failed.expected}")
     return next((lanes[name] for name in names if name in lanes), "")

@@ -161,6 +161,10 @@ class Stacks:
         """
         name = self._scene.trace.name
         running = [program for program in self._scene.programs if program.running]
+        told_to_end = {program.lane for program in self._scene.programs if program.interrupted}
+        has_left = suspect in told_to_end - {program.lane for program in running}
+        if has_left and not pending:  # The other programs only wait for their next request.
+            return [], False
         first_pending = {call.receiver: call for call in reversed(pending)}
         waiting = {call.sender for call in pending}
         stacks = self._take(running)
