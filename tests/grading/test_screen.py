@@ -134,10 +134,17 @@ def test_each_failed_check_says_how_many_of_its_test_cases_pass():
     assert console.so_far(WAITING, first, is_final=False)[0] == "FAIL? It acks (R1, 10 points)"
 
 
-def test_each_gap_is_marked_and_the_last_functions_make_way_for_the_marks(monkeypatch):
+@pytest.mark.parametrize(
+    "functions, shown",
+    [
+        (1, ["1 a", "2 b", "3 c", "...", "5 e", "...", "8 h"]),
+        (5, ["1 a", "... 3 c", "... 5 e", "... 8 h"]),
+    ],
+)
+def test_each_gap_is_marked_and_a_full_screen_spends_no_rows_on_that(monkeypatch, functions, shown):
     monkeypatch.setenv("LINES", "40")
-    source = [f"line {number}" for number in range(1, 10)]
-    code = [Excerpt(f"{name}.py", 1, source, few=[1, 2, 4, 7, 9]) for name in "abcde"]
-    text = reports.terminal(lab(replace(WRONG, failure=Failure("wrong", code=code))), 1)
-    assert "1 line 1 2 line 2 ... 4 line 4 ... 7 line 7 ... 9 line 9" in " ".join(text.split())
-    assert len(text.splitlines()) < 40 and "a.py" in text and "e.py" not in text
+    excerpt = Excerpt("a.py", 1, list("abcdefgh"), lines=[1, 2, 3, 5, 6, 7, 8], few=[1, 3, 5, 8])
+    failure = Failure("wrong", code=[excerpt] * functions)
+    text = reports.terminal(lab(replace(WRONG, failure=failure)), 1)
+    rows = [" ".join(row.split()) for row in text.splitlines()]
+    assert "\n".join(rows).count("\n".join(shown)) == functions and len(rows) < 40

@@ -84,16 +84,16 @@ def terminal(
     brief = bool(most)
     groups = [[lab.gate]] if lab.gate else words.to_explain(lab)
     shown = [alike[0] for alike in groups[:most]]
+    rest = _others(lab, shown) if brief and not are_listed and not lab.fault else []
+    rest += _notes_and_remarks(lab, shown, brief)
     closing = _closing(lab, shown if brief else [], command)
     if lab.fault and not (brief and lab.gate):
         code = (words.lines_of(result) for result in shown)
         blocks = [f"No check was run:\n{indent(lab.fault, '    ')}", *code]
     elif brief:
-        blocks = [_on_one_screen(result, closing) for result in shown]
+        blocks = [_on_one_screen(result, "\n".join(rest), closing) for result in shown]
     else:
         blocks = [words.tried_rules(lab), *(_in_full(lab, alike, command) for alike in groups)]
-    rest = _others(lab, shown) if brief and not are_listed and not lab.fault else []
-    rest += _notes_and_remarks(lab, shown, brief)
     text = _joined(*blocks, "\n".join(rest), closing)
     # A long list goes first, or it would push the explanation off the screen.
     if brief and not are_listed and not _fits(text):
@@ -147,28 +147,20 @@ def _joined(*blocks: str) -> str:
     return plain("\n\n".join(filter(None, blocks)))
 
 
-def _explanation(result: Result, brief: bool, is_final: bool = True) -> str:
+def _explanation(result: Result, brief: bool, is_final: bool = True, is_tight: bool = False) -> str:
     """Return all about one failure: its rule, its steps, and the student's code."""
     heading = _heading(result, is_final)
     told = indent(words.explain(result, brief), " " * 2)
-    code = indent(words.lines_of(result, brief), " " * 2)
+    code = indent(words.lines_of(result, brief, is_tight), " " * 2)
     return _joined(f"{heading}\n{told}", code)
 
 
-def _on_one_screen(result: Result, closing: str) -> str:
-    """Explain a failure briefly. If it is too long for a usual screen, leave out far functions."""
-    usual_width, usual_height = _USUAL_SCREEN
-    # A small terminal has to scroll in any case, so it loses no code for that.
-    width = max(columns(), usual_width)
-    height = max(shutil.get_terminal_size(_USUAL_SCREEN).lines, usual_height)
-    code = list(result.failure.code)
-    while True:
-        failure = replace(result.failure, code=code)
-        text = _explanation(replace(result, failure=failure), brief=True)
-        rows = wrap(_joined(text, closing), width).count("\n") + 1
-        if rows < height or len(code) <= 1:
-            return text
-        code.pop()
+def _on_one_screen(result: Result, *below: str) -> str:
+    """Explain a failure briefly; with tight code, if the blocks below it need the rows."""
+    text = _explanation(result, brief=True)
+    if _fits(_joined(text, *below)):
+        return text
+    return _explanation(result, brief=True, is_tight=True)
 
 
 def _in_full(lab: LabResult, alike: list[Result], command: str) -> str:

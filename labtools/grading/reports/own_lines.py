@@ -31,8 +31,12 @@ def stacks(failure: Failure, most: int | None = None) -> list[str]:
     return [*rows, f"    {failure.error}"] if rows and failure.error else rows
 
 
-def as_text(failure: Failure, brief: bool) -> Iterator[str]:
-    """Yield the stack traces, and then the lines that ran, function by function."""
+def as_text(failure: Failure, brief: bool, is_tight: bool = False) -> Iterator[str]:
+    """Yield the stack traces, and then the lines that ran, function by function.
+
+    Args:
+        is_tight: the mark of a gap stands before the next line, and takes no row of its own.
+    """
     most = _FRAMES_BESIDE_CODE if failure.code else _FRAMES
     # An exception's stack trace is never cut: it is short, and its last frame matters most.
     yield from stacks(failure, most if brief and not failure.error else None)
@@ -40,15 +44,21 @@ def as_text(failure: Failure, brief: bool) -> Iterator[str]:
         numbers = excerpt.few if brief else excerpt.lines
         if numbers:
             yield f"{title(excerpt)}:"
-            yield from _numbered(excerpt, numbers)
+            yield from _numbered(excerpt, numbers, is_tight)
     if failure.untraced:
         yield UNTRACED[failure.untraced]
 
 
-def _numbered(excerpt: Excerpt, numbers: list[int]) -> Iterator[str]:
+def _numbered(excerpt: Excerpt, numbers: list[int], is_tight: bool) -> Iterator[str]:
     """Yield these lines of a function, and a mark wherever lines between them are left out."""
+    if not is_tight:  # A single line takes no more room than its mark.
+        between = [number for number in excerpt.lines if {number - 1, number + 1} <= set(numbers)]
+        numbers = sorted({*numbers, *between})
     code = "\n".join(excerpt.text[number - excerpt.first] for number in numbers)
     for number, line in zip(numbers, textwrap.dedent(code).split("\n"), strict=True):
-        if number > numbers[0] and number - 1 not in numbers:
-            yield "  ..."
-        yield f"{number:5}  {line[:_WIDTH]}"
+        follows_a_gap = number > numbers[0] and number - 1 not in numbers
+        mark = "..." if follows_a_gap else ""
+        if mark and not is_tight:
+            yield f"{mark:>5}"
+        margin = f"{mark:3}{number:4}" if is_tight else f"{number:5}"
+        yield f"{margin}  {line[:_WIDTH]}"

@@ -1,16 +1,14 @@
 """Choose, of the lines behind a failure, the few that fit on one screen."""
 
-import itertools
 import math
-from collections import defaultdict
 
-from labtools.grading.runner.line_log import Frame, LineLog, Row
+from labtools.grading.runner.line_log import LineLog, Row
 
-_MAX_HEIGHT = 21  # rows of the screen, with the titles and the marks of gaps
+_MAX_HEIGHT = 17  # lines, and titles of functions
 _MAX_FUNCTIONS = 5
 # The distances by which a line comes nearer, if the wrong answer has a value from it.
-_FOR_ORIGIN = 1.0
-_FOR_STATE = 0.5  # Less, since an answer also reads much state that is right.
+_DIRECTLY = 1.0
+_INDIRECTLY = 0.5  # With more, a long chain of assignments displaces the conditions.
 
 
 def choose(distances: dict[Row, float], log: LineLog) -> list[Row]:
@@ -22,7 +20,8 @@ def choose(distances: dict[Row, float], log: LineLog) -> list[Row]:
     answer, *others = distances
     origins = _origins(answer, others)
     writers = [row for row in others if any(_sets_state(row, reader) for reader in origins)]
-    bonus = dict.fromkeys(writers, _FOR_STATE) | dict.fromkeys(origins, _FOR_ORIGIN)
+    bonus = dict.fromkeys([*origins, *writers], _INDIRECTLY)
+    bonus |= {row: _DIRECTLY for row in origins if _feeds(row, answer)}
 
     def rank(row: Row) -> float:
         statement = row.statement
@@ -30,26 +29,17 @@ def choose(distances: dict[Row, float], log: LineLog) -> list[Row]:
         for_repetition = math.log(log.times_run(statement)) / 2
         return distances[row] - statement.weight - bonus.get(row, 0) + for_set_up + for_repetition
 
-    others.sort(key=rank)
     chosen = [answer]
-    # A row that was too much at first may later take the place of a gap's mark.
-    for row in *others, *others:
-        if row not in chosen and _fits([*chosen, row]):
+    for row in sorted(others, key=rank):
+        if _fits([*chosen, row]):
             chosen.append(row)
     return chosen
 
 
 def _fits(rows: list[Row]) -> bool:
-    """Tell whether the screen has room for these rows, and for the `def` line of the first."""
-    by_frame = defaultdict[Frame, set[int]](set)
-    by_frame[rows[0].frame].add(rows[0].statement.function.first)
-    for row in rows:
-        by_frame[row.frame].update(row.statement.numbers)
-    height = len(by_frame)  # Each has a title.
-    for numbers in by_frame.values():
-        gaps = sum(below > above + 1 for above, below in itertools.pairwise(sorted(numbers)))
-        height += len(numbers) + gaps
-    return height <= _MAX_HEIGHT and len(by_frame) <= _MAX_FUNCTIONS
+    lines = sum(len(row.statement.numbers) for row in rows)
+    functions = len({row.frame for row in rows})
+    return lines + functions <= _MAX_HEIGHT and functions <= _MAX_FUNCTIONS
 
 
 def _origins(answer: Row, candidates: list[Row]) -> list[Row]:
