@@ -1,10 +1,12 @@
 """A test case whose situation may not have come about never ends as a plain pass."""
 
+from dataclasses import replace
 from unittest import mock
 
 import pytest
 
 from labtools.author import Failed, NotReached, each_row
+from labtools.grading import reports
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.tries import concluded
@@ -73,3 +75,11 @@ def test_a_row_that_is_not_reached_hides_no_failure_of_another():
 def test_a_row_that_is_not_reached_keeps_its_table_from_passing():
     with pytest.raises(NotReached):
         failure_of_rows(NotReached("late"), None)
+
+
+@pytest.mark.parametrize("visibility", ["visible", "hidden"])
+def test_only_the_teacher_learns_of_a_doubt_about_a_hidden_check(visibility):
+    doubted = replace(row("a"), visibility=visibility)
+    lab = graded(ScriptedMachine(a=[DELAYED_PASS] * 3), doubted, row("b"))
+    assert "in doubt" in " ".join(notices(lab))
+    assert ("in doubt" in reports.markdown("ann", [lab])) == (visibility == "visible")

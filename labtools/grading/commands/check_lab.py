@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 from textwrap import indent
 
-from labtools.catalog import HAS_SOLUTIONS, OPTIONAL, label
+from labtools.catalog import HAS_SOLUTIONS, label
 from labtools.common.arguments import Parser
 from labtools.common.words import typed
 from labtools.grading import reports, submissions
@@ -19,6 +19,7 @@ from labtools.grading.commands import cli, lab_folders, last_failures
 from labtools.grading.commands.attach import attach
 from labtools.grading.commands.progress import STOPPED, Lines
 from labtools.grading.common.results import LOST, LabResult, Test
+from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.engine import second_run
 from labtools.grading.engine.grade import Grader
 from labtools.grading.loader import known
@@ -27,7 +28,6 @@ from labtools.grading.submissions import Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
 
 EXPLAINED = 1  # failures of a plain run; the others get a row each
-_RAFT = 6, *OPTIONAL  # the labs that `labs simulate` takes
 _EARLY_TIME = 15.0  # s for a traced run while the checks still run
 _LAST_TIME = second_run.LONG_TIME  # s for a traced run after the checks
 
@@ -136,7 +136,7 @@ def check(args: argparse.Namespace) -> int:
     report = reports.terminal(result, _max_explained(args), _command(args), are_listed=are_listed)
     _say(f"\n{report}" if are_listed else report)
     is_whole = len(result.results) == len(options.tests(args.lab))
-    if is_whole and result.score == result.most and args.lab in _RAFT:
+    if is_whole and result.score == result.most and args.lab in SIMULATED_LABS:
         _say(f"To search for bugs of timing: {typed(['simulate', args.path])}")
     _write_reports(args, top.name, result)
     return _status(result, args)

@@ -81,8 +81,11 @@ class Mark:
             return result
 
         shown = [redacted(result) for result in visible]
+        titles = tuple(f'"{test.name}"' for test in hidden)
+        notes = [note for note in self.lab.notes if not note.startswith(titles)]
         # The walk may have tried the rule of a hidden check.
-        return replace(self.lab, results=shown, finding=None if hidden else self.lab.finding)
+        finding = None if hidden else self.lab.finding
+        return replace(self.lab, results=shown, notes=notes, finding=finding)
 
     def while_withheld(self) -> "Mark":
         """Return the mark of the visible checks, as if no hidden one had excused or failed them."""
