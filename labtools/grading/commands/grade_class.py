@@ -25,6 +25,7 @@ from labtools.grading import reports, submissions
 from labtools.grading.commands import check_lab, cli, regrading
 from labtools.grading.commands.cli import parse_path
 from labtools.grading.common.results import LabResult
+from labtools.grading.common.simulations import Simulation
 from labtools.grading.engine.grade import Grader, Method, simulation_in
 from labtools.grading.engine.options import Options
 from labtools.grading.loader.known import parse_labs
@@ -36,7 +37,7 @@ from labtools.grading.submissions.rubrics import labs_left_out, lost_caps
 from labtools.grading.term import columns, intake, migration, publishing, restoring
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
-from labtools.grading.term.record import Run, Term
+from labtools.grading.term.record import STARTER, Run, Term
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
@@ -220,7 +221,16 @@ def _simulate_outdated(
     """Search these labs of the works in SUBS, unless today's simulation has searched them."""
     work: Work = {}
     for name, (path, own) in planned.items():
-        due = [lab for lab in labs if by_name[name].needs_search(term, lab, own, args.packages)]
+        hand_in = by_name[name]
+        due = []
+        for lab in labs:
+            if not hand_in.needs_search(term, lab, own, args.packages):
+                continue
+            if hand_in.of(lab).content == STARTER:  # Its gaps would count as bugs of the class.
+                skipped = Simulation(obstacle="it is still the starter")
+                term.save(*hand_in.record_search(lab, skipped, own, args.packages))
+            else:
+                due.append(lab)
         if due:
             work[name] = path, replace(own, labs=due)
 

@@ -119,8 +119,9 @@ def _in_all(mark: Mark, shown: LabResult) -> str:
 
 def _simulation_entry(lab: LabResult, simulation: Simulation) -> dict[str, Any]:
     title = f"Lab {label(lab.lab)}: {simulations.TITLE}"
-    command = simulations.to_repeat(lab, simulation)
-    output = f"{simulations.screen(simulation)}\n\nRepeat it in the lab's folder:\n{command}"
+    output = simulations.screen(simulation)
+    if command := simulations.to_repeat(lab, simulation):
+        output += f"\n\nRepeat it in the lab's folder:\n{command}"
     is_clean = not (simulation.rule or simulation.obstacle)
     return _entry(title, 0, 0, is_clean, plain(output))
 

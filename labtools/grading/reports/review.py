@@ -171,8 +171,8 @@ def _races(lab: LabResult) -> Iterator[str]:
         )
     if lab.unrepeated and not lab.violations:
         yield (
-            "not charged, but an earlier run or submission violated safety, and a race may pass a"
-            f" repeat; the student's row has the evidence: {_names(lab.unrepeated)}"
+            "no longer capped, but see whether the bug is mended, since a race may pass a repeat;"
+            f" the student's row has the earlier evidence: {_names(lab.unrepeated)}"
         )
 
 

@@ -11,6 +11,7 @@ from labtools.grading.reports.marks import Sheet, labs_of
 from labtools.grading.reports.words import shorten
 
 TITLE = "Simulation (costs no points)"
+_NOT_ASKED = Simulation(obstacle="graded without --simulate")
 
 
 @dataclass
@@ -19,11 +20,13 @@ class ClassSummary:
 
     simulated: int = 0  # submissions
     not_simulated: int = 0
+    broken_off: int = 0  # of those
     broken: Counter[str] = field(default_factory=Counter)  # the submissions, by rule
 
     def add(self, simulation: Simulation) -> None:
         if simulation.obstacle:
             self.not_simulated += 1
+            self.broken_off += not simulation.is_final
             return
         self.simulated += 1
         if simulation.rule:
@@ -33,31 +36,36 @@ class ClassSummary:
 
     def describe(self) -> str:
         text = f"a bug in {self.broken.total()} of {counted(self.simulated, 'submission')}"
-        return f"{text}; {self.not_simulated} more not simulated" if self.not_simulated else text
+        if self.not_simulated:
+            text += f"; {self.not_simulated} more not simulated"
+        if self.broken_off:
+            text += f", of which the next run with --simulate tries {self.broken_off} again"
+        return text
 
 
 def of_class(sheets: list[Sheet]) -> dict[LabId, ClassSummary]:
     """Return a summary of each lab in which some submission was searched."""
-    summaries: dict[LabId, ClassSummary] = {}
+    summaries = {}
     for lab in labs_of(sheets):
-        for sheet in sheets:
-            if simulation := of_student(sheet, lab):
-                summaries.setdefault(lab, ClassSummary()).add(simulation)
+        results = [simulation for sheet in sheets if (simulation := of_student(sheet, lab))]
+        if any(simulation is not _NOT_ASKED for simulation in results):
+            summaries[lab] = ClassSummary()
+            for simulation in results:
+                summaries[lab].add(simulation)
     return summaries
 
 
 def of_student(sheet: Sheet, lab: LabId) -> Simulation | None:
+    """Return a student's result for the teacher's column; None if there is no such lab."""
     mark = sheet.marks.get(lab)
-    return mark.lab.simulation if mark else None
+    if not mark or not mark.lab.has_run:
+        return None
+    return mark.lab.simulation or _NOT_ASKED
 
 
 def cell(sheet: Sheet, lab: LabId) -> str:
-    """Return what the teacher's column says of a student; nothing if there is no such lab."""
-    if simulation := of_student(sheet, lab):
-        return verdict(simulation)
-    if lab in sheet.marks and sheet.marks[lab].lab.has_run:
-        return "not simulated: graded without --simulate"
-    return ""
+    simulation = of_student(sheet, lab)
+    return verdict(simulation) if simulation else ""
 
 
 def verdict(simulation: Simulation) -> str:
@@ -79,7 +87,9 @@ def tone(simulation: Simulation | None) -> str:
 def screen(simulation: Simulation) -> str:
     """Return a result in full, much as `labs simulate` prints it."""
     runs = counted(simulation.runs, "run")
-    if simulation.obstacle:
+    if not simulation.is_final:
+        text = f"The grader could not finish its search: {simulation.obstacle}"
+    elif simulation.obstacle:
         text = f"This program was not simulated: {simulation.obstacle}"
     elif simulation.rule:
         text = f"FAIL  {simulation.rule}, after {runs}\n\n{simulation.screen}"
@@ -89,8 +99,8 @@ def screen(simulation: Simulation) -> str:
 
 
 def to_repeat(lab: LabResult, simulation: Simulation) -> str:
-    """Return the command that gives the same result in the lab's folder."""
+    """Return the command that gives the same result in the lab's folder, if there is one."""
     command = f"labs simulate . --lab {label(lab.lab)}"
     if simulation.seed:
         return f"{command} --seed {simulation.seed} --faults {simulation.faults}"
-    return f"{command} --runs {simulation.runs}" if simulation.runs else command
+    return f"{command} --runs {simulation.runs}" if simulation.runs else ""

@@ -16,34 +16,27 @@ def with_earlier(
 ) -> LabResult:
     """Return a new result of a submission, with the violations that it would erase.
 
-    They still cap the mark if the files and the checks are the same. Otherwise a change may have
+    They still cap the mark if the sources and the checks are the same. Otherwise a change may have
     mended the bug or the check, so they are only kept for the teacher.
     """
-    if not work.result.has_run:  # The submission is new.
-        return replace(result, unrepeated=_missing_in(result, _of_replaced(account, work)))
-    if work.basis.get(OVERRIDE, "") != basis[OVERRIDE]:  # It may have run the wrong programs.
+    graded = [other for other in account.works_on(work.lab) if other.result.has_run]
+    if not graded:
         return result
-    has_same_checks = work.checks == checks and _demands(work.result) == _demands(result)
-    if has_same_checks and not result.fault:
-        result = _charged(result, _missing_in(result, work.result.violations))
-    earlier = [*work.result.violations, *work.result.unrepeated]
+    last = graded[-1]  # this very submission, unless it is new
+    is_started_alike = last.basis.get(OVERRIDE, "") == basis[OVERRIDE]
+    has_same_programs = last.sources == work.sources and is_started_alike
+    has_same_checks = last.checks == checks and _demands(last.result) <= _demands(result)
+    if has_same_programs and has_same_checks and not result.fault:
+        result = _charged(result, _missing_in(result, last.result.violations))
+    earlier = last.result.violations
+    if has_same_programs:
+        earlier = [*earlier, *last.result.unrepeated]
     return replace(result, unrepeated=_missing_in(result, earlier))
 
 
 def _demands(result: LabResult) -> set[tuple[str, bool, str]]:
     """Return what in its rubric decides which test cases run, and which fail together."""
     return {(row.test.test, row.test.points > 0, row.test.part) for row in result.results}
-
-
-def _of_replaced(account: Account, new: Work) -> list[Result]:
-    """Return those violations of the submission before this one that a pass does not disprove."""
-    graded = [work for work in account.works_on(new.lab) if work.result.has_run]
-    if not graded:
-        return []
-    old = graded[-1]
-    if old.sources == new.sources:
-        return [*old.result.violations, *old.result.unrepeated]
-    return [violation for violation in old.result.violations if violation.failure.is_intermittent]
 
 
 def _missing_in(result: LabResult, violations: list[Result]) -> list[Result]:

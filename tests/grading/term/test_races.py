@@ -74,8 +74,12 @@ def test_grading_the_same_files_again_keeps_the_cap_until_an_override(teacher):
 
 @pytest.mark.parametrize(
     "old, new, points",
-    [(",70", ",50", "50"), ("1,file_is_saved,10,70\n", "", "90")],
-    ids=["another cap", "without the check"],
+    [
+        (",70", ",50", "50"),
+        ("1,file_is_saved,10,70\n", "", "90"),
+        ("70\n", "70\n1,data_is_acked,100,\n", "140"),
+    ],
+    ids=["another cap", "without the check", "a further check"],
 )
 def test_a_kept_violation_follows_the_rubric(teacher, old, new, points):
     grade(teacher, FIRST)
@@ -98,17 +102,13 @@ def test_new_checks_may_lift_the_cap_but_the_teacher_keeps_the_evidence(teacher,
 
 
 @pytest.mark.parametrize(
-    "repeats, change, is_listed",
-    [
-        ([], {"ann/client.py": "# edited"}, True),
-        ([TRACED], {"ann/notes.txt": "Please look again."}, True),
-        ([TRACED], {"ann/client.py": "# edited"}, False),
-    ],
-    ids=["a race", "the same programs", "a mended bug"],
+    "file, points, notice",
+    [("notes.txt", "70", WARNING), ("client.py", "100", "a race may pass a repeat")],
 )
-def test_a_new_submission_is_listed_if_its_pass_may_be_luck(teacher, repeats, change, is_listed):
-    grade(teacher, FIRST, *repeats)
-    teacher.grade(teacher.download("appeal.zip", work("ann/"), change))
-    assert teacher.marks() == {"ann": ["100"]}
-    assert ("a race may pass a repeat" in teacher.section("review")) == is_listed
-    assert (EVIDENCE in teacher.section("marks")) == is_listed
+def test_an_appeal_lifts_the_cap_only_with_other_sources(teacher, file, points, notice):
+    grade(teacher, FIRST, TRACED)
+    assert f"<span>{CHECK}</span>" in teacher.section("marks")  # in the command that repeats it
+    teacher.grade(teacher.download("appeal.zip", work("ann/"), {f"ann/{file}": "# edited"}))
+    assert teacher.marks() == {"ann": [points]}
+    assert notice in teacher.section("review")
+    assert EVIDENCE in teacher.section("marks")

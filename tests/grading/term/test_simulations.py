@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from labtools.course.starter import starter
 from labtools.grading.common.jobs import SIMULATION, Outcome
 from labtools.grading.common.simulations import Simulation
 from labtools.grading.term import basis
@@ -106,13 +107,15 @@ def test_new_work_does_not_inherit_a_finding(teacher):
     search(teacher, FINDING, FINDING)
     teacher.grade(teacher.download("appeal.zip", raft("ann", "# with a lock")))
     assert column(teacher) == ["not simulated: graded without --simulate", BROKEN]
+    assert "1 of 1 submission; 1 more not simulated" in teacher.section("simulation")
     search(teacher, NOTHING, subs="appeal.zip")
     assert column(teacher) == ["nothing in 200 runs", BROKEN]
 
 
 def test_a_search_that_was_broken_off_is_repeated_and_erases_nothing(teacher, monkeypatch):
     late = Outcome("unjudged", seen="the deadline has passed")
-    search(teacher, late)
+    assert "tries 1 again" in search(teacher, late)
+    assert "labs simulate" not in (teacher.out / "ann/report.md").read_text("utf-8")
     assert column(teacher) == ["not simulated: the deadline has passed"]
     search(teacher, FINDING)
     monkeypatch.setattr(basis, "__version__", "next")
@@ -127,6 +130,13 @@ def test_a_group_is_searched_once_and_an_absent_lab_never(teacher):
     teacher.download("week6.zip", raft("red"), work("blue/lab1/"))
     search(teacher, FINDING, more=("--roster", roster))
     assert column(teacher) == [BROKEN, BROKEN, ""]
+
+
+def test_an_untouched_starter_is_no_bug_of_the_class(teacher):
+    untouched = {f"bob/lab6/{name}": text for name, text in starter(6).items()}
+    teacher.download("week6.zip", raft("ann"), untouched)
+    search(teacher, FINDING)
+    assert column(teacher) == [BROKEN, "not simulated: it is still the starter"]
 
 
 def test_the_option_says_if_it_has_no_lab(teacher):
