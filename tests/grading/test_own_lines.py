@@ -337,8 +337,8 @@ def test_the_start_and_a_leave_of_a_ring_have_their_prints_and_lines(unhurried, 
     work = planted(tmp_path, 5, "Node.py", "texts=self.texts", "texts=print('forgot')")
     out = unhurried(5, work, "--only", "keys_move_from_a_node_that")
     assert re.search(r"1\. start a registry.*\n( +\|.*\n)* +\| node \d+: assigned", out)
-    leave = re.search(r"(\d+)\. press Ctrl-C in (node \d+)\n +\| \2: forgot", out)
-    assert f"take_over(), in step {leave[1]}" in out
+    leave = re.search(r"> ?(\d+)\. press Ctrl-C in (node \d+)\n +\| \2: forgot", out)
+    assert "texts=print('forgot')" in out.partition(f"ran for step {leave[1]}")[2]
 
 
 @pytest.mark.slow
