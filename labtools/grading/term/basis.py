@@ -35,7 +35,7 @@ def edition() -> str:
 def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
     """Return what the result of a lab depends on, beside the submission."""
     python = sys.version_info[:2]  # a program may work on one Python and not on the next
-    choices = options.mapped.get(lab), options.commands.get(lab) or None
+    choices = _choices(lab, options)
     settings = hashed(_own_checks(lab), python, options.seed, sorted(packages))
     task = options.task(lab)
     return {
@@ -49,8 +49,12 @@ def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
 
 def of_search(lab: LabId, options: Options, packages: list[str]) -> str:
     """Return a hash of what the simulation of a lab depends on, beside the submission."""
-    choices = options.mapped.get(lab), options.commands.get(lab) or None
-    return hashed(__version__, RUNS, sys.version_info[:2], sorted(packages), choices)
+    return hashed(__version__, RUNS, sys.version_info[:2], sorted(packages), _choices(lab, options))
+
+
+def _choices(lab: LabId, options: Options) -> tuple[object, object]:
+    """Return the folder and the command lines that the teacher has named for a lab, if any."""
+    return options.mapped.get(lab), options.commands.get(lab) or None
 
 
 def scoring(tests: list[Test]) -> str:
