@@ -8,6 +8,7 @@ from labtools.catalog import ROOT
 from tests.support.watch_page import Served
 
 DELIVER_ALL = ("deliver all",)
+INDEXES = r"▲ next (\d+) ● match (\d+)"
 # Figure 8 for the plain solution. It ends with the heartbeats of server 2, if that has won term 4.
 FIGURE_8 = [
     *(("time out", 0), DELIVER_ALL, ("write", 0, "x", "1")),
