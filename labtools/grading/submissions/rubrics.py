@@ -124,7 +124,7 @@ def _rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
         yield from tables.read_table(path, REQUIRED, OPTIONAL)
         return
     with tables.located(f"{path} is not valid JSON"):
-        rows = json.loads(text)
+        rows = json.loads(text, parse_float=str)  # As a number, edition 1.10 would be 1.1.
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
         raise Unusable(f'{path}: expected a list of rows: [{{"lab": 1, "test": ...}}, ...]')
     for number, row in enumerate(rows, 1):

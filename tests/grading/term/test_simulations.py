@@ -9,7 +9,7 @@ from labtools.grading.common.jobs import SIMULATION, Outcome
 from labtools.grading.common.simulations import Simulation
 from labtools.grading.term import basis
 from tests.grading.term.works import RUBRIC, work
-from tests.support.releases import LATEST
+from tests.support.releases import since
 
 ONE_VOTE = "A server votes once in a term (R4 of lab 6)"
 BROKEN = f"broken rule: {ONE_VOTE}"
@@ -146,12 +146,14 @@ def test_the_option_says_if_it_has_no_lab(teacher):
 
 @pytest.mark.slow
 @pytest.mark.ci
-def test_the_marks_of_the_last_release_stay_when_their_work_is_searched(teacher):
+@pytest.mark.parametrize("release", since("1.8.0"))
+def test_the_marks_of_an_earlier_release_stay_when_their_work_is_searched(teacher, release):
     teacher.download("week6.zip", raft("ann", "# old_terms_are_refused: no"))
     teacher.decide("ann,6,,10,Explained it")
-    teacher.grade_with(LATEST, "week6.zip")
+    teacher.grade_with(release, "week6.zip")
     search(teacher, FINDING)
     assert teacher.marks() == {"ann": ["10"]}
     assert column(teacher) == [BROKEN]
     assert "Explained it" in teacher.section("marks")
-    assert "from a newer grader" in teacher.grade_with(LATEST, "week6.zip", status=2)
+    if release not in since("1.9.0"):  # Its format has no place for a search.
+        assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)

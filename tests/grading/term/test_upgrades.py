@@ -169,7 +169,8 @@ def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
     assert scores(teacher.out) == {"ann_1": 100, "bob_2": 100}
     assert [row[-1] for row in teacher.table()[1:]] == ["100", "100"]
     report = (teacher.out / "ann_1/report.md").read_text("utf-8")
-    name = "1.4.0 or earlier" if "1.2.0" <= RELEASES[release] <= "1.4.0" else RELEASES[release]
+    is_unnamed = release in since("1.2.0") and release not in since("1.5.0")
+    name = "1.4.0 or earlier" if is_unnamed else RELEASES[release]
     assert "100 of 100" in report and f"Grader: {name}\n" in report
     said = teacher.grade(*same, "--new-marks")
     new = scores(teacher.out)["ann_1"]
