@@ -98,7 +98,8 @@ def serve(sock: socket.socket) -> None:
 
 
 def main() -> None:
-    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
+        sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock, suppress(KeyboardInterrupt):
         try:
             sock.bind((HOST, int(sys.argv[1])))

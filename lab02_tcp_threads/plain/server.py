@@ -61,7 +61,8 @@ def work(connections: Queue, stopping: Event) -> None:
 
 
 def main() -> None:
-    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
+        sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     try:
         listener = socket.create_server((HOST, int(sys.argv[1])))
     except OSError as error:

@@ -13,6 +13,7 @@ import service_pb2 as pb
 import service_pb2_grpc as rpc
 
 TIMEOUT = 10  # s for a call
+OPTIONS = [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 
 
 def run(server: rpc.TextToolsStub, command: str, rest: str) -> None:
@@ -44,7 +45,8 @@ def run(server: rpc.TextToolsStub, command: str, rest: str) -> None:
 
 def main() -> None:
     logging.basicConfig()  # Without this, gRPC hides the exceptions of a generator of requests.
-    with grpc.insecure_channel(sys.argv[1]) as channel, suppress(KeyboardInterrupt, EOFError):
+    channel = grpc.insecure_channel(sys.argv[1], OPTIONS)
+    with channel, suppress(KeyboardInterrupt, EOFError):
         server = rpc.TextToolsStub(channel)
         while True:
             command, _, rest = input("> ").partition(" ")

@@ -50,7 +50,8 @@ class TextTools(rpc.TextToolsServicer):
 
 
 def main() -> None:
-    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
+        sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     # Milestone 4: each open stream holds a thread; let several clients be served at once (R5).

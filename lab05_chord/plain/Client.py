@@ -10,6 +10,7 @@ import chord_pb2_grpc as rpc
 import grpc
 
 TIMEOUT = 3  # s for a call
+OPTIONS = [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 USAGE = 'connect HOST:PORT, get_info, save "KEY" TEXT, find KEY, get KEY, remove KEY, quit'
 
 
@@ -20,7 +21,7 @@ class Client:
 
     def connect(self, address: str) -> None:
         self.registry = self.node = None
-        channel = grpc.insecure_channel(address)
+        channel = grpc.insecure_channel(address, OPTIONS)
         registry, node = rpc.RegistryServiceStub(channel), rpc.NodeServiceStub(channel)
         # Milestone 1: find out by a call which of the two is there; keep it, and say so (R5).
         try:

@@ -28,6 +28,7 @@ from grpc import ServicerContext as Context
 TIMEOUT = 8  # s for a call, and for all retries of a join or a leave
 OPTIONS = [("grpc.max_receive_message_length", -1)]  # An arc may exceed the default of 4 MB.
 OPTIONS += [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
+OPTIONS += [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 
 
 def between(k: int, a: int, b: int) -> bool:
@@ -248,7 +249,8 @@ def catch_stops() -> SimpleQueue:
 def main() -> None:
     registry_address, address = sys.argv[1:]
     host, port = address.split(":")
-    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
+        sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     stops = catch_stops()
@@ -257,7 +259,7 @@ def main() -> None:
         server.add_insecure_port(address)
     except RuntimeError:
         sys.exit(f"Cannot listen on {address}. Is the port taken?")
-    registry = rpc.RegistryServiceStub(grpc.insecure_channel(registry_address))
+    registry = rpc.RegistryServiceStub(grpc.insecure_channel(registry_address, OPTIONS))
     try:
         reply = registry.register(pb.Registration(ipaddr=host, port=int(port)), TIMEOUT)
         if reply.id < 0:

@@ -79,7 +79,8 @@ class Registry(rpc.RegistryServiceServicer):
 
 def main() -> None:
     address, m = sys.argv[1:]
-    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
+        sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     random.seed(0)

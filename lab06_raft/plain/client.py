@@ -7,6 +7,7 @@ import raft_pb2 as pb
 import raft_pb2_grpc as rpc
 
 TIMEOUT = 2  # s for a call
+OPTIONS = [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 USAGE = "connect HOST PORT, then getleader, suspend SECONDS or quit"
 
 
@@ -36,7 +37,7 @@ def main() -> None:
                 print("Commands:", USAGE)
             elif words:
                 try:
-                    with grpc.insecure_channel(address) as channel:
+                    with grpc.insecure_channel(address, OPTIONS) as channel:
                         run(rpc.RaftStub(channel), words)
                 except grpc.RpcError as error:
                     # Milestone 4: say that the server is unavailable, and the error's code (R15).

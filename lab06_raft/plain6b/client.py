@@ -8,6 +8,7 @@ import raft_pb2_grpc as rpc
 
 TIMEOUT = 2  # s for a call
 SETVAL_TIMEOUT = 4  # s; the server itself waits for a majority
+OPTIONS = [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 USAGE = "connect HOST PORT, then getleader, suspend SECONDS, setval KEY VALUE, getval KEY or quit"
 
 
@@ -46,7 +47,7 @@ def main() -> None:
                 print("Commands:", USAGE)
             elif words:
                 try:
-                    with grpc.insecure_channel(address) as channel:
+                    with grpc.insecure_channel(address, OPTIONS) as channel:
                         run(rpc.RaftStub(channel), words)
                 except grpc.RpcError as error:
                     # Milestone 4: as in your lab 6.

@@ -13,6 +13,7 @@ import raft_pb2_grpc as rpc
 
 TIMEOUT = 3  # s for a call
 RETRY_TIME = 10  # s for all tries of a request
+OPTIONS = [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 USAGE = "setval KEY VALUE, getval KEY, cas KEY EXPECTED VALUE (- is absent), count KEY N or quit"
 
 
@@ -26,7 +27,7 @@ class Store:
         """Send the same request to one server after another, until a reply has this flag."""
         deadline = time.monotonic() + RETRY_TIME
         while time.monotonic() < deadline:
-            with suppress(grpc.RpcError), grpc.insecure_channel(self.address) as channel:
+            with suppress(grpc.RpcError), grpc.insecure_channel(self.address, OPTIONS) as channel:
                 reply = getattr(rpc.RaftStub(channel), name)(request, TIMEOUT)
                 if getattr(reply, flag):
                     return reply

@@ -26,6 +26,7 @@ CALL_TIMEOUT = 1  # s
 # By default gRPC waits up to two minutes before it tries a peer again that was down.
 OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
 OPTIONS += [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
+OPTIONS += [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 
 
 class Server(rpc.RaftServicer):
@@ -224,7 +225,8 @@ class Server(rpc.RaftServicer):
 
 
 def main(kind: type[Server] = Server) -> None:
-    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
+        sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     lines = Path("config.conf").read_text("utf-8-sig", "replace").splitlines()
@@ -235,8 +237,8 @@ def main(kind: type[Server] = Server) -> None:
     rpc.add_RaftServicer_to_server(raft, server)
     try:
         server.add_insecure_port(addresses[raft.id])
-    except RuntimeError:
-        sys.exit(f"Cannot listen on {addresses[raft.id]}. Is the port taken?")
+    except RuntimeError:  # Windows reserves some ports from 50000 on, for Hyper-V and WSL.
+        sys.exit(f"Cannot listen on {addresses[raft.id]}. Is the port taken, or reserved?")
     # Milestone 1: print the address, and raft.become a follower (R2).
     print(f"The server starts at {addresses[raft.id]}")
     raft.become("follower")

@@ -251,7 +251,8 @@ def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     system.on_stop(signal.default_int_handler)
     system.use_utf8()
-    sys.stdout.reconfigure(line_buffering=True)
+    if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
+        sys.stdout.reconfigure(line_buffering=True)
     results = {}
     try:
         for number in args.labs or LABS:

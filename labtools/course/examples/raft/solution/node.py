@@ -28,6 +28,7 @@ OPTIONS = [
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 100),
     ("grpc.so_reuseport", 0),  # By default a second server would share the port.
+    ("grpc.enable_http_proxy", 0),  # By default gRPC sends every call to $http_proxy.
 ]
 
 
