@@ -16,6 +16,7 @@ from .printing import script, show
 
 HOST_HELP = "0.0.0.0 lets other machines in (default: %(default)s)"
 AIRPLAY_PORTS = (5000, 7000)
+_FIRST_USER_PORT = 1024  # On Unix, the lower ones are for root.
 
 
 class Parser(argparse.ArgumentParser):
@@ -82,6 +83,8 @@ def cannot_listen(host: str, port: int, error: OSError | UnicodeError) -> str:
         reason = "Address already in use (stop what listens there, or choose another)"
         if sys.platform == "darwin" and port in AIRPLAY_PORTS:
             reason += "; it may be AirPlay Receiver, which System Settings can switch off"
+    elif code == errno.EACCES and port >= _FIRST_USER_PORT:
+        reason = "Permission denied (Windows reserves ports for Hyper-V and WSL; choose another)"
     elif os.name == "posix" and code in errno.errorcode and not isinstance(error, socket.gaierror):
         reason = os.strerror(code)  # shorter than the text of some packages
     return f"cannot listen on {join_address(host, port)}: {reason}"

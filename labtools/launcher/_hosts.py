@@ -5,7 +5,7 @@ import socket
 
 from labtools.common.ports import listens
 
-__all__ = ["listens_at", "local_ips", "overlap"]
+__all__ = ["is_reserved", "listens_at", "local_ips", "overlap"]
 
 _WILDCARDS = {"0.0.0.0", "::"}
 
@@ -30,3 +30,15 @@ def overlap(host: str, other_host: str) -> bool:
 
 def listens_at(host: str, port: int) -> bool:
     return any(listens(port, ip) for ip in local_ips(host))
+
+
+def is_reserved(host: str, port: int) -> bool:
+    """Tell whether the system forbids a server to listen there."""
+    for ip in local_ips(host):
+        with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET) as probe:
+            try:
+                probe.bind((ip, port))
+            except OSError as error:
+                if isinstance(error, PermissionError):
+                    return True
+    return False

@@ -173,6 +173,11 @@ def _require_free(ports: dict[int, int], hosts: dict[int, str]) -> None:
     ]
     if taken:
         raise lab_folder.NotRunnable(f"port {taken[0]} is taken: end that program, or give --port")
+    for number, port in ports.items():
+        if _hosts.is_reserved(hosts.get(number, HOST), port):
+            raise lab_folder.NotRunnable(
+                f"port {port} is reserved, as some are by Hyper-V and WSL: give another with --port"
+            )
 
 
 def _write_stubs(found: Found) -> None:
