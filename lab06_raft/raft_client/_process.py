@@ -27,6 +27,10 @@ _FORKED = (
     "this process was forked while gRPC was in use: close all clients before the fork and make "
     'new ones after it, or use multiprocessing.get_context("spawn")'
 )
+_UNDER_GEVENT = (
+    "gevent has replaced the threads of this process, and gRPC would hang: "
+    "use the client in a process that gevent has not patched"
+)
 _TICK = 0.25  # s between two checks that the event loop runs
 _IDLE_TICKS = 40  # after the last reading of the clock; then the checks end
 _grpc_pid: int | None = None  # of the process in which grpc.aio was running at the last fork
@@ -38,6 +42,12 @@ def _is_grpc_running() -> bool:
     gRPC has no public way to ask. A count of our channels would miss those of the program.
     """
     return any("_poll_wrapper" in thread.name for thread in threading.enumerate())
+
+
+def _is_patched_by_gevent() -> bool:
+    """Tell whether each thread is a greenlet. That of grpc.aio would then block all others."""
+    monkey = sys.modules.get("gevent.monkey")
+    return bool(monkey and monkey.is_module_patched("threading"))
 
 
 def _before_fork() -> None:
@@ -103,11 +113,13 @@ class Ownership:
         return self._pid not in (None, os.getpid())
 
     def claim(self) -> None:
-        """Raise RuntimeError if the object or gRPC belongs to a parent of this process."""
+        """Raise RuntimeError under gevent, or if the object or gRPC belongs to a parent."""
         pid = os.getpid()
         if pid != self._pid:
             if self.is_inherited or _grpc_pid not in (None, pid):
                 raise RuntimeError(_FORKED)
+            if _is_patched_by_gevent():
+                raise RuntimeError(_UNDER_GEVENT)
             self._pid = pid
 
 

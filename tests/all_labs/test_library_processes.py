@@ -167,6 +167,23 @@ def test_dropped_clients_leave_no_threads_and_files(run):
     """)
 
 
+def test_where_gevent_has_patched_the_threads_an_operation_raises_and_does_not_hang(run):
+    program = """
+        import types
+        patched = set()
+        sys.modules["gevent.monkey"] = types.SimpleNamespace(is_module_patched=patched.__contains__)
+        print(library.Client(address).get("absent"))
+        patched.add("threading")
+        blocking, awaited = library.Client(address), library.AsyncClient(address)
+        for get in blocking.get, lambda key: asyncio.run(awaited.get(key)):
+            try:
+                get("absent")
+            except RuntimeError as error:
+                print(str(error).split()[0])
+    """
+    assert run(program) == ["None", "gevent", "gevent"]
+
+
 def test_a_name_of_the_hosts_file_is_found_beside_a_silent_name_server(run, network, tmp_path):
     files = {"hosts": "127.0.0.1 store\n", "resolv.conf": "nameserver 127.0.0.1\n"}
     command = [*network.host().enter]
