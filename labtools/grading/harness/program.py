@@ -33,6 +33,9 @@ KEY_TIME = 0.3  # s before Ctrl-C, since a program that listens may not have rea
 GRACE_TIME = 1.0  # s that a wait goes on after the program that it depends on has died
 READS_STDIN = "0 0x0 ", "63 0x0 "  # read(0, ...) in /proc/PID/syscall, on x86-64 and on ARM
 LAST_WORDS_TIME = 1.0  # s to read what a program wrote before its end
+WINDOW = 0.5  # s between two measurements of processor time
+WORK = 0.015  # s of processor time; with less, a window counts as idle
+SEES_WORK = sys.platform != "win32"  # Wine does not tell the processor time of another process
 _T = TypeVar("_T")
 
 
@@ -170,8 +173,11 @@ class Program:
     def is_occupied(self) -> bool:
         """Tell whether it computes, or waits for a processor or the disk, and reads nothing yet."""
         with contextlib.suppress(psutil.Error):
-            status = psutil.Process(self.pid).status()
-            return sys.platform != "win32" and status in ("running", "disk-sleep")
+            process = psutil.Process(self.pid)
+            if sys.platform == "linux":
+                return process.status() in ("running", "disk-sleep")
+            # On macOS, psutil calls every live process "running".
+            return SEES_WORK and _computes(process)
         return False
 
     def _system_call(self) -> str:
@@ -305,3 +311,9 @@ class Program:
             self.scene.sandbox.kill(self.pid)
         self.close_stdin()
         self.ends(LAST_WORDS_TIME)
+
+
+def _computes(process: psutil.Process) -> bool:
+    """Watch a process for one WINDOW, and tell whether it has worked."""
+    percent = process.cpu_percent(WINDOW)
+    return percent / 100 * WINDOW >= WORK

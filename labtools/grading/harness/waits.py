@@ -5,7 +5,6 @@ A slow program or a busy machine then costs no points, and a program that hangs 
 
 import contextlib
 import math
-import sys
 import time
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar, overload
@@ -13,15 +12,12 @@ from typing import Any, TypeVar, overload
 import psutil
 
 from labtools.grading.harness import tested
-from labtools.grading.harness.program import GRACE_TIME, Program
+from labtools.grading.harness.program import GRACE_TIME, SEES_WORK, WINDOW, WORK, Program
 from labtools.grading.harness.verdicts import Failed
 
 IDLE_TIME = 2.0  # s in which the programs do nothing, after which a fact will not come
 BUSY_TIME = 10.0  # s for programs that keep computing or polling
-WINDOW = 0.5  # s between two measurements of their processor time
-WORK = 0.015  # s of processor time; with less, a window counts as idle
 LAST_TIME = 0.2  # s for the last messages and lines of a program that has ended
-SEES_WORK = sys.platform != "win32"  # Wine does not tell the processor time of another process
 T = TypeVar("T")
 
 
