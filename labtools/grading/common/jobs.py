@@ -16,6 +16,7 @@ GATE = "gate"
 BUILD = "the build"  # in place of a check, before the gate; no function can have this name
 WALK = "the walk"  # in place of a check: see Lab.walk
 SIMULATION = "the simulation"  # in place of a check: see runner/simulating.py
+NEEDS = "the needs of programs"  # in place of a check: see runner/lacks.py
 TEST_TIME = 240.0  # s for a try
 EARLY = b"+"  # begins a line with a failure, or the outcome of one check, while the job goes on
 PROBE = ""  # in place of a check: only see whether Python starts in the sandbox

@@ -14,7 +14,7 @@ from typing import TypeVar
 from labtools.grading import sandbox
 from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
-from labtools.grading.common.jobs import BUILD, GATE, PROBE, SIMULATION, WALK, Job, Outcome
+from labtools.grading.common.jobs import BUILD, GATE, NEEDS, PROBE, SIMULATION, WALK, Job, Outcome
 from labtools.grading.common.results import LOST, UNOBSERVED
 from labtools.grading.harness import pictures, tested
 from labtools.grading.harness.blame import steps_of, wrong_step
@@ -34,7 +34,7 @@ from labtools.grading.harness.verdicts import (
     Unsafe,
 )
 from labtools.grading.loader import known
-from labtools.grading.runner import building, crashes, simulating, stacks, stray_imports
+from labtools.grading.runner import building, crashes, lacks, simulating, stacks, stray_imports
 from labtools.grading.runner.leads import Found, Leads, with_leads
 from labtools.grading.runner.source import breakpoints
 from labtools.grading.runner.stubs import compile_protos
@@ -70,6 +70,8 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
     try:
         if job.test == PROBE:
             return probe(SANDBOXES[job.isolation](job))
+        if job.test == NEEDS:
+            return lacks.try_needs(SANDBOXES[job.isolation](job))
         if job.test == SIMULATION:
             simulation = simulating.search(SANDBOXES[job.isolation](job), job)
             return Outcome("passed", simulation=simulation)

@@ -15,13 +15,14 @@ from pathlib import Path
 from typing import IO, Any
 
 from labtools import catalog
-from labtools.common import system
+from labtools.common import system, temporary
 from labtools.grading import sandbox
 from labtools.grading.common import jobs
 from labtools.grading.common.failures import Failure, Kind
-from labtools.grading.common.jobs import GATE, PROBE, Job, Outcome
+from labtools.grading.common.jobs import GATE, NEEDS, PROBE, Job, Outcome
 from labtools.grading.runner import fixed_ports
 from labtools.grading.runner.budget import Budget, Turn, default_jobs
+from labtools.grading.runner.lacks import Lacks
 from labtools.grading.sandbox.plain import family, kill_all
 
 SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catalog.LABS)
@@ -132,7 +133,9 @@ class Machine(contextlib.ExitStack):
         self._lock = threading.Lock()
         self._idle: list[Supervisor] = []
         self._busy: set[Supervisor] = set()
-        self._top = Path(self.enter_context(_temporary("grading-"))).resolve()
+        root = Path(temporary.root_for_programs())
+        self._top = Path(self.enter_context(_temporary("grading-", root)))
+        self._lacks = Lacks(functools.partial(self._run, Job(0, NEEDS, "")))
         self.budget = Budget(most or default_jobs())
         self._fork_server = _ForkServer() if sys.platform == "linux" else None
         self.callback(self._close)
@@ -190,19 +193,21 @@ class Machine(contextlib.ExitStack):
         jail = str(self._top) if self.isolation == sandbox.JAIL else ""
         begun = time.monotonic()
 
-        def with_load(whole: Outcome) -> Outcome:
+        def with_circumstances(whole: Outcome) -> Outcome:
+            if job.test not in (PROBE, NEEDS):
+                whole = self._lacks.acquit(whole)
             is_busy = self.budget.other_load.is_high_since(begun)
             for part in whole, *whole.batch.values():
                 part.under_load = is_busy
             return whole
 
-        def tell_with_load(early: Outcome) -> None:
+        def tell_with_circumstances(early: Outcome) -> None:
             if tell:
-                tell(with_load(early))
+                tell(with_circumstances(early))
 
         with _temporary("", self._top) as home:
             here = replace(job, hidden=hidden, isolation=self.isolation, home=home, jail=jail)
-            outcome = with_load(supervisor.run(here, tell_with_load))
+            outcome = with_circumstances(supervisor.run(here, tell_with_circumstances))
             with self._lock:
                 self._busy.remove(supervisor)
                 is_kept = supervisor.reusable
@@ -239,5 +244,5 @@ class Machine(contextlib.ExitStack):
             self._fork_server.close()
 
 
-def _temporary(prefix: str, parent: Path | None = None) -> tempfile.TemporaryDirectory[str]:
+def _temporary(prefix: str, parent: Path) -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix=prefix, dir=parent, ignore_cleanup_errors=True)

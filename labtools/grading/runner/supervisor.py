@@ -117,6 +117,9 @@ def main() -> None:
     # A grader in the background ignores SIGINT, which programs would inherit.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     if sys.platform != "win32":
+        from labtools.grading.sandbox import limited
+
+        limited.allow_open_files()
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
     if "--fork-server" in sys.argv:
         _fork_supervisors()

@@ -82,6 +82,15 @@ class Limited(Sandbox):
                 kill_all(processes)
 
 
+def allow_open_files() -> None:
+    """Let programs open as many files without a sandbox as in one. macOS begins with 256."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = _limits()["nofile"]
+    if soft != resource.RLIM_INFINITY and soft < wanted:
+        with contextlib.suppress(OSError, ValueError):  # macOS has a further limit of its own.
+            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+
+
 def _limits() -> dict[str, int]:
     """Return LIMITS, or this process's own hard limit where that is lower: it cannot be raised."""
     limits = {}

@@ -60,8 +60,8 @@ class Namespaces(Limited):
             libc("setns", self._outer, CLONE_NEWPID)  # or no thread could be started
 
 
-def _enter_namespaces() -> None:
-    """Go on as the first process of new namespaces; the kernel ends all others with it."""
+def become_root() -> None:
+    """Get the right to make namespaces: any other user becomes root of a new user namespace."""
     uid = os.geteuid()
     gid = os.getegid()
     if uid != 0:
@@ -69,6 +69,11 @@ def _enter_namespaces() -> None:
         Path("/proc/self/setgroups").write_text("deny")
         Path("/proc/self/uid_map").write_text(f"0 {uid} 1")
         Path("/proc/self/gid_map").write_text(f"0 {gid} 1")
+
+
+def _enter_namespaces() -> None:
+    """Go on as the first process of new namespaces; the kernel ends all others with it."""
+    become_root()
     libc("unshare", CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWPID | CLONE_NEWNET)
     mount(None, "/", None, MS_REC | mounts.MS_PRIVATE)
     if child := os.fork():

@@ -16,7 +16,7 @@ from pathlib import Path
 from tqdm import tqdm
 
 from labtools.catalog import plain_folder
-from labtools.common import system
+from labtools.common import system, temporary
 from labtools.common.processors import cores
 from labtools.common.words import counted, plain, typed
 from labtools.launcher.lab_folder import NotRunnable
@@ -253,7 +253,8 @@ def main(argv: list[str] | None = None) -> int:
     tqdm.monitor_interval = 0  # Its thread would outlive the bars.
     system.on_stop(signal.default_int_handler)  # Each stop signal must end the workers.
     try:
-        with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as spare:
+        root = temporary.root_for_programs()
+        with tempfile.TemporaryDirectory(dir=root, ignore_cleanup_errors=True) as spare:
             return _simulate(args, Path(spare))
     except CannotSimulate as error:
         if str(error) == QUIT:

@@ -1,0 +1,102 @@
+"""What a machine lacks costs no points: a long TMPDIR is avoided, and the rest is not judged."""
+
+import json
+import multiprocessing.util
+import os
+import tempfile
+
+import pytest
+
+from labtools.catalog import plain_folder
+from labtools.common import temporary
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.runner.lacks import Lacks
+from tests.support.marks import next_stage
+from tests.tools.commands import python
+
+CHECK_LAB_2 = "check", 2, plain_folder(2), "--only", "client_prints_all_results"
+WITHOUT_TMP = """
+import sys
+from labtools import __main__
+from labtools.common import temporary
+temporary._SHORT_ROOTS = ()
+sys.exit(__main__.main())
+"""
+NO_SEMAPHORE = "[Errno 2] No such file or directory"
+
+
+@pytest.fixture
+def long_tmpdir(tmp_path, monkeypatch):
+    folder = tmp_path / ("T" * 60)
+    folder.mkdir()
+    monkeypatch.setenv("TMPDIR", str(folder))
+    monkeypatch.setattr(tempfile, "tempdir", None)
+    return folder
+
+
+@pytest.fixture
+def lacks():
+    """Return what a machine without semaphores lacks; `lacks.runs` counts the runs of NEEDS."""
+
+    def run_needs():
+        lacks.runs += 1
+        return Outcome("passed", seen=json.dumps({NO_SEMAPHORE: "has no semaphores"}))
+
+    lacks = Lacks(run_needs)
+    lacks.runs = 0
+    return lacks
+
+
+def test_a_short_tmpdir_is_used_as_it_is(monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", "/scratch/ann")
+    assert temporary.root_for_programs() == os.path.realpath("/scratch/ann")
+
+
+def test_a_link_to_a_long_tmpdir_counts_as_long(monkeypatch, long_tmpdir):
+    with tempfile.TemporaryDirectory(dir="/tmp") as short:
+        os.symlink(long_tmpdir, f"{short}/var")
+        monkeypatch.setattr(tempfile, "tempdir", f"{short}/var")
+        assert temporary.root_for_programs() == os.path.realpath("/tmp")
+
+
+@next_stage
+def test_a_queue_passes_sockets_although_tmpdir_is_long(long_tmpdir):
+    done = python("-m", "labtools", *CHECK_LAB_2)
+    assert done.returncode == 0, done.stdout
+
+
+@next_stage
+@pytest.mark.skipif(
+    hasattr(multiprocessing.util, "_get_base_temp_dir"), reason="this Python avoids a long TMPDIR"
+)
+def test_without_a_short_folder_the_screen_names_the_machine_and_no_line(long_tmpdir):
+    done = python("-c", WITHOUT_TMP, *CHECK_LAB_2)
+    assert done.returncode and "set TMPDIR to a short" in " ".join(done.stdout.split())
+    assert "FAIL" not in done.stdout and "connections." not in done.stdout
+
+
+def test_the_machine_s_own_error_leaves_a_check_of_a_batch_unjudged(lacks):
+    crashed = Outcome("failed", seen=f"it printed:\n    FileNotFoundError: {NO_SEMAPHORE}")
+    batch = lacks.acquit(Outcome("passed", batch={"a": crashed, "b": Outcome("passed")})).batch
+    assert [part.status for part in batch.values()] == ["unjudged", "passed"]
+    assert "this machine has no semaphores" in batch["a"].seen and "printed" not in batch["a"].seen
+
+
+@pytest.mark.parametrize(
+    "status, seen",
+    [
+        ("failed", f"FileNotFoundError: {NO_SEMAPHORE}: 'notes.txt'"),
+        ("failed", "OSError: AF_UNIX path too long"),  # but not for our own program
+        ("unsafe", f"FileNotFoundError: {NO_SEMAPHORE}"),
+    ],
+)
+def test_any_other_error_and_any_violation_stay_the_program_s(lacks, status, seen):
+    assert lacks.acquit(Outcome(status, seen=seen)).status == status
+
+
+def test_the_machine_is_tried_once_and_only_after_an_error(lacks):
+    lacks.acquit(Outcome("failed", seen="7 is not prime"))
+    assert lacks.runs == 0
+    for _ in range(2):
+        lacks.acquit(Outcome("failed", seen="KeyError: 7"))
+    assert lacks.runs == 1
