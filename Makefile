@@ -1,4 +1,4 @@
-# Every target first makes .venv, if it is missing, or older than the requirements, or of another Python.
+# Every target first makes .venv, or repairs it: see make_venv.py.
 # `make help` shows the comments that begin with ##.
 PYTHON ?= python3
 VENV := .venv
@@ -9,7 +9,7 @@ INSTALL := $(RUN) -m pip install --quiet --disable-pip-version-check
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: venv demo ring cluster watch browser test test-ci test-release test-slow test-install test-all test-short test-bare test-lossy test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean help
+.PHONY: venv demo ring cluster watch browser wine test test-ci test-release test-slow test-install test-all test-short test-bare test-lossy test-mac test-mac-all test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean help
 
 # In a terminal, `. .venv/bin/activate` then gives the packages and `labs`.
 ## Install all packages into .venv; plain `make` does this
@@ -79,7 +79,7 @@ LAB_PACKAGES := pyzmq grpcio grpcio-tools protobuf
 test-bare:
 	$(PYTHON) -m venv --clear .venv-bare
 	.venv-bare/bin/python -m pip install --quiet --disable-pip-version-check --no-compile \
-		--constraint labtools/requirements.txt $(LAB_PACKAGES) pytest
+		$(if $(COMPILE),,--only-binary grpcio --only-binary grpcio-tools) --constraint labtools/requirements.txt $(LAB_PACKAGES) pytest
 	.venv-bare/bin/python -m pytest -qq --collect-only -W error::pytest.PytestWarning
 	.venv-bare/bin/python -m pytest -q $(BARE)
 
@@ -89,6 +89,20 @@ OWN_NETWORK := unshare --net $(if $(filter-out 0,$(shell id -u)),--map-root-user
 ## Labs 1, 5 and 6 with LOSS=2 % of packets lost (Linux)
 test-lossy: $(VENV)/ready
 	$(OWN_NETWORK) $(RUN) -m tests.support.namespaces $(LOSS) $(RUN) -m pytest $(LOSSY)
+
+# The six assignments, one check of each lab, and tests that need addresses, /proc or stubs.
+MAC_TESTS ?= tests/lab0*/test_assignment.py tests/tools/test_real_runs.py \
+	tests/grading/test_scene.py tests/all_labs/test_addresses.py tests/all_labs/test_stubs.py
+MAC_LABS ?= 2
+ON_A_MAC := $(RUN) -m tests.mac
+## A short suite and lab 2's checks on an imitated Mac (Linux)
+test-mac: $(VENV)/ready
+	$(ON_A_MAC) -m pytest -q -m "not slow" -p no:cacheprovider $(MAC_TESTS)
+	for lab in $(MAC_LABS); do $(ON_A_MAC) -m labtools check $$lab labtools/course/plain/lab$$lab || exit; done
+
+## The same with all of `make test`, and every lab's checks
+test-mac-all:
+	@$(MAKE) --no-print-directory test-mac MAC_TESTS=tests MAC_LABS="1 2 3 4 5 6 6b 6c"
 
 SEEDS ?= 10000
 SERVER_SEEDS ?= 1000
@@ -151,6 +165,10 @@ bench-peers: $(VENV)/bench
 browser:
 	$(call apt_install,chromium chromium-driver)
 
+## Install Wine for test-windows
+wine:
+	$(call apt_install,wine wine64)
+
 JOBS ?=
 LABS ?= 1,2,3,4,5,6
 ## Grade a class: SUBS=submissions OUT=grades JOBS=4 LABS=1,2
@@ -184,7 +202,7 @@ lint: $(VENV)/ready
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
 	$(VENV)/bin/lint-imports --no-cache --no-logo
-	@$(call mypy,$(filter-out lab0% labtools/course/examples/%,$(TYPED)))
+	@$(call mypy,make_venv.py $(filter-out lab0% labtools/course/examples/%,$(TYPED)))
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
 
@@ -195,37 +213,25 @@ clean:
 help:
 	@awk -F: 'text { printf "%-18s  %s\n", $$1, text; text = "" } /^## / { text = substr($$0, 4) }' $(MAKEFILE_LIST)
 
-# Make .venv again when its Python no longer finds the packages: Python upgraded, folder moved.
-ifneq ($(shell test -x $(RUN) && $(RUN) -c 'import psutil' 2>&1 || echo no),)
-.PHONY: $(VENV)/demo
+# Unless PYTHON is given, a .venv whose Python still starts keeps that Python.
+BASE := $(PYTHON)
+ifeq ($(origin PYTHON),file)
+BASE := $(shell test -e $(VENV)/demo && $(RUN) -c '' >/dev/null 2>&1 && echo $(RUN) || echo $(PYTHON))
 endif
 
-# The same when PYTHON is given and names another Python than that of .venv.
-WHICH := 'import sys; print(sys.base_prefix, sys.version_info[:3])'
-ifneq ($(origin PYTHON),file)
-ifneq ($(shell $(PYTHON) -c $(WHICH) 2>&1),$(shell test -x $(RUN) && $(RUN) -c $(WHICH)))
-.PHONY: $(VENV)/demo
-endif
-endif
+define make_venv
+@$(BASE) -c 'import sys; sys.exit(sys.version_info < (3, 10))' || \
+	{ echo "Needs Python 3.10 or later, not $$($(BASE) --version 2>&1): make PYTHON=python3.12" >&2; exit 1; }
+@$(BASE) make_venv.py $(VENV) $(1)$(if $(COMPILE), --compile)
+endef
 
-# A new .venv has only what the demo needs, so that the demo starts soon.
-DEMO_PACKAGES := $(LAB_PACKAGES) psutil
-$(VENV)/demo: requirements.txt $(wildcard labtools/requirements.txt)
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 10))' || \
-		{ echo "Needs Python 3.10 or later, not $$($(PYTHON) --version 2>&1): make PYTHON=python3.12" >&2; exit 1; }
-	@echo "Making $(VENV) with only what the demo needs: $(DEMO_PACKAGES) ..."
-	@rm -rf $(VENV)
-	@$(PYTHON) -m venv $(VENV) || { rm -rf $(VENV); echo "On Debian and Ubuntu: apt install python3-venv" >&2; exit 1; }
-	@$(INSTALL) --constraint labtools/requirements.txt $(DEMO_PACKAGES)
-	@touch $@
+# The script looks at .venv each time, and renews one of these stamps only if it has changed .venv.
+.PHONY: FORCE
+$(VENV)/demo: FORCE
+	$(call make_venv)
 
-# The first stamp is away while pip works, so that an interrupted install starts over.
-# Compiling the packages would take most of the time, and few of their modules are ever imported.
-$(VENV)/ready: $(VENV)/demo $(wildcard $(REQUIREMENTS))
-	@echo "Adding the labs command and the packages of $(REQUIREMENTS) ..."
-	@rm $<
-	@$(INSTALL) --no-compile -r $(REQUIREMENTS) --editable .
-	@touch $< $@
+$(VENV)/ready: FORCE
+	$(call make_venv,$(REQUIREMENTS))
 
 # One by one: a package that this Python cannot install must not stop the others.
 $(VENV)/bench: $(VENV)/ready tests/benchmarks/requirements.txt
