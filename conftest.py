@@ -16,6 +16,7 @@ pytest_plugins = ["tests.support.failures"]
 WORKERS = 6  # Most tests wait for a timer of some lab, so six run at once even on two cores.
 MANY_FILES = 3
 MANY_TESTS = 50
+ASSIGNMENT_ON_WINDOWS = "tests/windows/test_labs.py::test_the_assignment_holds"
 
 # The suite starts the same scripts hundreds of times: let Python keep them compiled, also in a
 # container that switches this off.
@@ -59,7 +60,10 @@ def tests_for(folder: Path) -> list[str]:
     for lab in LABS:
         if os.path.isdir(folder) and folder.resolve().is_relative_to(ROOT / lab):
             own = sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})
-            return [str(path.resolve()) for path in (ROOT / "tests" / lab[:5], *own)]
+            tests = [str(path.resolve()) for path in (ROOT / "tests" / lab[:5], *own)]
+            if sys.platform == "win32":  # The lab's folder of tests is skipped there.
+                tests.append(f"{ROOT}/{ASSIGNMENT_ON_WINDOWS}[lab{lab[4]}]")
+            return tests
     return []
 
 
@@ -79,6 +83,7 @@ def may_add_workers(config) -> bool:
     """Tell whether xdist is there, was given no number, and would hide no print or prompt."""
     return (
         config.getoption("numprocesses", 0) is None
+        and sys.platform != "win32"  # Its few tests start many processes, which is slow there.
         and not hasattr(config, "workerinput")
         and config.getoption("capture", None) in ("fd", "sys")
         and not any(config.getoption(name, None) for name in ("tx", "usepdb", "trace", "stepwise"))
@@ -92,7 +97,7 @@ def pytest_pycollect_makemodule(module_path):
 
 
 def pytest_report_header(config):
-    if config.option.markexpr == "not slow":
+    if config.option.markexpr == "not slow" and sys.platform != "win32":
         return "The slow tests are left out; `make test-all` has them too."
     return None
 

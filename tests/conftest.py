@@ -16,7 +16,7 @@ import pytest
 from labtools.catalog import LABS, ROOT
 from labtools.common.processes import STATE, leftovers, spawning
 from labtools.common.waiting import Failure, wait_until
-from tests.support import chromium, namespaces
+from tests.support import chromium, environment, namespaces
 from tests.support.packages import MISSING, TOOLS, need
 from tests.support.sharing import SharedServers
 
@@ -38,6 +38,22 @@ class NeedsTools(pytest.File):
         need(*TOOLS)
 
 
+class NeedsUnix(pytest.File):
+    """Skips a file without importing it, as it may use signals or terminals."""
+
+    def collect(self):
+        pytest.skip(
+            "needs Linux or macOS; on Windows, `pytest` in the project's root runs tests/windows, "
+            "as `python -m tests.windows` does"
+        )
+
+
+def is_for_unix(path: Path) -> bool:
+    """Tell whether this is a file in a folder of the suite other than windows/."""
+    folder, *below = path.relative_to(ROOT / "tests").parts
+    return bool(below) and folder != "windows"
+
+
 def pytest_collect_directory(path, parent):
     if MISSING & TOOLS and path.name in ("grading", "simulation", "tools", "windows"):
         return NeedsTools.from_parent(parent, path=path)
@@ -45,6 +61,8 @@ def pytest_collect_directory(path, parent):
 
 
 def pytest_pycollect_makemodule(module_path, parent):
+    if sys.platform == "win32" and is_for_unix(module_path):
+        return NeedsUnix.from_parent(parent, path=module_path)
     if MISSING & TOOLS and module_path.match("all_labs/test_earlier_*"):
         return NeedsTools.from_parent(parent, path=module_path)
     return None
@@ -201,7 +219,7 @@ def network(spawn):
         yield network
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def chrome(tmp_path_factory):
     with chromium.browsing(tmp_path_factory.mktemp("profile")) as browser:
         yield browser
@@ -233,19 +251,26 @@ def pytest_runtest_makereport(item, call):
 @pytest.fixture(scope="session", autouse=True)
 def nothing_left_behind():
     """After the last test: no process of ours, thread, file in a lab's folder or blocked signal."""
-    threads = set(threading.enumerate())
+    threads = _threads()
     files = set(_lab_files())
     yield
     SHARED.close()
     shutil.rmtree(STATE, ignore_errors=True)
     assert leftovers() == []
-    held_back = signal.pthread_sigmask(signal.SIG_BLOCK, ())  # scripts inherit it
-    assert not held_back & {signal.SIGINT, signal.SIGTERM}
+    if sys.platform != "win32":
+        held_back = signal.pthread_sigmask(signal.SIG_BLOCK, ())  # scripts inherit it
+        assert not held_back & {signal.SIGINT, signal.SIGTERM}
     gc.collect()  # A thread of grpc.aio runs until its last object is gone.
     with contextlib.suppress(Failure):
-        wait_until(lambda: set(threading.enumerate()) <= threads)
-    assert [thread for thread in threading.enumerate() if thread not in threads] == []
+        wait_until(lambda: _threads() <= threads)
+    assert _threads() - threads == set()
     assert set(_lab_files()) <= files
+
+
+def _threads() -> set[threading.Thread]:
+    """Return all threads but the timer of the running test, which pytest-timeout has on Windows."""
+    running = threading.enumerate()
+    return {thread for thread in running if not thread.name.startswith("pytest_timeout")}
 
 
 def _lab_files() -> list[Path]:
@@ -253,9 +278,9 @@ def _lab_files() -> list[Path]:
     return [file for file in found if "__pycache__" not in file.parts and "_pb2" not in file.name]
 
 
-@pytest.fixture(scope="session", autouse=True)
-def own_cache(tmp_path_factory):
-    """Keep what `labs check` remembers of its last run out of the user's own cache."""
+@pytest.fixture(scope="package", autouse=True)
+def own_environment(tmp_path_factory):
+    """Keep the user's variables from these tests, but not from the user's own in a lab's folder."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.mktemp("cache")))
+        environment.replace(patch, tmp_path_factory.mktemp("cache"))
         yield

@@ -29,4 +29,4 @@ jobs:
         with:
           python-version: "3.12"
       - run: python -m pip install -r requirements.txt
-      - run: python -m tests.windows
+      - run: python -m pytest

@@ -1,5 +1,6 @@
 """What a command line of pytest means: its tests, its workers, its debugger, and under nohup."""
 
+import os
 import shlex
 import shutil
 import sys
@@ -8,6 +9,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
+from tests.support.edits import copy_to_edit
 from tests.tools.commands import python
 
 pytestmark = [pytest.mark.slow, pytest.mark.ci]
@@ -85,7 +87,7 @@ def test_pytest_in_a_lab_s_folder_runs_its_tests_and_leaves_nothing_there(tmp_pa
 
 def test_a_user_s_test_in_a_lab_s_folder_can_import_the_lab(tmp_path):
     for name in ("labtools", "tests", "lab04_grpc"):
-        shutil.copytree(ROOT / name, tmp_path / name, symlinks=True)
+        copy_to_edit(ROOT / name, tmp_path / name, symlinks=True)
     for name in ("conftest.py", "pyproject.toml"):
         shutil.copy(ROOT / name, tmp_path)
     text = "import primes\ndef test_it():\n    assert primes.is_prime(7)\n"
@@ -101,3 +103,27 @@ def test_a_script_gets_the_signals_that_pytest_ignores(tmp_path):
     words = f"--basetemp={tmp_path}", f"tests/all_labs/test_signals.py::{test}"
     done = python("-m", "pytest", "-p", "no:cacheprovider", *words, before=ignoring)
     assert "= 2 passed in " in done.stdout, done.stdout
+
+
+def test_another_installed_package_named_tests_does_not_hide_ours(tmp_path):
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/__init__.py").touch()
+    words = "-m", "pytest", "-p", "no:cacheprovider", "--collect-only", "tests/lab04/test_core.py"
+    done = python(*words, env=os.environ | {"PYTHONPATH": str(tmp_path)})
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_test_inherits_no_setting_of_the_user(tmp_path):
+    """The test that runs here fails if make takes N from the environment."""
+    words = f"--basetemp={tmp_path}", "tests/tools/test_start.py::test_make_calls_the_launcher"
+    done = python("-m", "pytest", "-p", "no:cacheprovider", *words, env=os.environ | {"N": "9"})
+    assert done.returncode == 0, done.stdout
+
+
+def test_uv_installs_the_same_packages_for_the_tests_and_an_older_pytest_is_refused():
+    settings = pytest.importorskip("tomllib").loads((ROOT / "pyproject.toml").read_text("utf-8"))
+    lines = (ROOT / "requirements.txt").read_text("utf-8").splitlines()
+    packages = [line for line in lines if line[:1].isalpha()]
+    assert settings["dependency-groups"]["dev"] == packages
+    oldest = settings["tool"]["pytest"]["ini_options"]["minversion"]
+    assert packages[0].startswith(f"pytest>={oldest},")

@@ -1,12 +1,15 @@
-"""Fixtures of the scenes."""
+"""Fixtures of the tests for Windows."""
 
 import contextlib
+import sys
 
 import psutil
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.processes import spawning
+
+collect_ignore_glob = [] if sys.platform == "win32" else ["test_*.py"]
 
 
 @pytest.fixture

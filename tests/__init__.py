@@ -1,0 +1,1 @@
+"""The project's tests. Without this file, any installed package named `tests` would hide them."""
