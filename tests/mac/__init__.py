@@ -1,0 +1,1 @@
+"""An imitation, on Linux, of a Mac on a campus network: python -m tests.mac"""
