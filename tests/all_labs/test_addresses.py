@@ -7,6 +7,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import ONE_SHOT_LABS, SERVERS, labs_now
 from tests.support.harness import load
+from tests.support.machine import needs_ipv6
 from tests.support.marks import one_now
 
 
@@ -23,6 +24,7 @@ def test_a_taken_port_is_one_line_naming_it_and_exit_1(spawn, tmp_path, script, 
 
 
 @pytest.mark.parametrize("script, arguments", labs_now(SERVERS, "lab01"))
+@needs_ipv6
 def test_a_server_listens_where_host_says(spawn, tmp_path, script, arguments):
     server = spawn(script, *arguments, "--host", "::1", cwd=tmp_path)
     assert "[::1]:" in server.expect("^Listening on .*$")[0]

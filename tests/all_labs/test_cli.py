@@ -63,3 +63,10 @@ def test_airplay_is_named_where_it_may_hold_the_port(monkeypatch, system, port, 
     monkeypatch.setattr(sys, "platform", system)
     line = cli.cannot_listen("127.0.0.1", port, OSError(errno.EADDRINUSE, "taken"))
     assert ("AirPlay" in line) == is_named
+
+
+@pytest.mark.parametrize("port, is_named", [(50000, True), (80, False)])
+def test_a_forbidden_port_that_is_not_root_s_may_be_reserved_by_windows(port, is_named):
+    cli = load(ROOT / "lab04_grpc/cli")
+    line = cli.cannot_listen("127.0.0.1", port, OSError(errno.EACCES, "forbidden"))
+    assert ("Hyper-V" in line) == is_named

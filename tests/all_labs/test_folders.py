@@ -3,7 +3,6 @@
 import ast
 import functools
 import graphlib
-import shutil
 import subprocess
 import sys
 
@@ -12,6 +11,8 @@ import pytest
 from labtools.catalog import LABS, ROOT
 from tests import copies
 from tests.all_labs.scripts import SERVERS
+from tests.support.edits import copy_to_edit
+from tests.support.machine import needs_programs
 
 pytestmark = pytest.mark.in_a_row  # `imports` then parses each file once
 
@@ -58,7 +59,7 @@ PURE = {  # what a core may import of the standard library
 @pytest.mark.parametrize("script, arguments", SERVERS)
 def test_a_copy_of_the_folder_elsewhere_runs_from_anywhere(spawn, script, arguments, tmp_path):
     folder, name = script.split("/")
-    copy = shutil.copytree(ROOT / folder, tmp_path / "ailleurs é" / folder)
+    copy = copy_to_edit(ROOT / folder, tmp_path / "ailleurs é" / folder)
     process = spawn(copy / name, *arguments, cwd=tmp_path)
     process.port()
 
@@ -119,10 +120,12 @@ def test_a_core_has_no_socket_thread_clock_randomness_or_output(core):
     assert not names & {"print", "open", "input", "exec", "eval"}
 
 
+@needs_programs("git")
 def test_no_generated_file_is_committed():
-    if not (ROOT / ".git").exists():
-        pytest.skip("needs a git clone")
-    assert not subprocess.check_output(["git", "ls-files", "*_pb2*"], cwd=ROOT)
+    listed = subprocess.run(["git", "ls-files", "*_pb2*"], cwd=ROOT, capture_output=True)
+    if listed.returncode:
+        pytest.skip("needs a git clone of this user")
+    assert not listed.stdout
 
 
 def test_copied_files_are_identical():

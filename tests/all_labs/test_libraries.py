@@ -1,7 +1,6 @@
 """The client libraries in another program: the READMEs' examples, and names that do not collide."""
 
 import re
-import shutil
 import textwrap
 
 import pytest
@@ -9,6 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
+from tests.support.edits import copy_to_edit
 
 pytestmark = pytest.mark.slow
 
@@ -58,7 +58,7 @@ def test_one_program_uses_both_from_copied_folders_beside_modules_of_the_same_na
     cluster = Cluster(spawn, tmp_path, 1)
     labs = ("lab05_chord", "lab06_raft")
     server = f"127.0.0.1:{cluster.ports[0]}"
-    folders = [str(shutil.copytree(ROOT / lab, tmp_path / "é=1" / lab)) for lab in labs]
+    folders = [str(copy_to_edit(ROOT / lab, tmp_path / "é=1" / lab)) for lab in labs]
     for name in OWN:
         (tmp_path / f"{name}.py").touch()
     examples = "\n".join(map(example, labs)).replace('"127.0.0.1:5000"', repr(ring.address))

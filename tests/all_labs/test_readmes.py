@@ -9,7 +9,6 @@ and ports of clients may differ.
 import collections
 import re
 import shlex
-import shutil
 import socket
 import subprocess
 from pathlib import Path
@@ -20,7 +19,9 @@ from labtools.catalog import LABS, ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import settled
+from tests.support.edits import copy_to_edit
 from tests.support.harness import load
+from tests.support.machine import needs_programs
 from tests.support.marks import one_now
 
 READMES = [
@@ -143,7 +144,7 @@ def start(line: str, folder: Path) -> list:
 
 @pytest.mark.parametrize("lab", one_now(*LABS))
 def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
-    folder = shutil.copytree(ROOT / lab, tmp_path / lab)
+    folder = copy_to_edit(ROOT / lab, tmp_path / lab)
     ports = collections.defaultdict(
         lambda: str(free_port(socket.SOCK_DGRAM if "udp" in lab else socket.SOCK_STREAM))
     )
@@ -185,6 +186,7 @@ def test_a_command_line_in_a_readme_is_one_that_its_script_takes(
 WORD = r"(?:[a-z-]+|[A-Z_]+=(?:\"[^\"]*\"|[^\s`]+))"
 
 
+@needs_programs("make")
 def test_every_make_target_in_a_readme_is_there():
     commands = found_in_readmes(rf"(?:^    |`)make ({WORD}(?: {WORD})*)")
     words = dict.fromkeys(word for _, command in commands for word in shlex.split(command))
@@ -192,6 +194,7 @@ def test_every_make_target_in_a_readme_is_there():
     assert made.returncode == 0, made.stderr
 
 
+@needs_programs("make")
 def test_every_test_that_make_test_short_names_is_there():
     command = ["make", "--dry-run", "test-short"]
     plan = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout

@@ -1,5 +1,6 @@
 """Labs 4 to 6: a script compiles its .proto in place, and only when it has to."""
 
+import functools
 import os
 import shutil
 import subprocess
@@ -9,7 +10,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import SCRIPTS
-from tests.support.edits import change
+from tests.support.edits import change, copy_to_edit
 from tests.support.harness import load
 from tests.support.marks import next_stage, one_now
 
@@ -23,23 +24,29 @@ FIELDS = "import server; print(*server.messages.SplitReply.DESCRIPTOR.fields_by_
 def folder(tmp_path):
     """Return a copy of lab 4 without stubs. The compiler could misread its name."""
     generated = shutil.ignore_patterns("*_pb2*")
-    return shutil.copytree(ROOT / "lab04_grpc", tmp_path / "Казань: a=b", ignore=generated)
+    return copy_to_edit(ROOT / "lab04_grpc", tmp_path / "Казань: a=b", ignore=generated)
+
+
+@pytest.fixture(scope="module")
+def with_fresh_stubs(tmp_path_factory):
+    """Return a function that gives a copy of a lab with fresh stubs, and starts no script."""
+
+    @functools.cache
+    def copy_of(name):
+        lab = copy_to_edit(ROOT / name, tmp_path_factory.mktemp("compiled") / name)
+        (proto,) = lab.glob("*.proto")
+        with load(lab / "proto_stubs.py").up_to_date(proto.name):
+            return lab
+
+    return copy_of
 
 
 @pytest.fixture
-def compiled_folder(folder):
-    """Return that copy with fresh stubs. To copy them is much faster than to compile them."""
-    refresh_stubs(ROOT / "lab04_grpc")
+def compiled_folder(folder, with_fresh_stubs):
+    """Return `folder` with fresh stubs. To copy them is much faster than to compile them."""
     for stub in STUBS:
-        shutil.copy(ROOT / "lab04_grpc" / stub, folder)
+        shutil.copy(with_fresh_stubs("lab04_grpc") / stub, folder)
     return folder
-
-
-def refresh_stubs(lab):
-    """Bring the stubs in a lab's own folder up to date, without starting a script."""
-    (proto,) = lab.glob("*.proto")
-    with load(lab / "proto_stubs.py").up_to_date(proto.name):
-        pass
 
 
 def python(folder, *arguments, before=(), **variables):
@@ -69,9 +76,11 @@ def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folde
 
 
 @pytest.mark.parametrize("script", one_now(*WITH_GRPC))
-def test_with_fresh_stubs_a_script_does_not_import_the_compiler(spawn, patched, script):
-    refresh_stubs((ROOT / script).parent)
-    assert spawn(script, "--help", env=patched(NO_COMPILER)).wait() == 0
+def test_with_fresh_stubs_a_script_does_not_import_the_compiler(
+    spawn, patched, with_fresh_stubs, script
+):
+    lab, name = script.split("/")
+    assert spawn(with_fresh_stubs(lab) / name, "--help", env=patched(NO_COMPILER)).wait() == 0
 
 
 def test_an_edit_counts_whatever_the_times_and_sizes_of_the_files(folder):

@@ -1,13 +1,13 @@
 """A programming error in a handler or thread of labs 3 and 4 prints its traceback."""
 
 import logging
-import shutil
 
 import grpc
 import pytest
 
 from labtools.catalog import ROOT
 from tests.lab03.parts import Parts
+from tests.support.edits import copy_to_edit
 from tests.support.harness import load
 from tests.support.marks import NEXT_STAGE, next_stage
 
@@ -18,7 +18,7 @@ def broken(tmp_path):
 
     def plant(script, expression):
         lab, name = script.split("/")
-        file = shutil.copytree(ROOT / lab, tmp_path / lab) / name
+        file = copy_to_edit(ROOT / lab, tmp_path / lab) / name
         assert expression in file.read_text()
         file.write_text(file.read_text().replace(expression, "typo"))
         return file

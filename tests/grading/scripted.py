@@ -1,7 +1,6 @@
 """Stand-ins for the tests of the grader's engine."""
 
 import json
-import shutil
 from collections import defaultdict
 from copy import deepcopy
 from dataclasses import replace
@@ -11,6 +10,7 @@ import psutil
 
 from labtools.catalog import plain_folder
 from labtools.grading.common.jobs import Outcome
+from tests.support.edits import copy_to_edit
 from tests.tools import commands
 
 # `labs grade` of any release, on the machine of its own tests, on which every check passes.
@@ -68,7 +68,7 @@ def write_rubric(path, lab=1, **points):
 
 def lab1(folder, preamble=""):
     """Write the plain lab 1, with some lines before those of each program."""
-    shutil.copytree(plain_folder(1), folder, dirs_exist_ok=True)
+    copy_to_edit(plain_folder(1), folder, dirs_exist_ok=True)
     for path in folder.glob("*.py"):
         path.write_text(f"{preamble}\n{path.read_text()}")
     return folder

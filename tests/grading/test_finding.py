@@ -12,6 +12,7 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
 from labtools.grading.submissions.folders import lab_in_name
 from tests.grading.samples import lab_files, put
+from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage, one_now
 
 LAYOUTS = {
@@ -45,13 +46,13 @@ def test_a_lab_is_found_by_its_source_alone(tmp_path):
 
 
 def test_a_cyrillic_letter_that_looks_like_c_is_read_as_one(tmp_path):
-    shutil.copytree(plain_folder(5), tmp_path / "lab5")
+    copy_to_edit(plain_folder(5), tmp_path / "lab5")
     (tmp_path / "lab5/Client.py").rename(tmp_path / "lab5/\u0421lient.py")
     assert find(tmp_path)[5].scripts["client"] == "\u0421lient.py"
 
 
 def test_the_one_program_that_is_left_takes_the_one_role_that_is_left(tmp_path):
-    lab = shutil.copytree(plain_folder(1), tmp_path / "lab1")
+    lab = copy_to_edit(plain_folder(1), tmp_path / "lab1")
     (lab / "client.py").rename(lab / "upload.py")
     (lab / "constants.py").write_text("SIZE = 1024")
     found = find(tmp_path)[1]
@@ -269,7 +270,7 @@ def test_the_number_in_a_name_is_read_whole(name, lab):
 @next_stage
 def test_the_plain_solutions_in_a_full_one_are_no_part_of_it(tmp_path):
     for folder in ROOT.glob("lab0*"):
-        copy = shutil.copytree(folder, tmp_path / f"{folder.name} of mine")
+        copy = copy_to_edit(folder, tmp_path / f"{folder.name} of mine")
         assert not [path for path in work_files(copy) if path.parent.name.startswith("plain")]
     for lab, found in find(tmp_path).items():
         assert (found.folder.parent, found.notes) == (tmp_path, [])
@@ -278,8 +279,8 @@ def test_the_plain_solutions_in_a_full_one_are_no_part_of_it(tmp_path):
 
 def test_in_a_clone_of_this_project_the_student_s_own_folder_counts(tmp_path):
     for name in "lab01_udp", "tests/lab01", "lab04_grpc":
-        shutil.copytree(ROOT / name, tmp_path / name)
-    shutil.copytree(plain_folder(1), tmp_path / "mine")
+        copy_to_edit(ROOT / name, tmp_path / name)
+    copy_to_edit(plain_folder(1), tmp_path / "mine")
     found = find(tmp_path)
     assert found[1].folder.name == "mine" and "own solution" in found[4].notes[0]
 

@@ -15,6 +15,7 @@ from labtools.grading.commands import grade_class as grading
 from labtools.grading.common.jobs import Outcome
 from tests.grading.samples import contents
 from tests.grading.scripted import HANGS, lab1, python, running, scores
+from tests.support.machine import needs_programs
 
 
 @pytest.fixture
@@ -137,6 +138,7 @@ def test_a_path_without_a_lab_is_an_error(machine, tmp_path, out, capsys, place,
     assert complaint in capsys.readouterr().err
 
 
+@needs_programs("make")
 def test_make_takes_paths_with_blanks(tmp_path):
     paths = f"{tmp_path}/my subs", f"{tmp_path}/my grades"
     command = ["make", "--no-print-directory", "-n", "grade", f"SUBS={paths[0]}", f"OUT={paths[1]}"]

@@ -11,12 +11,13 @@ from labtools.catalog import plain_folder
 from labtools.grading.submissions import Unusable, archives, collect, digest, find, pack, unpack
 from tests.grading.samples import lab_files, put, tarred, zipped
 from tests.grading.scripted import python
+from tests.support.edits import copy_to_edit
 
 
 @pytest.mark.parametrize("outer", ["folder", "archive"])
 def test_an_archive_in_a_folder_or_in_another_archive_is_unpacked(tmp_path, outer):
     submission = tmp_path / "Ann Lee_12345_assignsubmission_file"
-    shutil.copytree(plain_folder(1), tmp_path / "lab1")
+    copy_to_edit(plain_folder(1), tmp_path / "lab1")
     shutil.make_archive(str(submission / "labs"), "zip", tmp_path, "lab1")
     if outer == "archive":
         submission = tmp_path / shutil.make_archive(str(tmp_path / "all"), "gztar", submission)

@@ -1,7 +1,6 @@
 """After a timeout or a crash, the report has the stack traces, and does not wait again."""
 
 import re
-import shutil
 import sys
 from dataclasses import replace
 
@@ -21,6 +20,7 @@ from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.test_own_lines import ASYNCIO, planted
+from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
 
 folders = test_own_lines.folders
@@ -171,7 +171,7 @@ def test_a_row_is_not_blamed_for_the_exception_of_another(folders, tmp_path, unh
     ],
 )
 def test_a_server_that_does_not_start_says_why(folders, tmp_path, unhurried, source, parts):
-    work = shutil.copytree(plain_folder(2), tmp_path / "lab2")
+    work = copy_to_edit(plain_folder(2), tmp_path / "lab2")
     put(work, {"server.py": source, "broken.py": "x = ("})
     out = unhurried(2, work, "--milestone", 2)
     assert all(part in out for part in parts), out

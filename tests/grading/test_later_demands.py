@@ -15,6 +15,7 @@ from labtools.grading.common.editions import LATER_RULES, Task
 from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 from tests.grading.samples import put
+from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
 from tests.support.releases import unpacked
 from tests.tools.commands import labs, score
@@ -71,7 +72,7 @@ def kit_of(tmp_path_factory):
 
 def breaking(demand, folder, kit=None):
     """Write a solution that breaks a demand, beside the task of a kit."""
-    shutil.copytree(plain_folder(demand.lab), folder)
+    copy_to_edit(plain_folder(demand.lab), folder)
     if kit:
         shutil.copy(kit / f"lab{label(demand.lab)}/TASK.md", folder)
     source = (folder / "server.py").read_text("utf-8")
@@ -187,6 +188,12 @@ def test_an_unknown_or_second_edition_is_refused(edition, tmp_path):
         read_rubric(put(tmp_path, {"rubric.csv": rows}) / "rubric.csv")
 
 
+def test_the_edition_1_10_as_a_number_is_not_1_1(tmp_path):
+    rows = '[{"lab": 1, "test": "start_is_acked", "points": 1.5, "task_edition": 1.10}]'
+    (test,) = read_rubric(put(tmp_path, {"rubric.json": rows}) / "rubric.json")
+    assert (test.task_edition, test.points) == ("1.10.0", 1.5)
+
+
 def test_a_rubric_stands_for_the_task_only_if_it_has_sentences(tmp_path):
     def task(**more):
         row = {"lab": 1, "test": "start_is_acked", "points": 1, **more}
@@ -205,7 +212,7 @@ def test_a_file_that_is_no_task_waives_nothing(content, tmp_path):
 
 @pytest.mark.parametrize("setting, waived", [("task_edition", 0), ("# task_edition", 2)])
 def test_a_variation_s_words_decide_only_without_an_edition(setting, waived, tmp_path):
-    folder = shutil.copytree(TASKS.parent / "examples/raft", tmp_path / "raft")
+    folder = copy_to_edit(TASKS.parent / "examples/raft", tmp_path / "raft")
     checks = (folder / "checks.py").read_text("utf-8").replace("task_edition", setting)
     lab = known.load(put(folder, {"checks.py": checks}))
     rubric.main([str(tmp_path / "new.json"), "--labs", str(folder)])

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 from dataclasses import replace
 from textwrap import indent
 
@@ -20,6 +19,7 @@ from labtools.grading.loader import known
 from labtools.grading.runner import source
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python
+from tests.support.edits import copy_to_edit
 
 CHECKS = """
 from labtools.author import *
@@ -270,7 +270,7 @@ def test_lines_come_from_decorators_and_other_threads(folders, tmp_path, unhurri
 
 
 def planted(folder, lab, name, right, wrong):
-    path = shutil.copytree(plain_folder(lab), folder / "planted") / name
+    path = copy_to_edit(plain_folder(lab), folder / "planted") / name
     assert right in path.read_text("utf-8")
     path.write_text(path.read_text("utf-8").replace(right, wrong), "utf-8")
     return path.parent

@@ -13,6 +13,7 @@ import typing_extensions
 from labtools.catalog import PACKAGE, plain_folder
 from labtools.common.waiting import wait_until
 from tests.grading.scripted import lab1, python, running, write_rubric
+from tests.support.edits import copy_to_edit
 
 pytestmark = [pytest.mark.linux, pytest.mark.slow]
 
@@ -71,8 +72,8 @@ def before(request):
 def site(tmp_path):
     """Return a link to a folder in which a copy of the grader lies beside a package of the labs."""
     real = tmp_path / "site-packages"
-    shutil.copytree(PACKAGE, real / "labtools", symlinks=True)
-    shutil.copytree(plain_folder(1), real / "labtools/labs/lab01_udp/plain")  # as a wheel has it
+    copy_to_edit(PACKAGE, real / "labtools", symlinks=True)
+    copy_to_edit(plain_folder(1), real / "labtools/labs/lab01_udp/plain")  # as a wheel has it
     shutil.copy(typing_extensions.__file__, real)
     package = real / "labtools/grading/checks/lab01"
     shutil.rmtree(package)

@@ -1,14 +1,18 @@
 """What a check sees of a program: its output, its ports, its end, and the trace of it all."""
 
 import socket
+import sys
 from socket import AF_INET, AF_INET6, SOCK_STREAM
 
+import psutil
 import pytest
 
 from labtools.author import Failed, Unobservable
 from labtools.grading.common.jobs import Job
 from labtools.grading.harness import ports, program, waits
 from labtools.grading.runner import judge
+from tests.support.machine import needs_ipv6
+from tests.support.marks import one_now
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
 LISTENS = "import socket, sys; s = socket.create_server(('127.0.0.1', int(sys.argv[1]))); input(1)"
@@ -89,6 +93,7 @@ def test_a_wait_goes_on_after_an_exception_that_the_program_has_caught(scene):
     assert waits.wait(lambda: "done" in server.out, server, timeout=NEVER)
 
 
+@pytest.mark.linux
 def test_an_answer_is_complete_when_the_client_reads_again(scene, monkeypatch):
     monkeypatch.setattr(program, "QUIET_TIME", NEVER)
     client = start(scene, "client", "while True: print(end='x\\n' * int(input()))")
@@ -130,8 +135,24 @@ def test_programs_have_the_labs_packages_and_not_the_grader_s(scene):
     assert server.ends(20) and server.out.split() == names.split()[:5]
 
 
-@pytest.mark.linux
-def test_a_client_that_still_computes_is_awaited(scene, monkeypatch):
+@pytest.fixture(params=one_now(sys.platform, "darwin"))
+def any_system(request, monkeypatch):
+    """Run a test here, and as on macOS, where every process is "running" and has no /proc."""
+    if request.param == "darwin":
+        monkeypatch.setattr(sys, "platform", "darwin")
+        monkeypatch.setattr(psutil.Process, "status", lambda process: "running")
+        monkeypatch.setattr(program.Program, "awaits_input", lambda client: False)
+
+
+def test_a_silent_client_that_is_idle_is_ready(scene, monkeypatch, any_system):
+    monkeypatch.setattr("labtools.grading.harness.scene.PROMPT_TIME", 0)
+    monkeypatch.setattr("labtools.grading.harness.scene.START_TIME", NEVER)
+    (scene.folder / "client.py").write_text("print(input() * 2)")
+    scene.scripts["client"] = "client.py"
+    assert scene.start_client().ask("ab", "abab", "the line twice", NEVER)
+
+
+def test_a_client_that_still_computes_is_awaited(scene, monkeypatch, any_system):
     monkeypatch.setattr("labtools.grading.harness.scene.PROMPT_TIME", 0)
     (scene.folder / "client.py").write_text("sum(range(10**7)); print('up'); input()")
     scene.scripts["client"] = "client.py"
@@ -160,7 +181,9 @@ def test_the_gate_notices_a_port_that_it_has_not_given(scene, job, uses_port):
 
 
 @pytest.mark.parametrize("has_proc", {ports.HAS_PROC, False})
-@pytest.mark.parametrize("host, family", [("127.0.0.1", AF_INET), ("::1", AF_INET6)])
+@pytest.mark.parametrize(
+    "host, family", [("127.0.0.1", AF_INET), pytest.param("::1", AF_INET6, marks=needs_ipv6)]
+)
 def test_ports_that_listen_are_counted_without_their_connections(
     host, family, has_proc, monkeypatch
 ):

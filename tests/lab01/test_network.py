@@ -9,7 +9,8 @@ import pytest
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
-from tests.support.marks import next_stage, one_now
+from tests.support.machine import needs_ipv6, needs_second_loopback
+from tests.support.marks import NEXT_STAGE, next_stage, one_now
 from tests.support.namespaces import with_file
 from tests.support.patches import LOCALHOST_IS_BOTH
 
@@ -18,8 +19,9 @@ IP_TRANSPARENT = 19  # of <linux/in.h>
 # --- Addresses ---
 
 
-@pytest.mark.parametrize("host", one_now("0.0.0.0", "::"))
+@pytest.mark.parametrize("host", ["0.0.0.0", pytest.param("::", marks=[*NEXT_STAGE, needs_ipv6])])
 @pytest.mark.linux
+@needs_second_loopback
 def test_a_server_answers_from_the_address_to_which_the_client_has_sent(
     spawn, source, folder, host
 ):

@@ -10,6 +10,7 @@ from labtools.common.relay import UP, UdpRelay
 from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER
 from tests.support.harness import LOSSY, load
+from tests.support.machine import needs_ipv6
 
 
 def test_files_of_any_size_arrive(server, spawn, tmp_path):
@@ -91,6 +92,7 @@ def test_sixteen_uploads_at_once_are_all_identical(server, spawn, source, tmp_pa
     assert all((tmp_path / f"copy{k}").read_bytes() == CONTENT for k in range(16))
 
 
+@needs_ipv6
 def test_ipv6_works_when_asked_for(spawn, source, tmp_path):
     server = spawn(SERVER, 0, "--host", "::1", "--dir", tmp_path)
     port = server.port()

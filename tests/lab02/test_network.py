@@ -12,12 +12,14 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, PRIME_1000, SERVER, connect, receive
 from tests.support.harness import load
+from tests.support.machine import needs_ipv6
 from tests.support.marks import next_stage
 from tests.support.patches import LOCALHOST_IS_BOTH
 
 # --- Addresses ---
 
 
+@needs_ipv6
 def test_ipv6_works_for_both(spawn):
     port = spawn(SERVER, 0, "--host", "::1").port()
     client = spawn(CLIENT, f"[::1]:{port}")

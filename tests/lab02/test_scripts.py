@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import shutil
 import socket
 
 import pytest
@@ -10,6 +9,7 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
+from tests.support.edits import copy_to_edit
 from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.relays import TcpRelay
 
@@ -45,7 +45,7 @@ def test_a_fault_of_the_server_itself_ends_only_one_connection(spawn):
     ids=["answer", "worker", "slow lane"],
 )
 def test_a_typo_in_any_thread_prints_its_traceback(spawn, labs, tmp_path, file, line, question):
-    copy = shutil.copytree((labs / SERVER).parent, tmp_path / "lab")
+    copy = copy_to_edit((labs / SERVER).parent, tmp_path / "lab")
     (copy / file).write_text((copy / file).read_text().replace(line, "typo"))
     server = spawn(copy / "server.py", 0)
     with connect(server.port()) as sock:

@@ -10,6 +10,7 @@ import zmq
 from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE, pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, PRIME, SERVER
+from tests.support.machine import needs_ipv6
 from tests.support.marks import NEXT_STAGE, next_stage, one_now
 
 
@@ -56,6 +57,7 @@ def test_a_worker_at_the_port_for_clients_does_not_answer_its_own_answers(parts)
     assert client.out.count("expected") == 1
 
 
+@needs_ipv6
 def test_all_parts_meet_over_ipv6(spawn):
     server = spawn(SERVER, 0, 0, 0, 0, "--host", "::1")
     ports = re.findall(r"\[::1\]:(\d+)", server.expect("^Listening on .*$")[0])

@@ -6,6 +6,7 @@ import pytest
 
 from labtools.common.ports import free_port
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
+from tests.support.machine import needs_ipv6
 from tests.support.marks import NEXT_STAGE, next_stage
 
 # --- The session ---
@@ -132,11 +133,15 @@ def test_ctrl_c_ends_a_client_that_waits_for_an_answer(server, spawn):
     assert client.lines[-1] == "Shutting down" and "does not answer" not in client.out
 
 
-def test_ipv6_and_a_host_that_does_not_resolve(spawn):
+@needs_ipv6
+def test_ipv6_works_for_both(spawn):
     server = spawn(SERVER, 0, "--host", "::1")
     client = spawn(CLIENT, f"[::1]:{server.port()}")
     client.send("reverse abc")
     client.expect("cba")
+
+
+def test_a_host_that_does_not_resolve_is_unavailable(spawn):
     nowhere = spawn(CLIENT, "no-such-host.invalid:1")
     nowhere.send("reverse abc")
     nowhere.expect("^The server no-such-host.invalid:1 is unavailable$")

@@ -2,7 +2,6 @@
 
 import asyncio
 import random
-import shutil
 import socket
 import time
 from types import SimpleNamespace
@@ -15,6 +14,7 @@ from labtools.common.waiting import wait_until
 from tests.lab05.loop import runtime, wire
 from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
+from tests.support.edits import copy_to_edit
 from tests.support.harness import load
 from tests.support.marks import NEXT_STAGE
 
@@ -163,7 +163,7 @@ def test_background_work_reports_all_but_an_unreachable_peer(loop, caplog, error
     ],
 )
 def test_a_node_prints_the_traceback_of_a_programming_error(spawn, tmp_path, file, line, ends):
-    lab = shutil.copytree(ROOT / "lab05_chord", tmp_path / "lab")
+    lab = copy_to_edit(ROOT / "lab05_chord", tmp_path / "lab")
     (lab / file).write_text((lab / file).read_text().replace(line, "misspelt()"))
     node = spawn(lab / "Node.py", Ring(spawn, 0).address, "127.0.0.1:0")
     node.expect_err("NameError: name 'misspelt' is not defined")

@@ -1,7 +1,6 @@
 """Lab 6 carries a command without knowing its kind, so a new one touches little."""
 
 import random
-import shutil
 from contextlib import closing
 from importlib import import_module
 
@@ -14,7 +13,7 @@ from tests.lab06.core import append, leader
 from tests.lab06.disks import MEMBERS, Disk, unsaved
 from tests.lab06.test_operators import await_catch_up, fill, stop
 from tests.lab06.test_store import client_of
-from tests.support.edits import change
+from tests.support.edits import change, copy_to_edit
 from tests.support.harness import load
 from tests.support.marks import seeds
 from tests.support.releases import unpacked
@@ -56,7 +55,7 @@ def test_a_leader_appends_as_many_commands_of_a_request_as_may_wait():
 @pytest.fixture
 def lab(tmp_path):
     """A copy of the lab with the command of COUNTER, which its library has in place of `delete`."""
-    lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "counting")
+    lab = copy_to_edit(ROOT / "lab06_raft", tmp_path / "counting")
     for file, old, new in [
         ("raft.proto", "bool deletes = 8;", "bool deletes = 8; bool counts = 9;"),
         ("_commands.py", "\n# All kinds", f"{COUNTER}# All kinds"),

@@ -1,11 +1,10 @@
 """Lab 6: a programming error prints its traceback, wherever in a server it is."""
 
-import shutil
-
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
+from tests.support.edits import copy_to_edit
 from tests.support.marks import one_now
 
 PLACES = {
@@ -19,7 +18,7 @@ PLACES = {
 @pytest.mark.parametrize("place", one_now(*PLACES))
 def test_a_name_error_is_shown_with_its_place_in(place, start, tmp_path):
     name, statement = PLACES[place]
-    lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "lab")
+    lab = copy_to_edit(ROOT / "lab06_raft", tmp_path / "lab")
     source = (lab / name).read_text(encoding="utf-8")
     (lab / name).write_text(source.replace(statement, f"typo; {statement}"), encoding="utf-8")
     servers = start(2, "--data-dir", "data", script=lab / "server.py").servers

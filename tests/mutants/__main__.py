@@ -29,6 +29,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.mutants import Mutant, changes, judges
+from tests.support.edits import copy_to_edit
 
 JUDGE_TIMEOUT = 900  # s for all tests
 TEST_TIMEOUT = 180  # s for one test; a mutant that hangs is found by then
@@ -55,7 +56,7 @@ class Copy:
     def __init__(self, folder: Path):
         self.root = folder / "labs"
         self.seconds = itertools.count()
-        shutil.copytree(ROOT, self.root, ignore=shutil.ignore_patterns(*NOT_COPIED))
+        copy_to_edit(ROOT, self.root, ignore=shutil.ignore_patterns(*NOT_COPIED))
         self.network = own_network()
 
     def judge(self, mutant: Mutant, runs: list[list[str]]) -> tuple[str, str]:

@@ -15,7 +15,7 @@ from labtools.simulation.raft.preparing import prepare
 from labtools.simulation.raft.runner import Runner
 from labtools.simulation.raft.search import Search
 from labtools.simulation.workers import Workers
-from tests.support.edits import change
+from tests.support.edits import change, copy_to_edit
 from tests.support.releases import plain_of
 
 
@@ -37,7 +37,7 @@ def edited(parent, lab, *edits, source=None):
     """Return a folder "lab" with a plain solution; an edit is a file, an old and a new text."""
     folder = parent / "lab"
     # The default, `copy2`, needs a call of Windows that Wine lacks.
-    shutil.copytree(source or plain_folder(lab), folder, copy_function=shutil.copyfile)
+    copy_to_edit(source or plain_folder(lab), folder, copy_function=shutil.copyfile)
     for file, old, new in edits:
         change(folder / file, old, new)
     return folder
@@ -79,7 +79,7 @@ def with_asyncio(parent, lab, *edits):
     """Return a folder "lab" with the asyncio server of a lab; an edit is as for `edited`."""
     folder = edited(parent, lab)
     for source in ASYNCIO_SERVERS.values():
-        shutil.copy(source, folder)
+        shutil.copyfile(source, folder / source.name)
     for file, old, new in edits:
         change(folder / file, old, new)
     (folder / ASYNCIO_SERVERS[lab].name).replace(folder / "server.py")

@@ -35,7 +35,7 @@ class Terminal(Observer):
 def started(script, folder, seed=0):
     """Yield the world, the process and the terminal of a script, whose disk is the folder data."""
     folder = folder.resolve()
-    copy = Path(shutil.copy(script, folder))
+    copy = Path(shutil.copyfile(script, folder / script.name))
     (folder / "data").mkdir()
     terminal = Terminal()
     world = World(

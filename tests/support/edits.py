@@ -1,5 +1,7 @@
-"""Edit a file that a test has copied or written."""
+"""Copy files of the checkout for a test, and edit them."""
 
+import shutil
+import stat
 from pathlib import Path
 
 
@@ -8,3 +10,12 @@ def change(path: Path, old: str, new: str) -> None:
     text = path.read_text("utf-8")
     assert old in text, old
     path.write_text(text.replace(old, new), "utf-8")
+
+
+def copy_to_edit(source: Path, target: Path, **options) -> Path:
+    """Do as shutil.copytree, but let the copy be written even if the checkout is read-only."""
+    shutil.copytree(source, target, **options)
+    for path in target, *target.rglob("*"):
+        if not path.is_symlink():
+            path.chmod(path.stat().st_mode | stat.S_IWUSR)
+    return target

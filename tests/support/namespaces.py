@@ -54,6 +54,8 @@ class Host:
         self.path = f"/proc/{os.getpid()}/fd/{self.fd}"
         self.enter = ["nsenter", f"--net={self.path}", "--"]
         self.call(lambda: Path("/proc/sys/net/ipv6/conf/default/accept_dad").write_text("0"))
+        # A new namespace may inherit that this machine has switched IPv6 off.
+        self.call(lambda: Path("/proc/sys/net/ipv6/conf/all/disable_ipv6").write_text("0"))
         self.ip("link set lo up")
 
     def call(self, function: Callable[[], Result]) -> Result:

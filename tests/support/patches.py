@@ -13,3 +13,12 @@ def getaddrinfo(host, *args, **options):
     return [info for name in ("::1", "127.0.0.1") for info in resolve(name, *args, **options)]
 socket.getaddrinfo = getaddrinfo
 """
+
+# As in IDLE, Spyder and Jupyter, stdout is an object of the editor and no io.TextIOWrapper.
+EDITOR_S_CONSOLE = """
+import io, os, sys
+class Console(io.TextIOBase):
+    def write(self, text):
+        return os.write(1, text.encode())
+sys.stdout = Console()
+"""

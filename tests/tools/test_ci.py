@@ -8,6 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.grading.scripted import running
+from tests.support.machine import needs_programs
 from tests.tools.commands import python
 
 HANGS = """
@@ -82,6 +83,7 @@ def test_the_printed_command_repeats_just_the_failed_test(last_screen, tmp_path,
     assert "= 1 failed in " in again.stdout
 
 
+@needs_programs("bash")
 def test_a_failed_stage_ends_the_run_with_its_command(tmp_path, monkeypatch):
     (tmp_path / "make").write_text('#!/bin/sh\ntest "$2" != test-ci\n')
     (tmp_path / "make").chmod(0o755)

@@ -6,6 +6,7 @@ from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course import gaps
 from labtools.launcher.lab_folder import server_ports
+from tests.support.patches import EDITOR_S_CONSOLE
 from tests.support.plain import compiled
 
 pytestmark = pytest.mark.slow
@@ -37,8 +38,8 @@ def start(spawn, tmp_path, name, upto):
         spawn("lab05_chord/Registry.py", f"127.0.0.1:{port + 1}", 5).port()
     script, *arguments = SERVERS[name].format(*range(port, port + 4)).split()
 
-    def start():
-        return spawn(folder / script, *arguments)
+    def start(**options):
+        return spawn(folder / script, *arguments, **options)
 
     start.port = port
     start.folder = folder
@@ -70,3 +71,9 @@ def test_a_config_may_have_comments_blank_lines_and_a_byte_order_mark(start):
     server = start()
     wait_until(lambda: listens(start.port) or not server.running, "the server")
     assert server.running and server_ports(config) == {0: start.port}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name, upto", [(name, 9) for name in SERVERS if name not in SILENT])
+def test_a_server_starts_in_the_console_of_an_editor(start, patched):
+    start(env=patched(EDITOR_S_CONSOLE)).expect("Listening|assigned|The server starts")

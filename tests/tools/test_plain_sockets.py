@@ -8,6 +8,7 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
+from tests.support.machine import needs_second_loopback
 
 # The server of lab 2 keeps a descriptor for each client that waits.
 DESCRIPTORS = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({0}, {0}))"
@@ -37,7 +38,7 @@ def port_of(server):
     return int(server.expect(r"Listening on .*?(\d+)$")[1])
 
 
-@pytest.mark.linux
+@needs_second_loopback
 @pytest.mark.parametrize("upto", [0, 9], ids=["starter", "solution"])
 @pytest.mark.parametrize("lab, kind", [(1, socket.SOCK_DGRAM), (2, socket.SOCK_STREAM)])
 def test_a_server_leaves_its_port_free_on_other_addresses(spawn, tmp_path, lab, kind, upto):

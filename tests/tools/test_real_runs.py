@@ -1,13 +1,12 @@
 """The quick suite's real runs of the tools: one check of each lab, a class, and `--watch`."""
 
-import shutil
-
 import pytest
 
 from labtools.catalog import plain_folder
 from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
 from tests.grading.scripted import scores
+from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
 from tests.tools.commands import labs, score
 from tests.tools.watched import plain
@@ -58,7 +57,7 @@ def test_the_library_works_with_a_watched_cluster(watch):
 
 
 def test_a_class_of_one_is_graded_by_a_rubric_of_one_check(tmp_path):
-    shutil.copytree(plain_folder(1), tmp_path / "subs/ann/lab1")
+    copy_to_edit(plain_folder(1), tmp_path / "subs/ann/lab1")
     rubric = tmp_path / "rubric.csv"
     rubric.write_text(f"lab,test,points\n1,{CHECKS['1']},7\n")
     done = labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", 1, "--rubric", rubric)

@@ -22,6 +22,7 @@ from labtools.common.waiting import wait_until
 from labtools.grading.sandbox.plain import kill_all
 from labtools.launcher import cli
 from tests.lab05.example import EXAMPLE
+from tests.support.machine import needs_programs
 from tests.support.marks import one_row_now
 from tests.support.plain import compiled
 
@@ -238,6 +239,7 @@ def test_a_wrong_command_line_is_one_line_and_exit_2(spawn, arguments, reason):
         (["watch"], "-m labtools watch"),
     ],
 )
+@needs_programs("make")
 def test_make_calls_the_launcher(target, command):
     command_line = ["make", "--no-print-directory", "-n", *target]
     made = subprocess.run(command_line, cwd=ROOT, capture_output=True, text=True)

@@ -11,10 +11,11 @@ from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.launcher import cli, lab_folder, rehearsal
+from tests.support.machine import needs_ipv6, needs_second_loopback
 from tests.support.marks import next_stage, one_now
 from tests.tools.watched import plain
 
-pytestmark = pytest.mark.linux  # macOS has no 127.0.0.2.
+pytestmark = needs_second_loopback
 
 SERVER = """
 import os, socket, sys, time
@@ -84,10 +85,8 @@ def test_a_host_that_this_machine_does_not_have_is_refused(refusal, monkeypatch,
 
 
 @next_stage
-@pytest.mark.parametrize("host", ["127.0.0.2", "[::1]"])
+@pytest.mark.parametrize("host", ["127.0.0.2", pytest.param("[::1]", marks=needs_ipv6)])
 def test_one_port_serves_on_two_hosts(start, host):
-    if ":" in host and "'::1'" not in str(psutil.net_if_addrs()):
-        pytest.skip("this machine has no IPv6")
     cluster = start(f"{SERVER}time.sleep(60)", config(free_port(), host, "127.0.0.3"))
     cluster.expect(r"server 1 \| serves 127.0.0.3")
     assert "does not listen" not in cluster.out
@@ -144,3 +143,17 @@ def test_a_crash_is_reported_although_the_child_has_left_the_process_group(start
 def test_the_page_shows_the_exit_status_of_a_script_that_leaves_a_child(watch, tmp_path):
     crash = "server.py", "    server.start()", "    os.system('sleep 60 &'); os._exit(3)"
     watch("cluster", plain(tmp_path, "lab6", crash), 1).shows("rows", "ended with status 3")
+
+
+def test_a_port_that_the_system_has_reserved_is_refused_with_a_way_out(refusal, monkeypatch):
+    port = free_port()
+    bind = socket.socket.bind
+
+    def bind_unless_reserved(sock, address):
+        if address[1] == port:
+            raise PermissionError
+        bind(sock, address)
+
+    monkeypatch.setattr(socket.socket, "bind", bind_unless_reserved)
+    said = refusal(config(port, "127.0.0.1"))
+    assert f"port {port} is reserved" in said and "--port" in said

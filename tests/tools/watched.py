@@ -2,12 +2,12 @@
 
 import contextlib
 import re
-import shutil
 import sys
 
 from labtools.catalog import ROOT, plain_folder
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
+from tests.support.edits import copy_to_edit
 from tests.support.watch_page import Served
 
 VOTES_TWICE = "server.py", "self.voted_for in (None, request.candidate_id)", "True"
@@ -20,7 +20,7 @@ PASSES_THE_ID = (
 
 def plain(folder, lab, *edits):
     """Return a copy of a plain solution with these edits: file, old text, new text."""
-    copy = shutil.copytree(plain_folder(lab.removeprefix("lab")), folder / lab)
+    copy = copy_to_edit(plain_folder(lab.removeprefix("lab")), folder / lab)
     for name, old, new in edits:
         text = (copy / name).read_text("utf-8")
         assert text.count(old) == 1, old

@@ -17,6 +17,7 @@ from labtools.grading.submissions.exports import Receipt
 from labtools.grading.term import similarity
 from labtools.grading.term.record import Term, Work
 from tests.grading.samples import lab_files, put
+from tests.support.edits import copy_to_edit
 
 pytestmark = pytest.mark.slow
 
@@ -203,7 +204,7 @@ def test_a_solution_that_the_teacher_adds_is_compared_too(teacher):
 
 
 def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher):
-    lab = shutil.copytree(ROOT / "labtools/course/examples/nim", teacher.folder / "nim")
+    lab = copy_to_edit(ROOT / "labtools/course/examples/nim", teacher.folder / "nim")
     source = (lab / "solution/server.py").read_text("utf-8")
     put(teacher.folder / "subs", {"ann/server.py": renamed(source)})
     teacher.write("rubric.csv", "lab,test,points\nnim,games_start,10\n")

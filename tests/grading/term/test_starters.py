@@ -1,7 +1,5 @@
 """An untouched starter never replaces a student's own programs, and work on a starter does."""
 
-import shutil
-
 import pytest
 
 from labtools.catalog import DURABILITY, PACKAGE, REPLICATION, label, parse_lab
@@ -11,6 +9,7 @@ from labtools.grading.submissions import find
 from labtools.grading.term import starters
 from labtools.grading.term.record import Term
 from tests.grading.samples import put
+from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
 from tests.support.releases import labs_since, unpacked
 from tests.tools.commands import python
@@ -83,7 +82,7 @@ def test_a_starter_does_not_replace_work_that_has_left_the_first_gap_open(teache
 @pytest.mark.parametrize("file", ["server.py", "rules.py"])
 def test_a_teacher_s_starter_needs_no_gap_that_raises(teacher, monkeypatch, file, saved):
     monkeypatch.setattr(known, "_loaded", dict(known._loaded))
-    folder = shutil.copytree(PACKAGE / "course/examples/nim", teacher.folder / "nim")
+    folder = copy_to_edit(PACKAGE / "course/examples/nim", teacher.folder / "nim")
     gap = "def move():\n    # Milestone 1: move.\n    return 1\n    # End. Starter: pass\n"
     put(folder / "solution", {"server.py": "import rules\n"} | {file: gap})
     lab = known.load(folder).id

@@ -16,6 +16,7 @@ from labtools.grading.term import basis
 from tests.grading.samples import put, zipped
 from tests.grading.scripted import SCRIPTED, scores
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
+from tests.support.edits import copy_to_edit
 from tests.support.marks import one_row_now
 from tests.support.releases import RELEASES, since, unpacked
 from tests.tools.commands import labs, python
@@ -121,7 +122,7 @@ def test_a_mark_for_a_lab_that_was_never_there_is_withdrawn_in_the_open(teacher,
 
     rows = (f"{label(lab)},{next(iter(known.get(lab).checks))},0\n" for lab in (6, DURABILITY))
     teacher.write("rubric.csv", "lab,test,points\n" + "".join(rows))
-    shutil.copytree(plain_folder(6), teacher.folder / "subs/ann/lab6")
+    copy_to_edit(plain_folder(6), teacher.folder / "subs/ann/lab6")
     teacher.grade_with("8452a99", "subs", "--labs", chosen)
     said = teacher.grade("subs", "--labs", chosen)
     assert "does not find this lab" in teacher.section("review") and exported() == "0"

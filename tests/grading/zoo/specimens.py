@@ -31,6 +31,7 @@ from labtools.catalog import DURABILITY, full_folder, label, plain_folder
 from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED, LabResult
 from labtools.grading.reports.words import by_urgency
+from tests.support.edits import copy_to_edit
 from tests.support.releases import plain_of, unpacked
 
 HERE = Path(__file__).parent
@@ -54,14 +55,14 @@ def plant(row: dict, folder: Path) -> Path:
     target = folder / f"lab{label(row['lab'])}"
     base = row.get("base", BASE)
     plain = plain_folder(row["lab"]) if base == "today" else plain_of(base, label(row["lab"]))
-    shutil.copytree(plain, target)
+    copy_to_edit(plain, target)
     for path in target.glob("*.py"):
         path.write_text(_solved(path.read_text("utf-8")), "utf-8")
     if row.get("task"):
         task = f"labtools/course/tasks/{target.name}.md"
         shutil.copy(unpacked(base, task) / task, target / "TASK.md")
     if "folder" in row:
-        shutil.copytree(HERE / row["folder"], target, dirs_exist_ok=True)
+        copy_to_edit(HERE / row["folder"], target, dirs_exist_ok=True)
     for edit in row.get("edits", []):
         path = target / edit["file"]
         text = edit["new"]
