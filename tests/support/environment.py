@@ -14,8 +14,8 @@ INHERITED = (
     # Where the programs, libraries and packages are.
     *("PATH", "LD_LIBRARY_PATH", "DYLD_*", "NIX_LD*", "PYENV_*", "SDKROOT", "DEVELOPER_DIR"),
     *("PYTHONPATH", "PYTHONHOME", "PYTHONUSERBASE", "PYTHONNOUSERSITE"),
-    # The user, and the user's folders.
-    *("USER", "LOGNAME", "HOME", "TMPDIR", "PYTHONPYCACHEPREFIX"),
+    # The user, the user's folders, and the time zone, which this process has read already.
+    *("USER", "LOGNAME", "HOME", "TMPDIR", "PYTHONPYCACHEPREFIX", "TZ"),
     # Programs on Windows need these.
     *("SYSTEMROOT", "SYSTEMDRIVE", "WINDIR", "COMSPEC", "PATHEXT", "PROCESSOR_ARCHITECTURE"),
     *("USERNAME", "USERPROFILE", "APPDATA", "LOCALAPPDATA", "PROGRAMDATA", "TEMP", "TMP"),

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -70,7 +71,8 @@ def test_a_signal_that_comes_while_a_process_starts_leaves_none_behind(monkeypat
 
 
 def test_the_demo_ends_when_the_reader_of_its_output_has_gone():
-    command = f"{sys.executable} {ROOT / 'demo.py'} 2 1 | head -n 1"
+    demo = shlex.join([sys.executable, str(ROOT / "demo.py")])
+    command = f"{demo} 2 1 | head -n 1"
     name, value = MARK.split("=")
     environment = {**os.environ, name: value}
     done = subprocess.run(
