@@ -12,7 +12,6 @@ import argparse
 import contextlib
 import functools
 import queue
-import shutil
 import signal
 import sys
 import tempfile
@@ -165,11 +164,14 @@ def _run_folder(args: argparse.Namespace, spare: Path) -> int:
 
 
 def _watch(args: argparse.Namespace, spare: Path, port: int) -> int:
+    from labtools.grading.sandbox.plain import copy_work
     from labtools.launcher import rehearsal
     from labtools.launcher.live import chord, raft, session
 
     full = "lab05_chord" if args.what == "ring" else "lab06_raft"
-    folder = args.folder or Path(shutil.copytree(ROOT / full, spare / full))
+    folder = args.folder or spare / full
+    if not args.folder:
+        copy_work(ROOT / full, folder)  # It gets stubs, even if the installation is read-only.
     if args.what == "ring":
         trial = rehearsal.try_ring(folder, spare, port, args.n)
         return session.serve(
