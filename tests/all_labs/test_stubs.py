@@ -11,7 +11,6 @@ import pytest
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import SCRIPTS
 from tests.support.edits import change, copy_to_edit
-from tests.support.harness import load
 from tests.support.marks import next_stage, one_now
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
@@ -29,14 +28,14 @@ def folder(tmp_path):
 
 @pytest.fixture(scope="module")
 def with_fresh_stubs(tmp_path_factory):
-    """Return a function that gives a copy of a lab with fresh stubs, and starts no script."""
+    """Return a function that gives a copy of a lab with fresh stubs."""
 
     @functools.cache
     def copy_of(name):
         lab = copy_to_edit(ROOT / name, tmp_path_factory.mktemp("compiled") / name)
         (proto,) = lab.glob("*.proto")
-        with load(lab / "proto_stubs.py").up_to_date(proto.name):
-            return lab
+        output(lab, f"import proto_stubs\nwith proto_stubs.up_to_date({proto.name!r}): pass")
+        return lab
 
     return copy_of
 

@@ -3,6 +3,7 @@
 import re
 import shlex
 
+from labtools.catalog import ROOT
 from tests.grading.samples import put
 from tests.grading.scripted import python
 from tests.support.marks import next_stage
@@ -21,6 +22,7 @@ def greets(scene):
 @next_stage
 def test_the_report_s_command_repeats_a_failure_where_the_class_was_graded(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))  # The project need not be installed.
     put(tmp_path, {"week 7/checks.py": CHECKS, "subs/ann/greeter/server.py": "print('bye')"})
     folder = tmp_path / "week 7"
     work = tmp_path / "subs/ann/greeter"

@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.grading.zoo import specimens
+from tests.support.releases import unpacked
 from tests.tools.commands import python
 
 pytestmark = [pytest.mark.slow, pytest.mark.ci]
@@ -31,4 +33,5 @@ def test_a_plain_solution_passes_every_check(lab):
 
 @pytest.mark.parametrize("lab", BUGS)
 def test_a_bug_fails_its_check_and_spares_unrelated_ones(lab):
+    unpacked(specimens.BASE, "Makefile")  # The bugs are edits of releases: skip without those.
     check_verdict(lab, f"bug: {BUGS[lab]}")

@@ -181,5 +181,6 @@ def test_a_migration_makes_no_temporary_file(tmp_path):
     before = folder.stat().st_mtime_ns
     code = "import pathlib, storage, sys; storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))"
     command = [sys.executable, "-c", code, path.parent]
-    subprocess.run(command, cwd=ROOT / "lab06_raft", env={"TMPDIR": str(folder)}, check=True)
+    variables = os.environ | {"SQLITE_TMPDIR": str(folder)}  # The stubs may need TMPDIR.
+    subprocess.run(command, cwd=ROOT / "lab06_raft", env=variables, check=True)
     assert folder.stat().st_mtime_ns == before

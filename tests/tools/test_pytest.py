@@ -113,6 +113,15 @@ def test_another_installed_package_named_tests_does_not_hide_ours(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def test_ours_does_not_hide_the_tests_folder_of_a_user_s_own_project(tmp_path):
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/start.py").write_text("print('mine')")
+    done = python(
+        "-c", "import tests.start", cwd=tmp_path, env=os.environ | {"PYTHONPATH": str(ROOT)}
+    )
+    assert done.stdout == "mine\n", done.stderr
+
+
 def test_a_test_inherits_no_setting_of_the_user(tmp_path):
     """The test that runs here fails if make takes N from the environment."""
     words = f"--basetemp={tmp_path}", "tests/tools/test_start.py::test_make_calls_the_launcher"
