@@ -220,6 +220,7 @@ BASE := $(shell test -e $(VENV)/demo && $(RUN) -c '' >/dev/null 2>&1 && echo $(R
 endif
 
 define make_venv
+@command -v $(firstword $(BASE)) >/dev/null || { echo "There is no $(BASE): install Python, or name it as in make PYTHON=python3.12" >&2; exit 1; }
 @$(BASE) -c 'import sys; sys.exit(sys.version_info < (3, 10))' || \
 	{ echo "Needs Python 3.10 or later, not $$($(BASE) --version 2>&1): make PYTHON=python3.12" >&2; exit 1; }
 @$(BASE) make_venv.py $(VENV) $(1)$(if $(COMPILE), --compile)

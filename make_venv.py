@@ -129,7 +129,7 @@ class Environment:
         if level is DEMO:
             return self._import_error(*DEMO_MODULES)
         return (
-            self._missing_file()
+            self._lost_file()
             or self._import_error(*DEMO_MODULES, *TOOL_MODULES)
             or error_of(self.folder / "bin/pytest", "-VV")  # This also loads its plugins.
             or self._error_of_labs()
@@ -138,13 +138,19 @@ class Environment:
     def _import_error(self, *modules: str) -> str:
         return error_of(self.python, "-c", f"import {', '.join(modules)}")
 
-    def _missing_file(self) -> str:
+    def _lost_file(self) -> str:
+        """Name an installed file that is gone, or that has become empty, as on a full disk."""
+        if not size_of(self.folder / "bin/activate"):
+            return "it has lost bin/activate"
         for name, metadata in self._packages().items():
             record = metadata / "RECORD"
             lines = record.read_text("utf-8", "replace").splitlines() if record.is_file() else []
-            for file, *_ in filter(None, csv.reader(lines)):
-                if not file.endswith(".pyc") and not os.path.lexists(metadata.parent / file):
-                    return f"{name} has lost {file}"
+            for row in csv.DictReader(lines, ["file", "hash", "size"]):
+                if not row["size"]:  # as for a .pyc file, which Python makes again
+                    continue
+                size = size_of(metadata.parent / row["file"])
+                if size is None or (size == 0 and row["size"] != "0"):
+                    return f"{name} has lost {row['file']}"
         return ""
 
     def _error_of_labs(self) -> str:
@@ -180,19 +186,25 @@ class Environment:
         """Install these levels; return what is still wrong, or else stamp them."""
         for level in levels:
             print(f"Installing {level.description} ...", flush=True)
-            (self.folder / level.stamp).unlink(missing_ok=True)
+            self._void_stamp(level)
             if subprocess.run(self._pip("install", *level.pip_arguments)).returncode:
                 self._require_downloads()
                 return "pip has failed"
             self._stamp(level)
         fault = self.fault(levels[-1])
         if fault:
-            (self.folder / levels[-1].stamp).unlink()
+            self._void_stamp(levels[-1])
         return fault
 
     def _stamp(self, level: Level) -> None:
         lines = digest_of(level.requirements), *sorted(self._packages())
         (self.folder / level.stamp).write_text("\n".join(lines), "utf-8")
+
+    def _void_stamp(self, level: Level) -> None:
+        """Empty a stamp. The file stays: it tells the Makefile to keep this Python."""
+        stamp = self.folder / level.stamp
+        if stamp.exists():
+            stamp.write_text("", "utf-8")
 
     def _pip(self, command: str, *arguments: str) -> list[str]:
         options = "--quiet", "--disable-pip-version-check", *self._wheels_only
@@ -200,7 +212,8 @@ class Environment:
 
     def _require_downloads(self) -> None:
         """Raise Failed if pip lacks something that it would also lack in a new environment."""
-        if not self._can_download("protobuf"):  # It has a wheel for every Python.
+        in_any_form = "--only-binary=:none:"
+        if not self._pip_succeeds("index", in_any_form, "versions", "grpcio"):
             raise Failed("pip cannot download packages: check the network, and $https_proxy")
         if self._wheels_only and not self._can_download(*SLOW_TO_COMPILE):
             raise Failed(
@@ -211,9 +224,19 @@ class Environment:
 
     def _can_download(self, *packages: str) -> bool:
         with tempfile.TemporaryDirectory() as folder:
-            options = "--no-deps", "--retries=1", "--dest", folder, "--constraint", str(LIMITS)
-            done = subprocess.run(self._pip("download", *options, *packages), capture_output=True)
+            options = "--no-deps", "--dest", folder, "--constraint", str(LIMITS)
+            return self._pip_succeeds("download", *options, *packages)
+
+    def _pip_succeeds(self, command: str, *arguments: str) -> bool:
+        done = subprocess.run(self._pip(command, "--retries=1", *arguments), capture_output=True)
         return done.returncode == 0
+
+
+def size_of(file: Path) -> int | None:
+    try:
+        return file.stat().st_size
+    except OSError:
+        return None
 
 
 def name_of_python() -> str:
@@ -230,8 +253,10 @@ def provide(environment: Environment, levels: list[Level]) -> None:
             if not fault:
                 return
             print(f"Repairing {environment.name}: {fault}", flush=True)
-        if environment.has_pip() and not environment.install(levels):
+        fault = environment.install(levels) if environment.has_pip() else "pip does not start"
+        if not fault:
             return
+        print(f"Giving up on this {environment.name}: {fault}", flush=True)
     environment.make_anew()
     fault = environment.install(levels)
     if fault:

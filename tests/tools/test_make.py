@@ -21,16 +21,16 @@ from pathlib import Path
 command, *words = sys.argv[1:]
 if command == "--version":
     sys.exit()
-needs_a_wheel = "grpcio" in words and "--only-binary" in words
+needs_a_wheel = command != "index" and "grpcio" in words and "--only-binary" in words
 if Path("offline").exists() or (Path("no wheel").exists() and needs_a_wheel):
     sys.exit(1)
 packages = Path(sysconfig.get_path("purelib"))
 metadata = packages / "thing-1.0.dist-info"
 if command == "install" and not metadata.exists():
     metadata.mkdir()
-    (metadata / "RECORD").write_text("thing.py,,\\nthing.txt,,\\n__pycache__/thing.pyc,,\\n")
+    (metadata / "RECORD").write_text("thing.py,,0\\nthing.txt,,4\\n__pycache__/thing.pyc,,\\n")
     (packages / "thing.py").write_text("")
-    (packages / "thing.txt").write_text("")
+    (packages / "thing.txt").write_text("data")
 if "--editable" in words:
     for name in "labs", "pytest":
         script = Path(sys.prefix, "bin", name)
@@ -74,6 +74,7 @@ def make(tmp_path, monkeypatch, capsys):
 NOTHING = [], ""
 REPAIRED = ["Repairing", "Installing", "Installing"]
 MADE = ["Making", "Installing", "Installing"]
+REPLACED = [*REPAIRED, "Giving", *MADE]
 
 
 def installed(name):
@@ -96,11 +97,13 @@ def test_the_demo_gets_little_and_nothing_is_installed_twice(make):
 DAMAGES = {
     "a package is uninstalled": (lambda: shutil.rmtree(installed("thing-*")), REPAIRED),
     "labs is deleted": (Path(".venv/bin/labs").unlink, REPAIRED),
-    "labs fails": (lambda: Path(".venv/bin/labs").write_text("#!/gone\n"), REPAIRED + MADE),
-    "pytest fails": (lambda: Path(".venv/bin/pytest").write_text("#!/gone\n"), REPAIRED + MADE),
-    "a file is lost": (lambda: installed("thing.txt").unlink(), REPAIRED + MADE),
-    "a module fails": (lambda: installed("thing.py").write_text("1 / 0"), REPAIRED + MADE),
-    "Python is gone": (Path(".venv/bin/python").unlink, ["Repairing", *MADE]),
+    "labs fails": (lambda: Path(".venv/bin/labs").write_text("#!/gone\n"), REPLACED),
+    "pytest fails": (lambda: Path(".venv/bin/pytest").write_text("#!/gone\n"), REPLACED),
+    "a file is lost": (lambda: installed("thing.txt").unlink(), REPLACED),
+    "a file is emptied": (lambda: installed("thing.txt").write_text(""), REPLACED),
+    "activate is lost": (Path(".venv/bin/activate").unlink, REPLACED),
+    "a module fails": (lambda: installed("thing.py").write_text("1 / 0"), REPLACED),
+    "Python is gone": (Path(".venv/bin/python").unlink, ["Repairing", "Giving", *MADE]),
     "another tool has made it": (Path(".venv/origin").unlink, MADE),
 }
 
@@ -136,6 +139,7 @@ def test_without_a_network_the_environment_is_kept_and_repaired_later(make):
     Path("offline").touch()
     _, error = make("all.txt")
     assert "cannot download" in error and installed("thing.py").exists()
+    assert Path(".venv/demo").exists()  # So the Makefile keeps this Python.
     Path("offline").unlink()
     make("all.txt")
     assert Path(".venv/bin/labs").exists()
