@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import LABS, ROOT
+from tests.support.packages import MISSING, OF_LABS
 
 pytest_plugins = ["tests.support.failures"]
 WORKERS = 6  # Most tests wait for a timer of some lab, so six run at once even on two cores.
@@ -42,6 +43,8 @@ def pytest_cmdline_main(config):
     if option.labs:
         config.args = own_labs(option.labs, config.args)
     paths = {(here / argument).resolve() for argument in config.args}
+    if not (option.help or option.version):
+        require_packages(paths)
     by_name = option.keyword or config.getoption("lf", None)
     if paths <= {ROOT, ROOT / "tests"} and not (by_name or option.markexpr):
         option.markexpr = "not slow"
@@ -65,6 +68,19 @@ def tests_for(folder: Path) -> list[str]:
                 tests.append(f"{ROOT}/{ASSIGNMENT_ON_WINDOWS}[lab{lab[4]}]")
             return tests
     return []
+
+
+def require_packages(paths: set[Path]) -> None:
+    """End with one line if these tests need a package of the labs that this Python lacks."""
+    missing = sorted(package for module, package in OF_LABS.items() if module in MISSING)
+    need_none = [ROOT / "tests" / lab[:5] for lab in LABS[:2]]
+    ours = [path for path in paths if path == ROOT or path.is_relative_to(ROOT / "tests")]
+    need_them = [path for path in ours if not any(map(path.is_relative_to, need_none))]
+    if missing and need_them:
+        raise pytest.UsageError(
+            f"{sys.executable} lacks {', '.join(missing)}: activate .venv, "
+            "or run `python -m pip install -r requirements.txt` in a virtual environment"
+        )
 
 
 def own_labs(folder: str, paths: list[str]) -> list[str]:

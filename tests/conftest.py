@@ -50,7 +50,7 @@ class NeedsUnix(pytest.File):
 
 def is_for_unix(path: Path) -> bool:
     """Tell whether this is a file in a folder of the suite other than windows/."""
-    folder, *below = path.relative_to(ROOT / "tests").parts
+    folder, *below = path.relative_to(Path(__file__).parent).parts
     return bool(below) and folder != "windows"
 
 

@@ -122,6 +122,14 @@ def test_ours_does_not_hide_the_tests_folder_of_a_user_s_own_project(tmp_path):
     assert done.stdout == "mine\n", done.stderr
 
 
+@pytest.mark.parametrize("paths, status", [([], 4), (["tests/lab01/test_core.py"], 0)])
+def test_without_grpc_one_line_names_it_unless_the_tests_need_none(patched, paths, status):
+    variables = os.environ | patched("import sys; sys.modules['grpc'] = None")
+    done = python("-m", "pytest", "-p", "no:cacheprovider", "--collect-only", *paths, env=variables)
+    assert done.returncode == status
+    assert ("lacks grpcio: activate .venv" in done.stderr) == bool(status)
+
+
 def test_a_test_inherits_no_setting_of_the_user(tmp_path):
     """The test that runs here fails if make takes N from the environment."""
     words = f"--basetemp={tmp_path}", "tests/tools/test_start.py::test_make_calls_the_launcher"
