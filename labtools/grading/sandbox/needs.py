@@ -37,7 +37,7 @@ NEEDS = {
     write_a_file: "has no room for temporary files",
     resolve_localhost: "cannot resolve the name localhost",
     make_an_ipv6_socket: "has no IPv6",
-    make_a_queue: "has no semaphores for multiprocessing",
+    make_a_queue: "has no semaphores for multiprocessing, which on Linux need a writable /dev/shm",
     pass_a_socket: "cannot make a Unix socket below TMPDIR; set TMPDIR to a short, writable folder",
 }
 
