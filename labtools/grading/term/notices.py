@@ -1,5 +1,6 @@
 """Tell the teacher where the marks of one lab were not all given by the same rules."""
 
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
@@ -71,11 +72,17 @@ def _different_checks(lab: LabId, works: _Works) -> Iterator[str]:
     for name, work in sorted(works.items()):
         checks = work.checks if is_one_release else ""
         groups[work.result.release, checks].append(name)
+    oldest_first = sorted(groups, key=lambda group: (_numbers_in(group[0]), group))
     given = "; ".join(
-        f"{release} for {some(names)}" for (release, _), names in sorted(groups.items())
+        f"{release} for {some(groups[release, checks])}" for release, checks in oldest_first
     )
     settings = " or settings" if is_one_release else ""
     yield f"Lab {label(lab)} was graded with different versions of the checks{settings} ({given})"
+
+
+def _numbers_in(release: str) -> list[int]:
+    """Return what orders releases; as text, 1.10.0 would come before 1.9.0."""
+    return [int(number) for number in re.findall(r"\d+", release)]
 
 
 def _kept(lab: LabId, works: _Works) -> Iterator[str]:
