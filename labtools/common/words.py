@@ -43,4 +43,9 @@ def typed(words: Iterable[object]) -> str:
     """Return a line to paste: `labs` with these words."""
     parts = ["labs"] if HAS_SOLUTIONS else ["python", "-m", "labtools"]  # A kit has no `labs`.
     parts += map(str, words)
-    return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)
+    return for_shell(parts)
+
+
+def for_shell(words: Iterable[str]) -> str:
+    """Return these words as one command line, quoted for the shell of this system."""
+    return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)

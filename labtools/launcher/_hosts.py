@@ -38,7 +38,8 @@ def is_reserved(host: str, port: int) -> bool:
         with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET) as probe:
             try:
                 probe.bind((ip, port))
-            except OSError as error:
-                if isinstance(error, PermissionError):
-                    return True
+            except PermissionError:
+                return True
+            except OSError:  # It is taken, or lingers after a connection; that is no reservation.
+                continue
     return False

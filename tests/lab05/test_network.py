@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import shutil
 import socket
 import time
 from functools import partial
@@ -13,6 +12,7 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.loop import Loop, runtime, serving, wire
 from tests.support.harness import LOSSY
+from tests.support.machine import needs_programs
 from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
 
@@ -231,7 +231,7 @@ def test_only_a_port_of_this_machine_without_a_listener_is_vacant(network):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables")
+@needs_programs("nft")
 def test_an_owner_behind_a_firewall_that_rejects_gives_no_old_value(spawn, network):
     ring = Distributed(spawn, network, 4)
     owner, other = (ring.client(node.host, node.address) for node in ring.nodes[:2])

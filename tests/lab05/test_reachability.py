@@ -1,12 +1,12 @@
 """Lab 5: the registry admits only a newcomer that can call the members, and that they can call."""
 
 import asyncio
-import shutil
 
 import pytest
 
 from tests.lab05.parts import advance, messages
 from tests.lab05.test_network import Distributed
+from tests.support.machine import needs_programs
 from tests.support.marks import next_stage
 
 MEMBERS = ["near:1", "near:2", "far:1", "far:2"]  # They get the ids 24, 26, 2 and 16.
@@ -161,7 +161,7 @@ def test_a_ring_on_several_machines_refuses_a_node_on_loopback(spawn, network):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables")
+@needs_programs("nft")
 def test_a_node_is_refused_while_a_firewall_drops_its_packets_to_one_member(spawn, network):
     ring = Distributed(spawn, network, 3)
     there = network.host()

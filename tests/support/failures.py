@@ -9,17 +9,15 @@ Without workers it ends pytest, and without pytest-timeout there is no limit.
 import contextlib
 import faulthandler
 import os
-import shlex
-import subprocess
 import sys
 
 import pytest
 
+from labtools.common.words import for_shell
 from tests.support.packages import MISSING
 
 GRACE = 1.25  # times the limit, until the worker ends
 MOST_NAMED = 10  # failed tests, so that they fit on one screen
-quoted = subprocess.list2cmdline if sys.platform == "win32" else shlex.join
 CONTINUATION = " " if sys.platform == "win32" else " \\\n  "  # Windows' two shells differ in this.
 STDERR = pytest.StashKey[int]()
 LIMIT = pytest.StashKey[tuple]()  # the Settings of pytest-timeout
@@ -86,8 +84,8 @@ def pytest_terminal_summary(terminalreporter, config):
     if not failed or config.getoption("--labs", None):
         return
     python = sys.executable.removeprefix(f"{config.invocation_params.dir}{os.sep}")
-    command = quoted([python, "-m", "pytest"])
-    names = [quoted([name]) for name in failed[:MOST_NAMED]]
+    command = for_shell([python, "-m", "pytest"])
+    names = [for_shell([name]) for name in failed[:MOST_NAMED]]
     terminalreporter.section("to repeat the failed tests")
     terminalreporter.line(CONTINUATION.join([command, *names]))
     if len(failed) > MOST_NAMED:

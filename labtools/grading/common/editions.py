@@ -33,7 +33,7 @@ class Task:
 
     def lacks(self, rule: str) -> bool:
         if self.is_settled(rule):
-            return _numbers(self.edition) < _numbers(self.later_rules[rule])
+            return release_order(self.edition) < release_order(self.later_rules[rule])
         text = " ".join(self.text.casefold().split())
         return bool(text) and rule.casefold() not in text
 
@@ -46,7 +46,7 @@ def parse_edition(text: str) -> str:
     """Return an edition such as 1.4 in the form 1.4.0; raise ValueError if it does not exist."""
     match = re.fullmatch(r"v?([1-9]\d*)[.,](\d+)(?:\.(\d\d?))?", text.strip())
     edition = ".".join(match.groups("0")) if match else ""
-    if not edition or _numbers(edition) > _numbers(__version__):
+    if not edition or release_order(edition) > release_order(__version__):
         raise ValueError(
             f"a task's edition is the release that it came from, 1.0.0 to {__version__}, "
             f"not {text!r}"
@@ -54,5 +54,6 @@ def parse_edition(text: str) -> str:
     return edition
 
 
-def _numbers(edition: str) -> list[int]:
-    return list(map(int, edition.split(".")))
+def release_order(release: str) -> list[int]:
+    """Return what orders releases and editions; as text, 1.10.0 would come before 1.9.0."""
+    return [int(number) for number in re.findall(r"\d+", release)]

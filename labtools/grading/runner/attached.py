@@ -2,11 +2,8 @@
 
 import contextlib
 import os
-import shlex
 import shutil
 import socket
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -16,6 +13,7 @@ from typing import NoReturn
 
 import psutil
 
+from labtools.common.words import for_shell
 from labtools.grading.common.jobs import Job, Outcome
 from labtools.grading.harness import ports
 from labtools.grading.harness.program import ANSWER_TIME, Program
@@ -40,7 +38,6 @@ _CTRL_C_ADVICE = (
     " pdb can make this step fail: `python -m pdb`"
     " outlives your server, and after a stop in the main thread pdb may take the key for itself."
 )
-_join = subprocess.list2cmdline if sys.platform == "win32" else shlex.join
 
 
 def run(job: Job, home: Path, say: Callable[[str], None]) -> Outcome:
@@ -220,7 +217,9 @@ class _Scene(Scene):
             launcher = ["python", str(own / launcher[0])]
             self._add_stubs(cwd, own)
         self._say(f"\nStart your {role} in your debugger, in this directory and by this command:")
-        print(f"  {_join(['cd', str(cwd)])}\n  {_join([*launcher, *words])}")  # never wrapped
+        change_folder = for_shell(["cd", str(cwd)])
+        command = for_shell([*launcher, *words])
+        print(f"  {change_folder}\n  {command}")  # never wrapped
 
         def differs(path: Path) -> bool:
             if not (own / path.name).is_file():

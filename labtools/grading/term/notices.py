@@ -1,13 +1,12 @@
 """Tell the teacher where the marks of one lab were not all given by the same rules."""
 
-import re
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
 
 from labtools.catalog import LabId, label
 from labtools.common.words import counted
-from labtools.grading.common.editions import LATER_RULES
+from labtools.grading.common.editions import LATER_RULES, release_order
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.reports.review import some
@@ -72,17 +71,12 @@ def _different_checks(lab: LabId, works: _Works) -> Iterator[str]:
     for name, work in sorted(works.items()):
         checks = work.checks if is_one_release else ""
         groups[work.result.release, checks].append(name)
-    oldest_first = sorted(groups, key=lambda group: (_numbers_in(group[0]), group))
+    oldest_first = sorted(groups, key=lambda group: (release_order(group[0]), group))
     given = "; ".join(
         f"{release} for {some(groups[release, checks])}" for release, checks in oldest_first
     )
     settings = " or settings" if is_one_release else ""
     yield f"Lab {label(lab)} was graded with different versions of the checks{settings} ({given})"
-
-
-def _numbers_in(release: str) -> list[int]:
-    """Return what orders releases; as text, 1.10.0 would come before 1.9.0."""
-    return [int(number) for number in re.findall(r"\d+", release)]
 
 
 def _kept(lab: LabId, works: _Works) -> Iterator[str]:
