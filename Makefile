@@ -27,10 +27,12 @@ ring cluster watch: $(VENV)/ready
 test: $(VENV)/ready
 	$(RUN) -m pytest
 
-# Many of these tests only wait, so more run at once than in test-slow.
+# Many of these tests only wait, so more run at once than in test-slow. But that load starves the
+# timers of Raft, and the grader then takes several times as long for all checks of a lab.
 ## The slow tests that .ci/run runs for every commit
 test-ci: $(VENV)/ready
-	$(RUN) -m pytest -m "slow and ci" -n 5
+	$(RUN) -m pytest -m "slow and ci and not alone" -n 5
+	$(RUN) -m pytest -m "slow and ci and alone" -n 0
 
 ## Before a release: all that .ci/run leaves out
 test-release:

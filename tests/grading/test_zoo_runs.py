@@ -25,7 +25,8 @@ def check_verdict(lab, title):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.in_a_row  # A whole check uses all processors, so these take turns.
+@pytest.mark.alone
+@pytest.mark.in_a_row  # Where other tests do run beside them, these at least take turns.
 @pytest.mark.parametrize("lab", BUGS)
 def test_a_plain_solution_passes_every_check(lab):
     check_verdict(lab, "plain solution")
