@@ -55,7 +55,7 @@ def is_for_unix(path: Path) -> bool:
 
 
 def pytest_collect_directory(path, parent):
-    if MISSING & TOOLS and path.name in ("grading", "simulation", "tools", "windows"):
+    if MISSING & TOOLS and path.name in ("designs", "grading", "simulation", "tools", "windows"):
         return NeedsTools.from_parent(parent, path=path)
     return None
 
