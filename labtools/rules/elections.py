@@ -81,7 +81,7 @@ def votes_of_candidates(run: Elections) -> Violations:
     for given in granted:
         for candidacy in run.asked(given.receiver):
             is_earlier = candidacy.call.began + _SELF_CALL < given.call.delivered
-            if candidacy.term == given.term and is_earlier:
+            if candidacy.term == given.term and (is_earlier or _has_refused(run, given, candidacy)):
                 yield Violation(
                     Requirement.ONE_VOTE,
                     server=given.call.receiver,
@@ -91,6 +91,17 @@ def votes_of_candidates(run: Elections) -> Violations:
                     f" then has voted for server {given.sender}",
                     evidence=[candidacy.call, given.call],
                 )
+
+
+def _has_refused(run: Elections, given: Sent, candidacy: Sent) -> bool:
+    """Tell whether a candidate has refused this request before, so that its own vote was cast."""
+    for vote in run.votes:
+        is_same = (vote.receiver, vote.call.request) == (given.receiver, given.call.request)
+        is_refused = vote.result is False and stated_term(vote.call.reply) == given.term
+        is_between = candidacy.call.began < vote.call.delivered
+        if is_same and is_refused and is_between and vote.call.answered < given.call.delivered:
+            return True
+    return False
 
 
 def _minority_leaders(run: Elections) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:

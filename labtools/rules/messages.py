@@ -15,7 +15,6 @@ from google.protobuf.message import Message
 from labtools.records.messages import UNSIGNED, flat, unfold
 
 _WHOLE = re.compile(r"-?\d+")
-_PRE_VOTE = re.compile(r"(?i)(^|_)pre($|_|vote)")
 Slot = tuple[Message, FieldDescriptor]  # a field, and the message that holds it
 _Place = tuple[str, FieldDescriptor]  # a field, and its path from the whole message
 
@@ -153,10 +152,9 @@ def has_only_numbers(kind: Descriptor) -> bool:
     return all(isinstance(getattr(blank, field.name), int | float) for field in kind.fields)
 
 
-def is_pre_vote(request: Message) -> bool:
-    """Tell whether a RequestVote only asks if it would get the vote (Ongaro's thesis, §9.6)."""
-    flags = _flags(request)
-    return any(_PRE_VOTE.search(flag.name) and getattr(holder, flag.name) for holder, flag in flags)
+def true_flags(message: Message) -> list[str]:
+    """Return the names of the truth values that are True."""
+    return [flag.name for holder, flag in _flags(message) if getattr(holder, flag.name)]
 
 
 def value_in(reply: Message) -> str | None:

@@ -7,13 +7,15 @@ from collections.abc import Callable, Iterator
 from labtools.records.batch import CLIENT, Batch
 from labtools.records.calls import Call
 from labtools.rules import elections
-from labtools.rules.messages import is_pre_vote, numbers, stated_term
+from labtools.rules.coverage import Coverage
+from labtools.rules.messages import numbers, stated_term
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft_entries import Append
 from labtools.rules.raft_replication import Replication
 from labtools.rules.raft_terms import Terms
 from labtools.rules.requests import STRAY, Elections, Sent, number_of, read_sent, sent
 from labtools.rules.task import APPEND, VOTE, Task
-from labtools.rules.violations import Violation, Violations
+from labtools.rules.violations import Requirement, Violation, Violations
 
 _ELECTION_RULES = (  # One step may break several; a cause comes before its consequences.
     elections.stale_grants,
@@ -46,24 +48,31 @@ class Judge:
         self.floor = -1  # the last term that is no longer judged
         self.highest_term = 0
         self.is_readable = True  # It is certain which number of each request is its term.
+        self.coverage = Coverage()
         self._task = task
         self._size = size
         self._is_exact = is_exact
         self._stray = 0 if is_exact else STRAY
         self._rules = list(_ELECTION_RULES)
         self._broken: dict[object, int] = {}  # by rule: the last term that has violated it
-        self._kept: dict[int, dict[object, list[Sent]]] = {}  # by term: groups of alike calls
+        self._kept: dict[int, dict[tuple, list[Sent]]] = {}  # by term: groups of alike calls
         self._replied: dict[str, int] = defaultdict(int)  # by server: the term of its last reply
         self._last_diskless_restart = 0.0  # its time; such a server forgets its votes
         self._started: dict[str, float] = defaultdict(float)  # when each was restarted
         self._in_flight: dict[Call, Sent] = {}
-        self._terms = Terms(is_exact)
-        self._replication = Replication(task, size, self._is_current, on_claim)
+        self._last_led_term = 0
+        self._terms = Terms(is_exact, self.coverage)
+        self._replication = Replication(task, size, self._is_current, on_claim, self.coverage)
 
     @property
     def unknown_rpc(self) -> str:
         """An RPC between servers that may carry entries, so that commits cannot be judged."""
         return self._replication.unknown_rpc
+
+    @property
+    def numeric_rpc(self) -> str:
+        """An RPC between servers that has only numbers, by which they may learn of commits."""
+        return self._replication.numeric_rpc
 
     def restart(self, lane: str, when: float, last_calls: float = 0.0) -> None:
         """Note a restart. Calls of the old process may still begin for `last_calls` seconds."""
@@ -122,7 +131,7 @@ class Judge:
             name = self._task.names.get(call.method, "")
             if name not in (VOTE, APPEND) or call.sender == CLIENT or not call.request:
                 continue
-            if name == APPEND or not is_pre_vote(call.request):
+            if name == APPEND or not is_pre_vote(call):
                 yield name, sent(number_of(call.sender), number_of(call.receiver), call)
 
     def _is_current(self, lane: str, call: Call) -> bool:
@@ -175,6 +184,7 @@ class Judge:
             del self._kept[term]
         if not self.is_readable:
             return
+        self._count_elections()
         if self._is_exact:  # Then earlier terms can only explain a violation, and that is rare.
             latest = self._elections_after(lowest_new_term - 1)
             if not any(next(rule(latest), None) for rule in self._rules):
@@ -186,6 +196,15 @@ class Judge:
             if violation := next(rule(seen), None):
                 self._broken[rule] = _last_term(violation, seen.votes + seen.beats)
                 yield elections.first_broken(violation)
+
+    def _count_elections(self) -> None:
+        """Count the new terms that have a leader."""
+        for term in sorted(self._kept):
+            names = (name for name, *_ in self._kept[term])
+            if term > self._last_led_term and APPEND in names:
+                self._last_led_term = term
+                self.coverage.elections += 1
+                self.coverage.note(Requirement.MAJORITY, Requirement.ONE_LEADER)
 
     def _elections_after(self, last_term: int) -> Elections:
         requests: list[Sent] = []

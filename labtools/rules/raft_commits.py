@@ -5,11 +5,12 @@ term. A majority in a later term is not enough (Raft paper, Figure 8), unless it
 A leader may commit in one term and tell of it in another, so the replies of all terms count.
 """
 
-import sys
 from collections import defaultdict
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from labtools.records.calls import Call
+from labtools.rules.coverage import Coverage
 from labtools.rules.messages import names_an_index, stated_result
 from labtools.rules.raft_entries import Append, Entry
 from labtools.rules.violations import Requirement, Violation, Violations
@@ -24,17 +25,28 @@ class _Term:
     limit: int = 0  # the highest index that the leader may commit
 
 
+class Counted(NamedTuple):
+    """An entry that has had a majority only with its leader's own copy."""
+
+    entry: Entry
+    call: Call  # in which the leader has treated it as committed
+
+
 class Commits:
     """Knows how far the log may be committed, and how far each server may know that."""
 
-    def __init__(self, size: int) -> None:
+    def __init__(self, size: int, coverage: Coverage) -> None:
         self.is_judged = True  # False once entries may have travelled unseen
+        self.own_copies: dict[str, Counted] = {}  # by leader: the last one
         self._size = size
+        self._coverage = coverage
+        self._counted = 0  # the highest index of a commit that was judged
         self._limit = 0  # the highest of all terms
         self._terms: dict[tuple[int, str], _Term] = defaultdict(_Term)  # by term and leader
         self._told: dict[str, int] = defaultdict(int)  # by follower: the highest commit index
         self._known: dict[str, int] = defaultdict(int)  # by server; see `known_to`
         self._in_flight: dict[Call, Append] = {}
+        self._other_calls: set[Call] = set()  # in flight, of RPCs that the task lacks
         self._reported = 0  # the highest index of an entry with a violation
 
     def forget(self, lane: str) -> None:
@@ -43,14 +55,22 @@ class Commits:
             if leader == lane:
                 del self._terms[term, leader]
 
-    def exempt(self, lane: str) -> None:
-        """Note that a server may learn of commits in some other way than by AppendEntries."""
-        self._known[lane] = sys.maxsize
+    def begin_other(self, call: Call) -> None:
+        """Take a call that the task lacks. Both its ends may learn of all commits until it ends."""
+        self._other_calls.add(call)
+
+    def end_other(self, call: Call) -> None:
+        if call in self._other_calls:
+            self._count_in_flight()
+            self._other_calls.remove(call)
 
     def sent(self, append: Append) -> Violations:
         """Take a request that has begun, and judge the commit that it tells of."""
         told = min(append.commit, append.last_index)
-        if append.last and told > self._limit:
+        if append.last and told > min(self._counted, self._limit) and self.is_judged:
+            self._coverage.commits += max(told - self._counted, 0)
+            self._coverage.note(Requirement.COMMIT_BY_MAJORITY)
+            self._counted = max(self._counted, told)
             for entry in append.last.back_to(told - 1):
                 if entry.index == told:
                     yield from self.judge(entry, append.call.sender, append.call)
@@ -78,7 +98,10 @@ class Commits:
 
     def judge(self, entry: Entry, lane: str, call: Call) -> Violations:
         """Judge a call in which a server treats an entry as committed, by a request or reply."""
-        if entry.index <= self._reported or self.allows(entry):
+        if self.allows(entry):
+            self._note_own_copy(entry, lane, call)
+            return
+        if entry.index <= self._reported:
             return
         self._reported = entry.index
         term, copies = self._copies(entry, lane)
@@ -100,6 +123,13 @@ class Commits:
             seen = f"{lane} has returned True for {entry.title} with {share}, itself included"
         yield Violation(requirement, lane, call, expected, seen, [*copies, call])
 
+    def _note_own_copy(self, entry: Entry, lane: str, call: Call) -> None:
+        self._count_in_flight()
+        term, copies = self._copies(entry, lane)
+        # Of an entry of another term, this server may only have been told that it is committed.
+        if self.is_judged and term == entry.term and len(copies) == self._size // 2:
+            self.own_copies[lane] = Counted(entry, call)
+
     def has_counted_copies(self, entry: Entry, lane: str) -> bool:
         """Tell whether a leader has a majority for an entry that it may not commit yet."""
         _, copies = self._copies(entry, lane)
@@ -114,6 +144,10 @@ class Commits:
     def _count_in_flight(self) -> None:
         for append in self._in_flight.values():
             self._count(append)
+        for call in self._other_calls:
+            if call.delivered:
+                self._learn(call.sender, self._limit)
+                self._learn(call.receiver, self._limit)
 
     def _count(self, append: Append) -> None:
         call = append.call

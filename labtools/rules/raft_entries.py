@@ -101,8 +101,26 @@ class Entries:
         self.is_ambiguous = False  # Two entries have had the same index and term.
         self._empty: tuple[int, int] | None = None  # the index and the commit index of no entries
 
+    @property
+    def are_numbered(self) -> bool:
+        """Whether a request has shown how the program counts, by carrying the first entry."""
+        return self._empty is not None
+
+    def certainly_lack(self, write: Write) -> bool:
+        """Tell whether no request has carried a write, though we can read this program's entries.
+
+        An entry with several writes is not taken for any of them, so its text must be searched.
+        """
+        if self.by_write.get(write) != [] or not any(self.by_write.values()):
+            return False
+        _, value = write
+        texts = (text for known in self._by_index.values() for text in known)
+        return not any(value in _unescaped(text) for text in texts)
+
     def read(self, request: Sent, empty_log_index: int | None = None) -> Append | None:
         """Take a request that has begun. Return None if it says nothing of a log.
+
+        That includes each request until the entries `are_numbered`.
 
         Args:
             empty_log_index: the last index in the RequestVote of an empty log, if that is known.

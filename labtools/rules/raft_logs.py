@@ -7,6 +7,7 @@ entry and all before it, and only a later leader can take them away.
 from collections import defaultdict, deque
 
 from labtools.records.calls import Call
+from labtools.rules.coverage import Coverage
 from labtools.rules.messages import numbers, stated_result
 from labtools.rules.raft_entries import Append, Entry, first_arrivals
 from labtools.rules.requests import Sent
@@ -20,8 +21,9 @@ _SAVES_LOG = "a follower saves its log before it returns True, and loads it at a
 class Logs:
     """The claims of each server, and the entries that leaders have called committed."""
 
-    def __init__(self, size: int) -> None:
+    def __init__(self, size: int, coverage: Coverage) -> None:
         self.size = size
+        self._coverage = coverage
         self.committed: dict[int, Entry] = {}  # by index
         self.has_lost = False  # Committed entries may be gone, so stores may differ from now on.
         self.may_forget = False  # A server without a disk has restarted, so the task allows that.
@@ -112,6 +114,8 @@ class Logs:
         result = stated_result(call.reply)
         if not append.previous or self.has_lost:
             return
+        if lane not in self.snapshot_receivers:
+            self._coverage.note(Requirement.PREVIOUS_ENTRY)
         if result and lane not in self.holders(append.previous, call.answered):
             seen = f"{lane} has returned True, though it never got {append.previous.name}"
             yield Violation(
@@ -122,11 +126,18 @@ class Logs:
                 seen=seen,
                 evidence=[call],
             )
-        if append.is_mismatch and append.term in self._claims[lane]:
-            entry, claim = self._claims[lane][append.term]
-            is_earlier = claim.call.sender == call.sender and claim.call.answered < call.delivered
-            if is_earlier and append.previous.index <= entry.index:
+        if append.term not in self._claims[lane]:
+            return
+        entry, claim = self._claims[lane][append.term]
+        is_earlier = claim.call.sender == call.sender and claim.call.answered < call.delivered
+        if is_earlier and append.previous.index <= entry.index:
+            self._note_use_of(claim, Requirement.KEEP_CONFIRMED)
+            if append.is_mismatch:
                 yield self._refusal_of_confirmed(append, append.previous, entry, claim)
+
+    def _note_use_of(self, claim: Append, requirement: Requirement) -> None:
+        """Note that a server is held to a claim, perhaps to one from before its restart."""
+        self._coverage.note(Requirement.SAVED_LOG if claim.call in self._saved else requirement)
 
     def _refusal_of_confirmed(
         self, refused: Append, previous: Entry, confirmed: Entry, claim: Append
@@ -183,7 +194,7 @@ class Logs:
     def asked(self, vote: Sent) -> Violations:
         """Take a request that has begun: it tells where the candidate's log ends."""
         call = vote.call
-        end = self._end_in(vote)
+        end = self.end_in(vote)
         if not end:
             return
         claimed = self._claimed(call.sender, vote.term, call.began)
@@ -191,6 +202,7 @@ class Logs:
             return
         last_index, last_term = end
         entry, claim = claimed
+        self._note_use_of(claim, Requirement.KEEP_COMMITTED)
         if last_index < entry.index or last_term < entry.term:
             seen = f"{call.sender} has had {entry.name}, but asks for votes with a log that"
             seen += f" ends at index {last_index}, term {last_term}"
@@ -205,7 +217,7 @@ class Logs:
         """Take a request that has got True."""
         call = vote.call
         self._votes[call.sender].append(vote)
-        end = self._end_in(vote)
+        end = self.end_in(vote)
         if not end:
             return
         last_index, last_term = end
@@ -232,7 +244,7 @@ class Logs:
         allowed = voter.request_vote(request)
         return any(result for _, result, _ in allowed)
 
-    def _end_in(self, vote: Sent) -> tuple[int, int] | None:
+    def end_in(self, vote: Sent) -> tuple[int, int] | None:
         """Return the index and the term of a candidate's last entry. The first one has none."""
         values = numbers(vote.call.requests[0])
         if len(values) < 4:

@@ -9,6 +9,7 @@ from labtools.records.calls import Call
 from labtools.records.linearizability import conflicting
 from labtools.records.messages import show
 from labtools.records.operations import Operation
+from labtools.rules.coverage import Coverage
 from labtools.rules.raft_sessions import Sessions, lacks_sequence
 from labtools.rules.specs import lab6c as spec
 from labtools.rules.task import WRITES
@@ -24,7 +25,8 @@ _MAX_PENDING = 4  # of those, that have no result
 class Order:
     """The operations on each key. All tries of a write are one operation."""
 
-    def __init__(self, sessions: Sessions) -> None:
+    def __init__(self, sessions: Sessions, coverage: Coverage) -> None:
+        self._coverage = coverage
         self._sessions = sessions
         self._operations: dict[str, list[Operation]] = defaultdict(list)
         self._in_flight: dict[Call, Operation] = {}
@@ -96,7 +98,12 @@ class Order:
             self._drop(key, f"there are more than {_MAX_OPERATIONS}")
         elif sum(operation.reply is None for operation in operations) > _MAX_PENDING:
             self._drop(key, "too many have no result")
-        elif conflict := conflicting(operations, spec.apply):
+        else:
+            yield from self._judge_order(key, operations)
+
+    def _judge_order(self, key: str, operations: list[Operation]) -> Violations:
+        self._coverage.note(Requirement.LINEARIZABLE)
+        if conflict := conflicting(operations, spec.apply):
             self._drop(key, "it is broken")
             wrong, right = spec.first_wrong(operations) or (conflict[-1], "another")
             yield Violation(

@@ -6,6 +6,7 @@ This needs no stale value: a read that is confirmed too soon is wrong also if it
 from collections import defaultdict
 
 from labtools.records.calls import Call
+from labtools.rules.coverage import Coverage
 from labtools.rules.messages import stated_term
 from labtools.rules.raft_commits import Commits
 from labtools.rules.raft_entries import Append, Entry
@@ -24,8 +25,9 @@ class _Read:
 
 
 class Reads:
-    def __init__(self, size: int, commits: Commits) -> None:
+    def __init__(self, size: int, commits: Commits, coverage: Coverage) -> None:
         self._size = size
+        self._coverage = coverage
         self._commits = commits
         self._in_flight: dict[Call, _Read] = {}
 
@@ -54,9 +56,13 @@ class Reads:
         read = self._in_flight.pop(call, None)
         if not read or read.is_passed_on or not is_confirmed:
             return
+        if self._size == 1 or not self._commits.is_judged:
+            return
+        self._coverage.reads += 1
+        self._coverage.note(Requirement.CONFIRM_BY_MAJORITY, Requirement.CONFIRM_AFTER_COMMIT)
         # A read may go through the log, and any later entry proves as much as its own.
         later = (entry for entry in read.new_entries if entry.first.began >= call.delivered)
-        if self._size == 1 or not self._commits.is_judged or any(map(self._commits.allows, later)):
+        if any(map(self._commits.allows, later)):
             return
         lane = call.receiver
         answers = _answers(read)

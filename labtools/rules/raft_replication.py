@@ -4,11 +4,14 @@ from collections.abc import Callable, Iterator
 
 from labtools.records.batch import CLIENT, Batch
 from labtools.records.calls import Call
+from labtools.rules.coverage import Coverage
 from labtools.rules.messages import has_only_numbers
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft_commits import Commits
 from labtools.rules.raft_entries import Append, Entries
 from labtools.rules.raft_logs import Logs
 from labtools.rules.raft_order import Order
+from labtools.rules.raft_own_copies import OwnCopies
 from labtools.rules.raft_reads import Reads
 from labtools.rules.raft_sessions import Sessions
 from labtools.rules.raft_store import Store
@@ -31,22 +34,28 @@ class Replication:
         size: int,
         is_current: Callable[[str, Call], bool],
         on_claim: Callable[[str, Append], None] | None,
+        coverage: Coverage,
     ) -> None:
         self.unknown_rpc = ""
+        self.numeric_rpc = ""
         self._task = task
         self._is_current = is_current
         self._on_claim = on_claim
         self._appends: dict[Call, Append] = {}  # in flight
+        self._early: dict[Call, Sent] = {}  # AppendEntries in flight that cannot be read yet
         self._entries = Entries()
-        self._logs = Logs(size)
+        self._logs = Logs(size, coverage)
         self._sessions = Sessions()
-        self._commits = Commits(size)
-        self._reads = Reads(size, self._commits)
-        self._store = Store(self._entries, self._logs, self._commits, self._sessions)
-        self._order = Order(self._sessions)
+        self._commits = Commits(size, coverage)
+        self._own_copies = OwnCopies(self._commits, coverage)
+        self._reads = Reads(size, self._commits, coverage)
+        self._store = Store(self._entries, self._logs, self._commits, self._sessions, coverage)
+        self._order = Order(self._sessions, coverage)
 
     def restart(self, lane: str, has_disk: bool) -> None:
-        if not has_disk:
+        if has_disk:
+            self._own_copies.restart(lane)
+        else:
             self._commits.forget(lane)
         self._logs.restart(lane, has_disk)
         self._store.restart(lane)
@@ -69,6 +78,7 @@ class Replication:
         for name, request in ended:
             yield from self._read_reply(name, request)
         for call in batch.ended:
+            self._commits.end_other(call)
             yield from self._read_answer(call)
         yield from self._store.judge_writes()
         if self._task.lab == "6c":
@@ -84,19 +94,20 @@ class Replication:
                 self._store.asked(name, call)
         elif name == "GetVal":
             self._reads.asked_a_peer(call.sender)
-        elif not name and call.method.name not in WRITES:
+        elif not name and call.method.name not in WRITES and not is_pre_vote(call):
             self._note_unknown_rpc(call)
 
     def _note_unknown_rpc(self, call: Call) -> None:
         """Allow for all that a call between servers may do if the task lacks it."""
-        self._logs.snapshot_receivers.add(call.receiver)
         self._reads.asked_a_peer(call.sender)
-        self._commits.exempt(call.sender)
-        self._commits.exempt(call.receiver)
         method = call.method
         is_unary = not method.client_streaming and not method.server_streaming
-        if not (is_unary and all(map(has_only_numbers, (method.input_type, method.output_type)))):
+        if is_unary and all(map(has_only_numbers, (method.input_type, method.output_type))):
+            self.numeric_rpc = method.name
+            self._commits.begin_other(call)
+        else:
             self.unknown_rpc = method.name
+            self._logs.snapshot_receivers.add(call.receiver)
             self._commits.is_judged = False
 
     def _read_request(self, name: str, request: Sent) -> Violations:
@@ -105,8 +116,25 @@ class Replication:
         self._reads.sent(request)
         if name == VOTE:
             if not call.is_copy:
-                yield from self._logs.asked(request)
+                yield from self._read_candidacy(request)
             return
+        yield from self._read_append(request)
+        if not self._entries.are_numbered:
+            self._early[call] = request
+            return
+        # These may yet arrive after the first entry, and be accepted.
+        for early_call in list(self._early):
+            yield from self._read_append(self._early.pop(early_call))
+
+    def _read_candidacy(self, vote: Sent) -> Violations:
+        yield from self._logs.asked(vote)
+        end = self._logs.end_in(vote)
+        if end and self._is_current(vote.call.sender, vote.call):
+            last_index, _ = end
+            yield from self._own_copies.asked(vote.call, last_index)
+
+    def _read_append(self, request: Sent) -> Violations:
+        call = request.call
         append = self._entries.read(request, self._logs.empty_log_index)
         if not append:
             return
@@ -122,12 +150,14 @@ class Replication:
             self._claim(call.sender, append)
 
     def _read_reply(self, name: str, request: Sent) -> Violations:
+        self._early.pop(request.call, None)
         if name == VOTE and request.result:
             yield from self._logs.granted(request)
         elif append := self._appends.pop(request.call, None):
             self._commits.ended(append)
             if request.call.answered:
                 yield from self._logs.answered(append)
+                yield from self._own_copies.answered(append)
             if request.result:
                 self._claim(request.call.receiver, append)
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from labtools.records.batch import CLIENT
 from labtools.records.calls import Call
 from labtools.records.messages import flat, unfold
+from labtools.rules.coverage import Coverage
 from labtools.rules.messages import stated_result
 from labtools.rules.raft_commits import Commits
 from labtools.rules.raft_entries import Append, Entries, Entry, Write
@@ -25,12 +26,17 @@ _STEP = 0.25  # s between two requests that count
 _STEPS = 13  # such requests make 3 s
 _PENDING = 100  # the latest writes that have returned True, and whose commit is not seen yet
 _SENDING_TIME = 2.0  # s after a True, by which its entry should have been seen
+_ONLY_WHEN_COMMITTED = "SetVal returns True only when its entry is committed"
 
 
 class Store:
     """The writes and reads of all clients."""
 
-    def __init__(self, entries: Entries, logs: Logs, commits: Commits, sessions: Sessions) -> None:
+    def __init__(
+        self, entries: Entries, logs: Logs, commits: Commits, sessions: Sessions, coverage: Coverage
+    ) -> None:
+        self._entries = entries
+        self._coverage = coverage
         self._writes = entries.by_write
         self._logs = logs
         self._commits = commits
@@ -123,8 +129,24 @@ class Store:
             if violation := next(self._commits.judge(first, call.receiver, call), None):
                 yield violation
                 return
-        if is_covered and call.sender == CLIENT:
+        if is_covered and self._was_never_sent(_write_of(call)):
+            write = "=".join(_write_of(call))[:40]
+            yield Violation(
+                Requirement.COMMIT_BEFORE_TRUE,
+                server=call.receiver,
+                call=call,
+                expected=_ONLY_WHEN_COMMITTED,
+                seen=f"{call.receiver} has returned True for {write}, though no AppendEntries has"
+                " carried such an entry",
+                evidence=[call],
+            )
+        elif is_covered and call.sender == CLIENT:
             self._pending.append(call)
+
+    def _was_never_sent(self, write: Write) -> bool:
+        """Tell whether it is certain that no follower has got a write, which then needs one."""
+        is_needed = self._logs.size > 1 and not self._has_sessions and not self._logs.has_lost
+        return is_needed and self._commits.is_judged and self._entries.certainly_lack(write)
 
     def _entries_of(self, write: Call) -> list[Entry]:
         return self._writes.get(_write_of(write), [])
@@ -139,6 +161,7 @@ class Store:
                 entries = later or entries
             if not entries or logs.has_lost:
                 continue
+            self._coverage.note(Requirement.COMMIT_BEFORE_TRUE)
             copies = max(len(logs.holders(entry, call.answered)) for entry in entries)
             kept = [entry for entry in entries if logs.committed.get(entry.index, entry) is entry]
             if kept and copies > logs.size // 2:
@@ -157,7 +180,7 @@ class Store:
                 Requirement.COMMIT_BEFORE_TRUE,
                 server=call.receiver,
                 call=call,
-                expected="SetVal returns True only when its entry is committed",
+                expected=_ONLY_WHEN_COMMITTED,
                 seen=seen,
                 evidence=[call, entries[-1].first],
             )
@@ -183,6 +206,8 @@ class Store:
         self._skipped = key if cannot_judge else ""
         if self._skipped or key in self._uncovered_keys or self._logs.has_lost:
             return
+        self._coverage.reads += 1
+        self._coverage.note(Requirement.APPLY_COMMITTED, Requirement.READ_WRITTEN)
         log = self._log_of(key, call.answered)
         applied = self._applied(log, call)
         if counts := _counts(log, applied, key, value):

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.records.calls import Call
+from labtools.rules.coverage import Coverage
 from labtools.rules.elections import stale_grant
 from labtools.rules.messages import stated_term
 from labtools.rules.requests import STRAY, Sent
@@ -43,6 +44,7 @@ class _Server:
     vote: _Vote | None = None  # its latest
     saved_term: _Fact | None = None  # `stated` of the process before it
     saved_vote: _Vote | None = None
+    is_just_back: bool = False  # It has a saved term, and has not shown its term since the restart.
     led_term: int = 0  # of its last heartbeat
     asked_term: int = 0  # the highest in which it has asked for votes
     refusal: Call | None = None  # the first reply to a heartbeat of its last term with a higher one
@@ -58,9 +60,10 @@ class Terms:
         is_exact: the times of calls are exact, and each pause of a server is told.
     """
 
-    def __init__(self, is_exact: bool) -> None:
+    def __init__(self, is_exact: bool, coverage: Coverage) -> None:
         self.asks_itself = False  # A candidate gets its own vote by a call.
         self._is_exact = is_exact
+        self._coverage = coverage
         self._servers: dict[str, _Server] = defaultdict(_Server)
 
     def restart(self, lane: str, has_disk: bool) -> None:
@@ -72,6 +75,7 @@ class Terms:
                 vote=old.vote,
                 saved_term=old.stated,
                 saved_vote=old.vote,
+                is_just_back=old.stated is not None,
             )
 
     def pause(self, lane: str, until: float) -> None:
@@ -91,6 +95,7 @@ class Terms:
         """Take a request that has begun."""
         call = request.call
         server = self._servers[call.sender]
+        self._count_restart(server)
         if server.saved_term and request.term <= server.saved_term.term:
             yield _forgotten_term(call.sender, server.saved_term, call, "sends", request.term)
             server.saved_term = None
@@ -109,6 +114,8 @@ class Terms:
         """Take a request that has got its reply."""
         call = request.call
         server = self._servers[call.receiver]
+        if name == VOTE and _has_voted_otherwise(server, request):
+            self._coverage.note(Requirement.ONE_VOTE)
         if name == VOTE and request.result:
             yield from _judge_vote(server, request)
         term = stated_term(call.reply)
@@ -119,6 +126,9 @@ class Terms:
         # Some servers give an empty or a stale reply while they start, or are suspended.
         if not term or call.delivered <= server.sleeps_until:
             return
+        self._count_restart(server)
+        if server.seen and server.seen.term != request.term:
+            self._coverage.note(Requirement.STALE_TERM, Requirement.HIGHER_TERM)
         if request.result and self._is_exact and not self.asks_itself:
             yield from _judge_grant(server, name, request)
         if server.seen and term < server.seen.term and server.seen.since < call.delivered:
@@ -126,6 +136,17 @@ class Terms:
         _note_stated(server, _Fact(term, call, call.answered))
         if not server.seen or request.term > server.seen.term:
             server.seen = _Fact(request.term, call, call.answered)
+
+    def _count_restart(self, server: _Server) -> None:
+        if server.is_just_back:
+            server.is_just_back = False
+            self._coverage.restarts += 1
+            self._coverage.note(Requirement.SAVED_TERM)
+
+
+def _has_voted_otherwise(server: _Server, request: Sent) -> bool:
+    vote = server.vote
+    return vote is not None and vote.term == request.term and vote.candidate != request.call.sender
 
 
 def _note_stated(server: _Server, fact: _Fact) -> None:

@@ -6,13 +6,13 @@ from typing import NamedTuple
 
 from google.protobuf.descriptor import Descriptor, MethodDescriptor
 
-from labtools.records.methods import find_method
+from labtools.records.methods import find_method, plain_name
 
 VOTE = "RequestVote"
 APPEND = "AppendEntries"
 WRITES = "SetVal", "CompareAndSet"
 RPCS = {  # by the task's name: what a submission's name for it contains
-    "RequestVote": "(?<!pre)vote",
+    "RequestVote": "^(?!.*pre.*vote).*vote",
     "AppendEntries": "append|heartbeat",
     "GetLeader": "leader",
     "Suspend": "suspend|sleep",
@@ -44,12 +44,22 @@ def task_of(methods: list[MethodDescriptor], sources: Iterable[Path]) -> Task:
     """Tell the lab from the RPCs of a program's .proto, and from its code."""
     names = {}
     for name, pattern in RPCS.items():
-        if method := find_method(methods, pattern, name):
+        method = find_method(methods, pattern, name)
+        if method and (name != "SetVal" or _may_write(method)):
             names[method] = name
     takes_a_folder = any(b"--data-dir" in path.read_bytes() for path in sources)
     if takes_a_folder and not lack_of_6c(methods):
         return Task("6c", names)
     return Task("6b" if "SetVal" in names.values() else "6", names)
+
+
+def _may_write(method: MethodDescriptor) -> bool:
+    """Tell SetVal under another name from an added RPC of lab 6, such as SetTimeout."""
+    if "setval" in plain_name(method.name):
+        return True
+    fields = method.input_type.fields
+    texts = [field for field in fields if field.type in (field.TYPE_STRING, field.TYPE_BYTES)]
+    return len(texts) > 1 or any("key" in name.lower() for name in fields_of(method.input_type))
 
 
 def lack_of_6c(methods: list[MethodDescriptor], complaint: str = "") -> str:

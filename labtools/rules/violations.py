@@ -28,6 +28,7 @@ class Requirement(Enum):
     SAVED_TERM = "6c", "R2", "A server keeps its term across a restart"
     SAVED_VOTE = "6c", "R2", "A server keeps its vote across a restart"
     SAVED_LOG = "6c", "R3", "A follower keeps its log across a restart"
+    SAVED_OWN_COPY = "6c", "R4", "A leader saves an entry before it counts it"
     CONFIRM_BY_MAJORITY = "6c", "R11", "A confirmed read needs a majority"
     CONFIRM_AFTER_COMMIT = "6c", "R12", "A new leader commits before it confirms a read"
     LINEARIZABLE = "6c", "R6 to R12", "The store is linearizable"

@@ -13,6 +13,7 @@ from labtools.grading.harness.protos import Services
 from labtools.launcher.live.ballots import Ballots
 from labtools.launcher.live.chord_keys import Keys
 from labtools.records.batch import Batch
+from labtools.rules.coverage import Coverage
 from labtools.rules.raft_commits import Commits
 from labtools.rules.raft_entries import Entries, _term_in
 from labtools.rules.raft_logs import Logs
@@ -59,9 +60,9 @@ class Cluster:
     def __init__(self, call):
         self.call = call
         self.entries = Entries()
-        self.logs = Logs(3)
-        self.commits = Commits(3)
-        self.store = Store(self.entries, self.logs, self.commits, Sessions())
+        self.logs = Logs(3, Coverage())
+        self.commits = Commits(3, Coverage())
+        self.store = Store(self.entries, self.logs, self.commits, Sessions(), Coverage())
 
     def _sent(self, name, sender, receiver, request, **reply):
         lanes = f"server {sender}", f"server {receiver}"
@@ -228,7 +229,7 @@ def allowed(call, *writes):
         calls = [*writes, read]
         for client_call in calls:
             sessions.add(client_call)
-        return not told(Order(sessions).read(Batch([], calls, calls)))
+        return not told(Order(sessions, Coverage()).read(Batch([], calls, calls)))
 
     return set(filter(fits, [None, "x", "y"]))
 

@@ -44,6 +44,7 @@ _TOPICS = {
     Requirement.SAVED_TERM: OWN_TERM,
     Requirement.SAVED_VOTE: "voted",
     Requirement.SAVED_LOG: _LOG,
+    Requirement.SAVED_OWN_COPY: _LOG,
     Requirement.CONFIRM_BY_MAJORITY: "confirm|majority|quorum",
     Requirement.CONFIRM_AFTER_COMMIT: "confirm|commit",
     Requirement.LINEARIZABLE: "values|store|session|result|sequence",
