@@ -2,7 +2,7 @@
 
 Each folder here is one design, and its name ends with its lab. It has
 
-    program/      the server; it gets the task's raft.proto, config.conf and client.py if it has none
+    program/      the server, without those of raft.proto and client.py that are the task's
     bugs.json     edits that can do harm, most with the report of such a bug in a real library
     rights.json   edits that leave it right, if there are any
     test_harm.py  shows the harm of each bug, without the grader and the simulation

@@ -79,7 +79,8 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
 
 def choose(args: argparse.Namespace) -> list[Specimen]:
     labs = args.labs or [*REQUIRED, *OPTIONAL]
-    found = specimens.edited(labs) + specimens.solutions(labs) * (0 if args.bugs else args.repeat)
+    solutions = specimens.solutions(labs) + specimens.other_designs(labs)
+    found = specimens.edited(labs) + solutions * (0 if args.bugs else args.repeat)
     found = [each for each in found if any(words in each.title for words in args.k or [""])]
     if args.unsafe:
         found = [specimen for specimen in found if specimen.row.get("capped")]

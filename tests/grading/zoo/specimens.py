@@ -31,6 +31,7 @@ from labtools.catalog import DURABILITY, full_folder, label, plain_folder
 from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED, LabResult
 from labtools.grading.reports.words import by_urgency
+from tests.designs.catalog import right_programs
 from tests.support.edits import copy_to_edit
 from tests.support.releases import plain_of, unpacked
 
@@ -52,6 +53,8 @@ def read(kind: str, labs: Iterable[int]) -> list[dict]:
 
 def plant(row: dict, folder: Path) -> Path:
     """Return a copy of the plain lab with a row's edits; raise ValueError if one does not apply."""
+    if "design" in row:
+        return row["design"].plant(folder)
     target = folder / f"lab{label(row['lab'])}"
     base = row.get("base", BASE)
     plain = plain_folder(row["lab"]) if base == "today" else plain_of(base, label(row["lab"]))
@@ -168,6 +171,16 @@ def edited(labs: list[int]) -> list[Specimen]:
         Specimen(f"{kind[:-1]}: {row[key]}", row)
         for kind, key in TITLES.items()
         for row in read(kind, labs)
+    ]
+
+
+def other_designs(labs: list[int]) -> list[Specimen]:
+    """Return the right servers of tests/designs that are of these labs."""
+    return [
+        Specimen(f"design: {program}", {"lab": lab, "design": program, "expect": "all points"})
+        for lab in labs
+        for program in right_programs()
+        if program.lab == label(lab)
     ]
 
 

@@ -4,11 +4,12 @@ from collections.abc import Callable
 from functools import partial
 
 from labtools.author import Call, Scene, check, pass_time, require, show
+from labtools.grading.checks.lab06.programs.added_rpcs import awaiting_an_election
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
 from labtools.grading.checks.lab06.programs.settings import Times
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06c.driver.lone import LoneServer, Place
-from labtools.grading.checks.lab06c.driver.store import Store, new_key
+from labtools.grading.checks.lab06c.driver.store import Store, is_vote, new_key
 from labtools.rules.task import APPEND, VOTE
 
 
@@ -73,10 +74,11 @@ def _is_killed_as_it_asks(server: LoneServer, role: str) -> None:
     server.become(role)
 
     def has_new_term(call: Call) -> bool:
-        return getattr(call.request, "term", 0) > server.term
+        return is_vote(call) and getattr(call.request, "term", 0) > server.term
 
     kill = server.cluster.kill_at(has_new_term, VOTE)
-    caught = server.until(lambda: kill.caught, "it stands for election")
+    with awaiting_an_election(server.scene):
+        caught = server.until(lambda: kill.caught, "it stands for election")
     server.term = caught[0].request.term
     _keeps_its_vote(server, chosen=1)
 

@@ -129,7 +129,7 @@ def _depose(store: Store, arrival: str) -> bool:
     for read in store.cluster.operations:
         if read.name != "GetVal" or not read.reply:
             continue
-        is_backed = any(read.called < call.began < call.returned < read.returned for call in calls)
+        is_backed = any(_backs(call, read) for call in calls)
         expected = "a leader confirms once a peer has answered a request sent after the read came"
         if not is_backed and read.called >= began:
             calls_of_the_read = [read.last_try] if read.last_try else []
@@ -137,6 +137,20 @@ def _depose(store: Store, arrival: str) -> bool:
             seen = f"no peer had: {read}"
             raise Failed(expected, seen, certain=True, evidence=calls_of_the_read, steps=steps)
     return not is_late
+
+
+def _backs(call: Any, read: Any) -> bool:
+    """Tell whether a call of a leader can be its reason to confirm a read.
+
+    A read that goes through the log needs no reply: once a peer has its entry, the next leader may
+    commit that entry, and tell of it.
+    """
+    if call.began <= read.called:
+        return False
+    if 0 < call.returned < read.returned:
+        return True
+    entries = call.request.entries if is_append(call) else ()
+    return bool(entries) and 0 < call.delivered < read.returned
 
 
 def _leads_two_of_five(scene: Scene) -> None:

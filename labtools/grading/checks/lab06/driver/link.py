@@ -22,9 +22,11 @@ from labtools.common.processor_waits import ProcessorWait
 from labtools.grading.checks.lab06.driver.delays import Delay
 from labtools.grading.checks.lab06.driver.extras import Sample
 from labtools.grading.checks.lab06.driver.wire import Dialect, Step, rpc_of, sign
+from labtools.grading.checks.lab06.programs.added_rpcs import grant
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.server import Server, choose_ports, described, offered
 from labtools.rules.messages import agrees, build, numbers, value_in
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.specs.lab6 import ME, AppendEntries, Request
 from labtools.rules.task import APPEND, VOTE
 
@@ -171,6 +173,11 @@ class Link:
         kind = call.method.output_type
         wire = self._dialect.wire
         name = self._names.get(call.method)
+        if is_pre_vote(call):
+            self.passed_on.append((peer, call.requests[0].SerializeToString()))
+            granted = grant(call)
+            sign(granted, peer)
+            return granted
         if name not in (VOTE, APPEND):
             # A forwarded write gets False, and an RPC of the student's own an empty reply.
             self.passed_on.append((peer, call.requests[0].SerializeToString()))

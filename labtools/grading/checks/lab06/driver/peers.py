@@ -117,7 +117,7 @@ class Peers:
         if call.peer in self.silent:
             return False
         log = self.logs.get(call.peer)
-        fits = log is None or request.previous <= len(log)
+        fits = log is None or 0 <= request.previous <= len(log)
         # A stale call fails, since its reply would tell the server a term that no step has sent.
         if call.peer in self.down or request.term < self.term or (fits and self.loses(request)):
             self._end(call, None)

@@ -6,6 +6,7 @@ whether their state was reached. A server that never stands or leads has earned 
 rules of these roles, so `stand` and `lead` have only the `excuses` that a scenario gives them.
 """
 
+import contextlib
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
@@ -16,6 +17,7 @@ from labtools.grading.checks.lab06.driver.delays import LONG, NOTABLE, Delay, wa
 from labtools.grading.checks.lab06.driver.link import Answer, Link, PeerCall, Reply
 from labtools.grading.checks.lab06.driver.peers import Peers
 from labtools.grading.checks.lab06.driver.wire import Command, Step, rpc_of
+from labtools.grading.checks.lab06.programs.added_rpcs import awaiting_an_election
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
 from labtools.grading.checks.lab06.programs.server import CALL_TIME, times_of
@@ -363,10 +365,13 @@ class Subject:
 
     def judge_election(self, when: str = "when its timer runs out") -> PeerCall:
         """Judge that the server begins an election; return the first call of that."""
-        if call := self.next_election(self.scene.allow(self.habits.patience)):
-            return call
-        expected = f"it sends RequestVote for a new term {when}"
-        raise self.missed(expected, f"none in {self.habits.patience:.1f} s")
+        # A server that has stood in the gate needs no reply that the peers cannot give.
+        has_stood = self.habits.asks_for_votes
+        with contextlib.nullcontext() if has_stood else awaiting_an_election(self.scene):
+            if call := self.next_election(self.scene.allow(self.habits.patience)):
+                return call
+            expected = f"it sends RequestVote for a new term {when}"
+            raise self.missed(expected, f"none in {self.habits.patience:.1f} s")
 
     def stand(self, *excuses: str) -> int:
         """Wait until it is a candidate whose election has just begun; return the term."""

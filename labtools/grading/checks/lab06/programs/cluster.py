@@ -23,6 +23,7 @@ from labtools.author import (
     failure,
     wait,
 )
+from labtools.grading.checks.lab06.programs.added_rpcs import awaiting_an_election
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import one_leader
 from labtools.grading.checks.lab06.programs.runs import Announced, Formed, Killed, Restarted
@@ -36,11 +37,13 @@ from labtools.grading.checks.lab06.programs.server import (
 )
 from labtools.grading.checks.lab06.programs.settings import Settings
 from labtools.rules.messages import agrees
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.requests import Sent, number_of, sent
 from labtools.rules.task import APPEND, VOTE
 
 _T = TypeVar("_T")
 _ELECTIONS = 5  # for a favoured candidate, whose votes a busy machine can make late
+_PRE_VOTES = 3  # that a voter must refuse; at first it may still believe in the last leader
 
 
 def _refusers(asked: list[Sent]) -> set[int]:
@@ -132,19 +135,26 @@ class Cluster:
     def contest(self, leader: int, term: int) -> None:
         """Make both followers ask their leader for its vote in the same term."""
         what = f"only the calls to server {leader} arrive"
-        self.allow(lambda request: request.receiver == leader, what)
-        self._await_candidates(self.others(leader), term)
+        self.allow(lambda request: request.receiver == leader or is_pre_vote(request.call), what)
+        self._await_candidates(leader, term)
 
     def split(self, leader: int, term: int) -> None:
         """Make both followers stand in the same term, each on its own side of a partition."""
-        self.allow(lambda request: False, "no call arrives")
-        self._await_candidates(self.others(leader), term)
+        self.allow(lambda request: is_pre_vote(request.call), "no call arrives")
+        self._await_candidates(leader, term)
 
-    def _await_candidates(self, ids: list[int], above: int) -> None:
+    def _await_candidates(self, leader: int, above: int) -> None:
+        """Wait until the followers have stood, or until their pre-votes have kept them from it."""
+        ids = self.others(leader)
+
         def all_stand() -> bool:
-            return {i for term, i in self.elections() if term > above} >= set(ids)
+            candidates = {i for term, i in self.elections() if term > above}
+            others = [i for i in ids if i not in candidates]
+            are_held_back = all(self._refused_pre_votes(i, [leader], above) for i in others)
+            return bool(candidates.intersection(ids)) and are_held_back
 
-        self.until(all_stand, f"the servers {ids} hear no leader, and start an election")
+        with awaiting_an_election(self.scene):
+            self.until(all_stand, f"the servers {ids} hear no leader, and start an election")
 
     def favour(self, candidate: int, voters: list[int]) -> int | None:
         """Let only this server be elected, by these; return its term, or None if they refuse.
@@ -155,7 +165,7 @@ class Cluster:
 
         def asks_a_voter(request: Sent) -> bool:
             is_to_a_voter = request.sender == candidate and request.receiver in voters
-            return is_to_a_voter and request.call.method is vote
+            return is_to_a_voter and (request.call.method is vote or is_pre_vote(request.call))
 
         self.allow(
             asks_a_voter,
@@ -180,7 +190,10 @@ class Cluster:
         ]
 
     def _stand_ahead(self, candidate: int, voters: list[int]) -> list[Sent]:
-        """Put a server's term far ahead of the others; return the requests of its next election."""
+        """Put a server's term far ahead of the others; return the requests of its next election.
+
+        If the voters keep refusing its pre-vote, that election never comes: return those requests.
+        """
         ahead = max(request.term for request in self.sent(VOTE)) + 20
         server = self.servers[candidate]
         self.until(
@@ -191,16 +204,31 @@ class Cluster:
 
         def ended() -> list[Sent]:
             asked = self._own(VOTE, candidate, ahead)
+            if not asked:
+                return self._refused_pre_votes(candidate, voters, ahead)
             first = [request for request in asked if request.term == asked[0].term]
             is_over = len(first) < len(asked) or _refusers(first) >= set(voters)
             return first if is_over or self._own(APPEND, candidate, ahead) else []
 
-        return self.until(ended, f"{server.lane} stands for election")
+        with awaiting_an_election(self.scene):
+            return self.until(ended, f"{server.lane} stands for election")
+
+    def _refused_pre_votes(self, candidate: int, voters: list[int], above: int) -> list[Sent]:
+        """Return a server's pre-votes for later terms, once each voter has refused several."""
+        refused = []
+        for voter in voters:
+            calls = filter(is_pre_vote, self.link(candidate, voter).calls)
+            later = [sent(candidate, voter, call) for call in calls if call.returned]
+            refusals = [asked for asked in later if asked.term > above and asked.result is False]
+            if len(refusals) < _PRE_VOTES:
+                return []
+            refused += refusals
+        return refused
 
     # What has happened
 
     def sent(self, name: str, since: float = 0.0) -> list[Sent]:
-        """Return the requests of one kind so far, also the lost ones."""
+        """Return the requests of one kind so far, also the lost ones, but no pre-vote."""
         for (i, j), link in self.links.items():
             read = self._read.setdefault((i, j), [])
             read += [sent(i, j, call) for call in link.calls[len(read) :]]
@@ -209,7 +237,9 @@ class Cluster:
         return [
             request
             for request in requests
-            if request.call.method is method and request.call.began >= since
+            if request.call.method is method
+            and request.call.began >= since
+            and not is_pre_vote(request.call)
         ]
 
     def printed(self, state: str) -> set[tuple[int, int]]:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from google.protobuf.descriptor import MethodDescriptor
 
 from labtools.author import Call, History, Record
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.requests import Elections, is_student, read_sent
 from labtools.rules.task import APPEND, VOTE
 
@@ -67,7 +68,8 @@ class Run(Elections):
         calls = (call for call in history.of(Call) if formed.time <= call.began < end)
         self.calls = [_as_of(call, end, deaths) for call in calls]
         self.end = end
-        between = [call for call in self.calls if formed.names.get(call.method) in (VOTE, APPEND)]
+        binding = (call for call in self.calls if not is_pre_vote(call))
+        between = [call for call in binding if formed.names.get(call.method) in (VOTE, APPEND)]
         self.is_readable = all(_read(call) for call in between if is_student(call.sender))
         requests = [request for request in map(_read, between) if request]
         super().__init__(formed.size, formed.names, requests)

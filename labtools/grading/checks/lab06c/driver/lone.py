@@ -17,7 +17,9 @@ from labtools.author import (
     show,
 )
 from labtools.grading.checks.lab06.driver.delays import NOTABLE
+from labtools.grading.checks.lab06.programs.added_rpcs import awaiting_an_election, grant
 from labtools.grading.checks.lab06c.driver.store import Servers
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.task import APPEND, VOTE
 
 _LEAP = 1000  # terms; the server's own elections do not get so far
@@ -87,12 +89,15 @@ class LoneServer(Servers):
                 self.scene.note_step(f"let it become a {role}")
                 self._is_electing = role == "leader"
                 sent = self.watch(1, APPEND if self._is_electing else VOTE)
-                requests = self.until(sent, f"it becomes a {role}")
+                with awaiting_an_election(self.scene):
+                    requests = self.until(sent, f"it becomes a {role}")
                 self.term = requests[-1].term
                 self._is_electing = False
 
     def _answer(self, call: Any) -> Any:
         """Answer as server 0: give a vote during `become`, and refuse a leader of an old term."""
+        if is_pre_vote(call):
+            return grant(call)
         reply = type(fill(call.method.output_type, []))
         name = call.method.name
         if name == VOTE and self._is_electing:

@@ -28,6 +28,7 @@ from labtools.grading.checks.habits import unless_failed_before
 from labtools.grading.checks.lab06.driver.delays import Delay, wait_with_extensions
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.driver.store import pair
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.specs import lab6c as spec
 from labtools.rules.task import APPEND, VOTE
 
@@ -43,6 +44,10 @@ def new_key(scene: Scene) -> str:
 
 def is_append(call: Call) -> bool:
     return bool(call.method.name == APPEND)
+
+
+def is_vote(call: Call) -> bool:
+    return call.method.name == VOTE and not is_pre_vote(call)
 
 
 class Servers:
@@ -75,7 +80,7 @@ class Servers:
         calls = self.scene.history.of(Call)[self._earlier :][-of_last:]
         lanes = self.cluster.lanes
         own = (call for call in calls if call.method.name in names and call.sender in lanes)
-        return [(lanes.index(call.sender), call.request) for call in own]
+        return [(lanes.index(call.sender), call.request) for call in own if not is_pre_vote(call)]
 
     def watch(self, number: int, *names: str) -> Callable[[], list[Any]]:
         """Return a function that lists such requests of a server from now on."""
@@ -365,7 +370,7 @@ class Client:
 def _has_stable_leader(calls: list[Any], term: int) -> bool:
     """Tell whether one leader was followed all the time, so that load explains no failure."""
     beats = [call for call in calls if is_append(call) and call.returned and call.reply.success]
-    has_election = any(call.method.name == VOTE and call.request.term > term for call in calls)
+    has_election = any(is_vote(call) and call.request.term > term for call in calls)
     return len(beats) > TIMEOUT / HEARTBEAT / 2 and not has_election
 
 
