@@ -97,6 +97,7 @@ class Faults:
         self.happened: list[Fault] = []
         self.mask = 0  # a bit for each drawn fault, in their order: whether it has happened
         self.are_over = False
+        self.are_suspended = False  # None happens for now.
         self._scheduler = scheduler
         self._allowed = frozenset(allowed) if isinstance(allowed, Collection) else allowed
         self._drawn = 0
@@ -127,7 +128,9 @@ class Faults:
 
     def draw(self, probability: float, kind: str, *key: object, place: str) -> Fault | None:
         """Return a fault if it is to happen now."""
-        if self.are_over or not probability or self.chance.number(kind, *key) >= probability:
+        if self.are_over or self.are_suspended or not probability:
+            return None
+        if self.chance.number(kind, *key) >= probability:
             return None
         bit = 1 << self._drawn
         self._drawn += 1

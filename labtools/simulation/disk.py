@@ -3,7 +3,8 @@
 The files are real, so every way to write them works. A kill leaves them as they are, without what
 was still in the program's buffers. A power cut also takes away what was not synced:
 
-- A file has the content of its last `fsync`.
+- A file has the content of its last `fsync`. If it has only grown since, the first part of what
+  was appended may stay too (a torn write).
 - Files have the names that they had at the last `fsync` of anything. POSIX promises less, but file
   systems with a journal do this.
 
@@ -16,6 +17,7 @@ import os
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 _SYNCS_EACH_WRITE = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
 
@@ -23,6 +25,14 @@ _SYNCS_EACH_WRITE = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
 @dataclass(eq=False)
 class _File:
     synced: bytes
+
+
+class Loss(NamedTuple):
+    """What a power cut has done to a file."""
+
+    file: str
+    kept: int = 0  # bytes that a torn write has left
+    appended: int = 0  # of so many
 
 
 class Disk:
@@ -98,10 +108,13 @@ class Disk:
         self._names.clear()
         self._synced_names.clear()
 
-    def after_crash(self, copy: Path, loses_power: bool) -> list[str]:
+    def after_crash(self, copy: Path, loses_power: bool, kept_share: float = 0.0) -> list[Loss]:
         """Write what a crash leaves into a new folder; return the files that lose something.
 
         The old folder still gets what the killed program's file objects flush as they are freed.
+
+        Args:
+            kept_share: of each unsynced append, the part that outlasts a power cut; less than 1.
         """
         if not self.folder.is_dir():
             return []
@@ -110,12 +123,18 @@ class Disk:
             return []
         # Windows cannot sync a folder, so there a program can do no more for a name than give it.
         lasting = self._synced_names if os.name == "posix" else self._names
-        damaged = []
+        losses = []
         for path in sorted({*self._names, *lasting}):
             name = path.removeprefix(self._prefix)
-            if name != path and _put_back(copy / name, lasting.get(path)):
-                damaged.append(name)
-        return damaged
+            if name == path:
+                continue
+            file = lasting.get(path)
+            is_in_place = file is not None and file is self._names.get(path)
+            appended = _appended(copy / name, file) if file and is_in_place else b""
+            kept = appended[: int(len(appended) * kept_share)]
+            if _put_back(copy / name, file.synced + kept if file else None):
+                losses.append(Loss(name, len(kept), len(appended)))
+        return losses
 
     def _follow(self, path: str) -> None:
         """Begin to follow a file that is there. What it has so far counts as synced."""
@@ -131,16 +150,21 @@ def _copy_with_times(source: str, target: str) -> None:
     shutil.copystat(source, target)
 
 
-def _put_back(path: Path, file: _File | None) -> bool:
-    """Give a path this file, or none; return whether that is a change."""
+def _appended(path: Path, file: _File) -> bytes:
+    """Return what a file has got since its last sync, if it has changed in no other way."""
+    content = path.read_bytes() if path.is_file() else b""
+    return content[len(file.synced) :] if content.startswith(file.synced) else b""
+
+
+def _put_back(path: Path, content: bytes | None) -> bool:
+    """Give a path this content, or no file; return whether that is a change."""
     before = path.read_bytes() if path.is_file() else None
-    if file is None:
+    if content is None:
         path.unlink(missing_ok=True)
-        return before is not None
-    if before != file.synced:
+    elif before != content:
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(file.synced)
-    return before != file.synced
+        path.write_bytes(content)
+    return before != content
 
 
 class Descriptors:

@@ -5,6 +5,7 @@ are paused often, and all others cost nothing.
 """
 
 from collections import defaultdict
+from functools import partial
 from typing import NamedTuple
 
 from labtools.simulation.chance import Faults
@@ -15,7 +16,8 @@ from labtools.simulation.statements import Statement
 
 PAUSE = "pause"
 _UNDER_A_LOCK = 0.1  # A pause with a lock held mostly stops the whole server, and shows nothing.
-_POLLING = 10  # visits in a tenth of a second, after which a statement is not worth pausing at
+_POLLING = 10  # visits in a tenth of a second, after which a statement is left alone for a while
+_REST = 0.4  # s; without it, a thread that polls would be paused all the time
 
 
 class Pausing(NamedTuple):
@@ -25,6 +27,7 @@ class Pausing(NamedTuple):
     probability: float  # of a pause there
     longest: float  # s
     is_aimed: bool = False  # Only a thread that is exposed to a race is paused.
+    needs_a_cut: bool = False  # Only a process that is cut off from the others is paused.
 
 
 class Pauses:
@@ -39,6 +42,7 @@ class Pauses:
         for statement in program.statements:
             if not statement.function.endswith("__init__"):
                 self._changing |= statement.direct_writes
+        self._statements = program.statements
         self._ends: dict[str, dict[str, float]] = defaultdict(dict)  # by process and site
         self._faults = faults
         self._pausing = pausing
@@ -48,8 +52,13 @@ class Pauses:
         """Pause the threads of this process from now on."""
         if process in self._slow_in:
             return
-        self._slow_in[process] = set(self._slow)
+        self._slow_in[process] = set()
         for statement in self._slow:
+            self._slow_down(process, statement)
+
+    def _slow_down(self, process: Process, statement: Statement) -> None:
+        if not self._faults.are_over:
+            self._slow_in[process].add(statement)
             process.watch(statement)
 
     def draw(self, task: Task, statement: Statement) -> float | None:
@@ -63,6 +72,7 @@ class Pauses:
         if count == _POLLING or self._faults.are_over:
             slow.remove(statement)
             task.process.unwatch(statement)
+            task.scheduler.after(_REST, partial(self._slow_down, task.process, statement))
         probability = self._pausing.probability / count**2
         if task.locks:
             probability *= _UNDER_A_LOCK
@@ -83,7 +93,13 @@ class Pauses:
         return sorted(ends, key=ends.__getitem__, reverse=True)
 
     def _is_exposed(self, task: Task, statement: Statement) -> bool:
-        """Tell whether a thread uses changing variables without a lock, or is between two locks."""
+        """Tell whether a thread is between two locks, or uses changing variables without one.
+
+        What the statement before has read may also be out of date after the pause.
+        """
         if task.locks:
             return False
-        return task.has_locked or not self._changing.isdisjoint(statement.source.names)
+        names = statement.source.names
+        if not statement.is_first:
+            names = names | self._statements[statement.number - 1].source.names
+        return task.has_locked or not self._changing.isdisjoint(names)

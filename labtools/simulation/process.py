@@ -40,6 +40,9 @@ class Observer:
     def statement(self, task: Task, statement: Statement) -> None:
         """A thread is about to run a statement that its process watches."""
 
+    def saves(self, task: Task) -> None:
+        """A thread is about to sync a file, or to begin a write to a database."""
+
     def started(self, activity: Activity) -> None:
         """A thread, or a task of asyncio, has been created."""
 
@@ -72,6 +75,7 @@ class Surroundings:
     is_guarded: bool = True
     directory: str = ""  # the current one of the real process
     descriptors: Descriptors = field(default_factory=Descriptors)
+    lockers: dict[int, "Process"] = field(default_factory=dict)  # by descriptor: who last locked it
 
     def unguarded(self) -> AbstractContextManager[None]:
         """A context in which a simulated thread may do real things, and prints for real."""
@@ -90,7 +94,8 @@ class Process:
         self.disk = disk
         self.argv = [Path(self.program.script).name, *arguments]
         self.is_dead = False
-        self.syncs = 0  # calls of fsync that have not returned
+        self.syncs = 0  # threads that wait for the disk
+        self.on_death: dict[object, Callable[[], None]] = {}
         self.order = Random(f"{seed} order")
         self.entropy = Random(f"{seed} entropy")  # in place of the operating system's
         self.tasks: dict[Task, None] = {}  # a set that keeps its order
@@ -173,6 +178,17 @@ class Process:
             self.directory = os.path.abspath(os.fsdecode(path))
             self.around.directory = self.directory
 
+    def begin_save(self, task: Task, seconds: float = 0.0) -> None:
+        """Let the running thread wait for the disk. A fault may make that longer, or end it all."""
+        self.syncs += 1
+        if not self.is_dead and not task.printing:
+            self.around.observer.saves(task)
+        if self.is_dead:
+            raise Killed
+        if seconds:
+            task.hold(seconds)
+        self.syncs -= 1
+
     def ended(self, task: Task, error: BaseException | None) -> None:
         del self.tasks[task]
         if self.is_dead:
@@ -195,6 +211,8 @@ class Process:
         self.is_dead = True
         self.watch_all()
         self.around.network.disconnect(self)
+        for action in self.on_death.values():
+            action()
         for task in self.tasks:
             task.wake()
 

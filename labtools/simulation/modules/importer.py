@@ -16,6 +16,8 @@ import grpc
 
 from labtools.simulation.modules import (
     clocks,
+    databases,
+    file_locks,
     grpc_client,
     libraries,
     randomness,
@@ -34,7 +36,7 @@ from labtools.simulation.scheduler import Task, Waiters, running
 _RUN_AGAIN = {"logging", "logging.config", "logging.handlers", "secrets", "tempfile", "timeit"}
 # Whatever else a program calls in these would wait in real time, or reach outside.
 _REFUSED = {
-    *("asyncio", "concurrent", "ctypes", "fcntl", "mmap", "msvcrt"),
+    *("asyncio", "concurrent", "ctypes", "mmap", "msvcrt"),
     *("multiprocessing", "nt", "posix", "runpy", "select", "selectors", "subprocess"),
 }
 _HARMLESS_PACKAGES = {"colorama", "google", "termcolor", "typing_extensions", "yaml"}
@@ -108,6 +110,7 @@ class Importer:
             "concurrent.futures.thread": self._futures,
             "datetime": clocks.datetime_module,
             "faulthandler": system.faulthandler_module,
+            "fcntl": lambda: file_locks.fcntl_module(self._real("fcntl")),
             "grpc": _grpc_module,
             "grpc.aio": aio.grpc_module,
             "grpc.experimental.aio": aio.grpc_module,
@@ -123,6 +126,7 @@ class Importer:
             "sched": lambda: self._shared("sched"),
             "signal": system.signal_module,
             "socket": sockets.socket_module,
+            "sqlite3": lambda: databases.sqlite_module(self._real("sqlite3")),
             "threading": threads.threading_module,
             "time": clocks.time_module,
             "uuid": randomness.uuid_module,

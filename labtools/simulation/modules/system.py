@@ -81,8 +81,8 @@ def os_module(process: Process) -> ModuleType:
         "read": _read,
         "write": _write,
         "dup2": refused("os.dup2"),
-        "fsync": _fsync,
-        "fdatasync": _fsync,
+        "fsync": fsync,
+        "fdatasync": fsync,
         "sync": _sync_all,
         "pipe": refused("os.pipe"),
     }
@@ -111,12 +111,10 @@ def _write(descriptor: int, data: bytes) -> int:
     return terminal.write(data) if terminal else os.write(descriptor, data)
 
 
-def _fsync(file: Any) -> None:
+def fsync(file: Any) -> None:
     descriptor = file if isinstance(file, int) else file.fileno()
     task = running()
-    task.process.syncs += 1
-    task.hold(_SYNC_TIME)
-    task.process.syncs -= 1
+    task.process.begin_save(task, _SYNC_TIME)
     if task.process.disk:
         task.process.disk.sync(descriptor)
 

@@ -145,6 +145,18 @@ class Attacks:
         self._scheduler.after(timeout, partial(self._attack, self._leadership, ANY_TIME))
         self._reach(leader, ELECTED)
 
+    def see_candidate(self, lane: str, term: int) -> None:
+        """Take a RequestVote that is about to set out. The leader may get its followers back."""
+        if not self._until_next_leader or term <= self._leadership.term:
+            return
+        if lane == self._leadership.leader:
+            return
+        if fault := self._faults.draw(self._mix.lone_candidate, NETWORK, term, place="candidate"):
+            for cut in self._until_next_leader:
+                self._links.heal(cut)
+            self._until_next_leader.clear()
+            self._links.cut(fault, [lane], "as it asks for votes")
+
     def see_append(self, lane: str, append: Append) -> None:
         """Take an AppendEntries that this server is about to send, or has accepted."""
         if lane != append.call.sender:

@@ -18,8 +18,9 @@ from tqdm import tqdm
 from labtools.catalog import plain_folder
 from labtools.common import system, temporary
 from labtools.common.processors import cores
-from labtools.common.words import counted, plain, typed
+from labtools.common.words import counted, listed, plain, typed
 from labtools.launcher.lab_folder import NotRunnable
+from labtools.rules.coverage import Coverage
 from labtools.simulation.debugger import QUIT
 from labtools.simulation.raft import fixed_search
 from labtools.simulation.raft import trial as real_servers
@@ -121,6 +122,7 @@ def _print_no_finding(search: Search, args: argparse.Namespace, on_real_servers:
     if args.folder:
         subject = f"{_path_of_script(lab, args.folder)} (lab {name})"
     print(plain(f"Nothing found in {subject}: {_tried(search.tally)}."))
+    _print_coverage(search.tally.coverage, name)
     option = "--runs" if args.runs else "--seconds"
     print(f"That proves nothing: a rarer bug needs more runs. {option} makes the search longer.")
     for remark in filter(
@@ -130,6 +132,19 @@ def _print_no_finding(search: Search, args: argparse.Namespace, on_real_servers:
     if not args.folder:
         print(f"To search your own lab, name its folder: {typed(['simulate', 'lab6'])}")
     print(f"To go on with new seeds: {command_to_go_on(search.tally.next_seed, args)}")
+
+
+def _print_coverage(coverage: Coverage, lab: str) -> None:
+    counts = [
+        counted(coverage.elections, "election"),
+        counted(coverage.commits, "commit"),
+        counted(coverage.reads, "read"),
+        counted(coverage.restarts, "restart"),
+    ]
+    print(f"Judged: {listed(counts)}.")
+    never = coverage.never_judged(lab)
+    rules = [f"{', '.join(numbers)} of lab {name}" for name, numbers in never.items()]
+    print(textwrap.fill(f"Rules that were never judged: {'; '.join(rules) or 'none'}.", WIDTH))
 
 
 def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Simplified:

@@ -7,7 +7,8 @@ once whether it has kept its term and its vote.
 from collections import defaultdict
 from functools import partial
 
-from labtools.rules.task import VOTE
+from labtools.rules.messages import agrees
+from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.chance import Fault, Faults
 from labtools.simulation.network import Packet
 from labtools.simulation.raft.calls import Call
@@ -30,6 +31,7 @@ class LateCopies:
         self._lanes = lanes
         # By receiver and content, so that equal heartbeats count as one.
         self._requests: dict[str, dict[tuple[str, bytes], _Request]] = defaultdict(dict)
+        self._answers: set[tuple[str, int, bool]] = set()  # to AppendEntries: server, term, result
 
     def begin(self) -> None:
         """Scatter copies over the time of faults."""
@@ -39,6 +41,17 @@ class LateCopies:
         """Take a RequestVote or an AppendEntries that is setting out."""
         if call.sender != call.receiver:
             self._requests[call.receiver].setdefault((call.name, packet.rpc.data), (packet, call))
+
+    def see_reply(self, call: Call) -> None:
+        """Take a reply that has set out. A server that follows a leader must not forget its vote.
+
+        That shows only until it has an entry of the term, since it then refuses for its log anyway.
+        """
+        answer = call.receiver, call.term, agrees(call.reply)
+        if call.name != APPEND or answer in self._answers or not self._mix.split_vote:
+            return
+        self._answers.add(answer)
+        self._copy_in_turn(self._refused_votes(call.receiver, call.term), 0.8, answer)
 
     def see_restart(self, lane: str) -> None:
         """Take a server that listens again."""
@@ -50,7 +63,18 @@ class LateCopies:
             (packet, call) for packet, call in requests if call.name == VOTE or call.term < term
         ]
         recent = sorted(telling[-_AFTER_RESTART:], key=lambda request: request[1].term)
-        self._copy_in_turn(recent, 0.6, occasion)
+        # These come first, since a copy of a later term would hide a vote that it has lost.
+        rivals = self._refused_votes(lane, term - 1)
+        self._copy_in_turn(rivals, 0.9, f"{occasion} rivals")
+        self._copy_in_turn(recent, 0.6, occasion, delay=len(rivals) * _GAP)
+
+    def _refused_votes(self, lane: str, term: int) -> list[_Request]:
+        """Return the requests of one term for which a server has not given its vote."""
+        return [
+            (packet, call)
+            for packet, call in self._requests[lane].values()
+            if call.name == VOTE and call.term == term and not agrees(call.reply)
+        ]
 
     def _copy_any(self, number: int) -> None:
         """Repeat a few requests in a row. One may set a server back, and the next show that."""
@@ -61,12 +85,16 @@ class LateCopies:
             first = chance.pick(range(len(recent)), "first copy", number)
             self._copy_in_turn(recent[first : first + _IN_A_ROW], 0.8, number)
 
-    def _copy_in_turn(self, requests: list[_Request], probability: float, key: object) -> None:
+    def _copy_in_turn(
+        self, requests: list[_Request], probability: float, key: object, delay: float = 0
+    ) -> None:
         for place, request in enumerate(requests):
             if fault := self._faults.draw(
                 probability, NETWORK, "late copy", key, place, place="late copy"
             ):
-                self._world.scheduler.after(place * _GAP, partial(self._copy, fault, *request))
+                self._world.scheduler.after(
+                    delay + place * _GAP, partial(self._copy, fault, *request)
+                )
 
     def _copy(self, fault: Fault, packet: Packet, call: Call) -> None:
         fault.text = (

@@ -87,6 +87,9 @@ class Links:
         fault.text = f"{lane} falls silent: calls to it get neither a reply nor an error"
         self.silent = lane
 
+    def isolates(self, lane: str) -> bool:
+        return any(lane in cut.lanes for cut in self.cuts)
+
     def heal(self, cut: Cut) -> None:
         if cut in self.cuts:
             self.cuts.remove(cut)

@@ -44,6 +44,7 @@ class Mix:
     moments: tuple[str, ...] = (ANY_TIME,)  # at one of which a leader is attacked
     healing: tuple[float, ...] = (0.0,)  # s for which it stays cut off after the next has come
     comeback: float = 0.0  # The leader before this one is made to stand again.
+    lone_candidate: float = 0.0  # A leader is let back, and the candidate for its place is cut off.
     outages: float = 0.0  # in a second, of any server
     requests: float = 0.0  # in a second, of clients
     burst: int = 1  # writes that come at once, at most
@@ -53,13 +54,16 @@ class Mix:
     probe: float = 0.0  # Clients read at a server whose log or commit index has just changed.
     crash: float = 0.0  # of a server that has just promised something
     broken_save: float = 0.0  # A server crashes when it has just used its disk.
+    torn_save: float = 0.0  # It loses its power at the first save of a step; see saves.py.
+    half_save: float = 0.0  # It does so at a later one.
+    slow_save: float = 0.0  # A thread waits long for the disk, while the others go on.
     deadly: float = 0.0  # the share of all statements at which a server may crash
     silence: float = 0.0  # One server answers no peer after the other faults have ended.
     steady: float = 0.0  # s for which a leader must then keep its majority
 
 
 _OF_A_LOG = "stale_reply", "comeback", "burst", "large_value", "lost_answer", "probe"
-_OF_A_DISK = "resend", "crash", "broken_save", "deadly"
+_OF_A_DISK = "resend", "crash", "broken_save", "torn_save", "half_save", "slow_save", "deadly"
 _LACKS = {"6": (*_OF_A_LOG, *_OF_A_DISK), "6b": _OF_A_DISK, "6c": ()}
 
 _LOGS_DIFFER = ELECTED, APPENDED, COMMITTED
@@ -102,6 +106,14 @@ _ELECTIONS: _Profile = {
     "moments": ((ELECTED, ANY_TIME),),
     "outages": (0, 0, 1.5),
     "crash": (0.3, 0.6),
+}
+_RIVALS: _Profile = {  # Two candidates of one term have different logs.
+    "size": (3, 3, 3, 5),
+    "seconds": (2,),
+    "split_vote": (0.9,),
+    "outages": (3,),
+    "loss": (0, 0.1),
+    "requests": (15,),
 }
 _LEADERS: _Profile = {
     "size": (3, 3, 3, 4, 5),
@@ -150,6 +162,15 @@ _THREADS: _Profile = {
     "burst": (1, 3),
     "probe": (0, 0.5),
 }
+_LATE_THREADS: _Profile = {  # A thread of the leader goes on when another server leads.
+    "size": (3,),
+    "pausing": (Pausing(0.7, 0.5, 0.8, is_aimed=True, needs_a_cut=True),),
+    "attack": (1,),
+    "moments": ((ANY_TIME,),),
+    "healing": ((0,),),
+    "requests": (15,),
+    "probe": (0, 0.5),
+}
 _CLIENTS: _Profile = {
     "size": (2, 3, 3, 3),
     "seconds": (1, 1.5, 2.5),
@@ -182,6 +203,32 @@ _SAVES: _Profile = {
     "requests": (5, 15),
     "broken_save": (0.03, 0.1),
 }
+_HALF_SAVED_VOTES: _Profile = {
+    "size": (3,),
+    "seconds": (2,),
+    "split_vote": (0.7,),
+    "attack": (1,),
+    "moments": ((ELECTED,),),
+    "half_save": (1,),
+}
+_HALF_SAVED_LOGS: _Profile = {
+    "size": (2, 3, 3),
+    "slow_follower": (0, 0, 0.5),
+    "attack": (0, 0, 1),
+    "moments": ((APPENDED,),),
+    "requests": (15,),
+    "burst": (3,),
+    "torn_save": (0, 0.15, 0.15),
+    "half_save": (1,),
+}
+_SAVED_REPAIRS: _Profile = _COMEBACK | {"size": (3,), "stale_reply": (0,), "crash": (0.02,)}
+_SLOW_SAVES: _Profile = {
+    "size": (2, 3, 3),
+    "split_vote": (0, 0.6),
+    "attack": (0, 1),
+    "requests": (5, 15),
+    "slow_save": (0.2, 0.5),
+}
 _SILENCE: _Profile = {
     "size": (3, 3, 3, 4, 5),
     "seconds": (0.2, 0.7, 0.7, 1.5),
@@ -192,6 +239,15 @@ _SILENCE: _Profile = {
     "requests": (0, 0, 3),
     "silence": (1,),
     "steady": (1, 1, _LONG),
+}
+_LONE_CANDIDATE: _Profile = {  # The server with the highest term lacks entries, and is needed.
+    "size": (3,),
+    "seconds": (1, 1.5),
+    "attack": (1,),
+    "moments": ((ANY_TIME,),),
+    "lone_candidate": (1,),
+    "requests": (10,),
+    "silence": (1,),
 }
 _ANYTHING: _Profile = {
     "seconds": (2, 3, 5),
@@ -219,10 +275,20 @@ _ANYTHING: _Profile = {
     "silence": (0, 0, 0, 1),
 }
 _PROFILES_OF_6B = _LEADERS, _NETWORK, _THREADS, _COMEBACK, _CLIENTS, _SILENCE, _ELECTIONS, _ANYTHING
+_SCENARIOS = _RIVALS, _LONE_CANDIDATE, _LATE_THREADS
 _PROFILES = {
     "6": (_ELECTIONS, _THREADS, _SILENCE, _ELECTIONS, _THREADS, _ANYTHING),
-    "6b": (*_PROFILES_OF_6B, _LEADERS, _NETWORK, _THREADS, _COMEBACK),
-    "6c": (*_PROFILES_OF_6B, _CRASHES, _CLIENTS, _SAVES, _LEADERS),
+    "6b": (
+        *_PROFILES_OF_6B,
+        *(_LEADERS, _NETWORK, _THREADS, _COMEBACK),
+        *_SCENARIOS,
+    ),
+    "6c": (
+        *_PROFILES_OF_6B,
+        *(_CRASHES, _CLIENTS, _SAVES, _SAVED_REPAIRS),
+        *(_HALF_SAVED_LOGS, _HALF_SAVED_VOTES, _SLOW_SAVES),
+        *_SCENARIOS,
+    ),
 }
 
 

@@ -40,7 +40,7 @@ class Recovery:
         is_hasty: bool,
     ) -> None:
         self.is_over = False
-        self.faults_end = 0.0  # It stays 0 in a run that has had no election.
+        self.faults_end = 0.0  # It stays 0 in a run that has had neither an election nor a fault.
         self.endings: list[hangs.Ending] = []
         self._world = world
         self._cluster = cluster

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from labtools.rules import task as lab_task
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft import Judge
 from labtools.rules.raft_entries import Append
 from labtools.rules.task import APPEND, VOTE
@@ -28,6 +29,7 @@ from labtools.simulation.raft.late_copies import LateCopies
 from labtools.simulation.raft.links import Links
 from labtools.simulation.raft.mix import Mix
 from labtools.simulation.raft.recovery import HANG, Recovery
+from labtools.simulation.raft.saves import Saves
 from labtools.simulation.raft.workload import Workload
 from labtools.simulation.scheduler import Activity, Task
 from labtools.simulation.statements import Statement
@@ -36,6 +38,7 @@ from labtools.simulation.world import World
 # What a handler raises if it comes before the variables that it needs.
 _NOT_READY = AttributeError, KeyError, NameError, TypeError
 SLICE = 0.1  # s between two looks at the whole cluster
+_EARLY_FAULTS = 2.0  # s after the first fault; then no more come until the first election
 _MOST_STEPS = 2_000_000  # of the scheduler; a usual run takes a few thousand
 
 
@@ -87,6 +90,7 @@ class Run(Observer, Router):
             self.scheduler, self.faults, plan.mix, task.lab, lanes, self._clients
         )
         self._crashes = Crashes(self.scheduler, program, self.faults, plan.mix, self.cluster)
+        self._saves = Saves(self.faults, plan.mix, self._crashes)
         self._attacks = Attacks(
             self.scheduler,
             self.faults,
@@ -141,6 +145,11 @@ class Run(Observer, Router):
                 f"The servers call {self.judge.unknown_rpc}, which the task lacks. It may carry"
                 " entries, so a wrong commit or read is found only when it has done harm."
             )
+        if self.judge.numeric_rpc:
+            remarks.append(
+                f"The servers call {self.judge.numeric_rpc}, which the task lacks. Both ends of"
+                " such a call may apply all that is committed by then."
+            )
         return remarks
 
     # The phases
@@ -148,6 +157,7 @@ class Run(Observer, Router):
     def _begin_faults(self) -> None:
         """Count from the first election, since some programs wait for seconds before it."""
         self._has_begun = True
+        self.faults.are_suspended = False
         self._recovery.faults_end = self.scheduler.now + self.plan.mix.seconds
         self._attacks.begin()
         self._crashes.begin()
@@ -161,6 +171,7 @@ class Run(Observer, Router):
 
     def _look(self) -> None:
         self._look_at_starts()
+        self._look_at_early_faults()
         if finding := self._recovery.look():
             self._find(finding)
         elif self._recovery.is_over or len(self.faults.happened) > self.plan.most_faults:
@@ -174,6 +185,15 @@ class Run(Observer, Router):
             is_alive = not process.is_dead
             if is_alive and process not in self._ready and self.scheduler.now > early.time + HANG:
                 self._find(early)
+
+    def _look_at_early_faults(self) -> None:
+        """Faults can keep the first election from beginning, as when they hit each pre-vote."""
+        faults = self.faults
+        if self._has_begun or faults.are_suspended or not faults.happened:
+            return
+        if self.scheduler.now > faults.happened[0].time + _EARLY_FAULTS:
+            faults.are_suspended = True
+            self._recovery.faults_end = self.scheduler.now
 
     def _give_up(self) -> None:
         tasks = [task for server in self.cluster.servers.values() for task in server.tasks]
@@ -259,9 +279,15 @@ class Run(Observer, Router):
             self.scheduler.after(0, partial(self._crashes.see_restart, process.name))
 
     def statement(self, task: Task, statement: Statement) -> None:
-        if seconds := self.pauses.draw(task, statement):
+        is_spared = self.plan.mix.pausing.needs_a_cut and not self.links.isolates(task.process.name)
+        if not is_spared and (seconds := self.pauses.draw(task, statement)):
             self._pause(task, seconds)
         self._crashes.see_statement(task, statement)
+
+    def saves(self, task: Task) -> None:
+        self._saves.crash_perhaps(task)
+        if not task.process.is_dead and (seconds := self._saves.draw_delay(task)):
+            self._hold(task, seconds)
 
     def _pause(self, task: Task, seconds: float) -> None:
         self._hold(task, seconds)
@@ -312,11 +338,14 @@ class Run(Observer, Router):
             self._attacks.see_heartbeat(call.sender, term)
             if not self.leaders or term > self.leaders[-1][2]:
                 self.leaders.append((call.began, call.sender, term))
+        elif not is_pre_vote(call):
+            self._attacks.see_candidate(call.sender, call.term)
 
     def _see_reply(self, call: Call) -> None:
         if call.name in (VOTE, APPEND):
             self._ready.add(self.cluster.servers[call.receiver])
         self._recovery.see_reply(call)
+        self._late_copies.see_reply(call)
         self._attacks.see_reply(call)
         self._crashes.see_reply(call)
 

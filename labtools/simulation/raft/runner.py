@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from labtools.rules.coverage import Coverage
 from labtools.simulation import debugger
 from labtools.simulation.chance import Seed
 from labtools.simulation.disk import Descriptors
@@ -44,6 +45,7 @@ class Result:
     is_hang: bool = False
     is_standstill: bool = False
     remarks: list[str] = field(default_factory=list)  # on what the run could not judge
+    coverage: Coverage = field(default_factory=Coverage)
     rows: list[str] = field(default_factory=list)  # that explain a finding
 
     def is_like(self, other: "Result") -> bool:
@@ -159,6 +161,7 @@ def _result_of(run: Run, plan: Plan) -> Result:
     result.faults = {fault.name: fault.site for fault in run.faults.happened}
     result.mask = run.faults.mask
     result.remarks = run.remarks()
+    result.coverage = run.judge.coverage
     if run.finding:
         result.rule = run.finding.rule
         result.lane = run.finding.lane

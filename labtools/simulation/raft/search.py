@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from operator import methodcaller
 
+from labtools.rules.coverage import Coverage
 from labtools.simulation.chance import Seed
 from labtools.simulation.raft.lab import Habits, Lab
 from labtools.simulation.raft.mix import Mix, mix_of
@@ -31,6 +32,7 @@ class Tally:
     runs: int = 0
     seconds: float = 0.0  # virtual ones
     remarks: set[str] = field(default_factory=set)
+    coverage: Coverage = field(default_factory=Coverage)
     next_seed: int = 1  # the lowest that it has not played to the end
 
 
@@ -81,6 +83,7 @@ class Search:
             self.tally.runs += 1
             self.tally.seconds += result.seconds
             self.tally.remarks.update(result.remarks)
+            self.tally.coverage.add(result.coverage)
             if result.rule:
                 return result
             played.add(result.plan.seed.number)

@@ -33,6 +33,7 @@ class Workload:
         self._deposed = ""  # the leader before this one
         self._latest_writes: deque[Write] = deque(maxlen=3)
         self._states: dict[str, tuple[int, int, int]] = {}  # what each server has last been told
+        self._write_indexes: set[int] = set()  # at which any leader has sent a client's write
 
     def begin(self) -> None:
         """Scatter requests over the time of faults."""
@@ -57,12 +58,23 @@ class Workload:
             self._clients.read(fault, leader)
 
     def see_claim(self, lane: str, append: Append) -> None:
-        """Take a server that has sent or accepted a request, and read there if that has news."""
-        state = append.term, append.last_index, append.commit
+        """Take a server that has sent or accepted a request, and read there if that has news.
+
+        Only writes are news. A server may put each read into its log, and would get ever more.
+        """
+        self._write_indexes.update(entry.index for entry in append.entries if entry.write)
+        state = (
+            append.term,
+            self._writes_up_to(append.last_index),
+            self._writes_up_to(append.commit),
+        )
         if lane == append.call.sender or self._states.get(lane) == state:
             return
         self._states[lane] = state
         self._probe(lane)
+
+    def _writes_up_to(self, last_index: int) -> int:
+        return sum(index <= last_index for index in self._write_indexes)
 
     def see_write(self, key: str, lane: str) -> None:
         """Take a write whose client has learned of its success from this server."""

@@ -233,6 +233,7 @@ class SteppedRun(Run):
         if self.is_touched or self.verdicts.by_rule or self._recovery.is_over:
             return
         self._look_at_starts()
+        self._look_at_early_faults()
         if finding := self._recovery.look():
             self._find(finding)
         self.scheduler.after(SLICE, self._look)
