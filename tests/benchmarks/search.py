@@ -1,7 +1,7 @@
-"""The runs that `labs simulate` needs for each bug of a table: python -m tests.benchmarks.search
+"""The runs that `labs simulate` needs for each known bug: python -m tests.benchmarks.search
 
-Each bug is searched from five first seeds, on two cores, for the default time at most. The table
-has the medians. An argument chooses the bugs with that text in their row. All take 20 minutes.
+Each bug is searched from five first seeds, on two cores, for the default time at most. The tables
+have the medians. An argument chooses the tables or the bugs with that text, such as "held out".
 """
 
 import functools
@@ -15,12 +15,18 @@ from labtools.simulation.raft.options import SECONDS
 from labtools.simulation.raft.search import CannotSimulate, Search
 from labtools.simulation.stopwatch import Stopwatch
 from tests.benchmarks.processes import folder
-from tests.simulation.bugs import Bug, all_bugs
+from tests.simulation.bugs import Bug, all_bugs, design_bugs
 from tests.simulation.planted import searching
 
 STARTS = 1, 10_001, 20_001, 30_001, 40_001
 CORES = 2
-GOALS = {SECONDS: 90, 2: 50}  # by seconds: the share of the bugs that are found by then, in %
+GOALS = {SECONDS: 90, 2: 50}  # by seconds: the share of OUR_TABLE that is found by then, in %
+OUR_TABLE = "edits of our solutions"
+TABLES = {
+    OUR_TABLE: all_bugs,
+    "other designs, tuned on": functools.partial(design_bugs, are_held_out=False),
+    "other designs, held out": functools.partial(design_bugs, are_held_out=True),
+}
 COLUMNS = "{:>6} {:>8}  {}"
 
 
@@ -66,8 +72,8 @@ def print_table(bugs: Iterable[Bug]) -> list[Effort]:
 
 
 @functools.cache
-def whole_table() -> list[Effort]:
-    return print_table(all_bugs())
+def whole_table(title: str) -> list[Effort]:
+    return print_table(TABLES[title]())
 
 
 def share_within(seconds: float, efforts: list[Effort]) -> float:
@@ -76,13 +82,19 @@ def share_within(seconds: float, efforts: list[Effort]) -> float:
 
 
 def main(text: str = "") -> None:
-    bugs = [bug for bug in all_bugs() if text in str(bug)]
-    if not bugs:
-        sys.exit(f"No bug has {text!r} in its row.")
-    efforts = print_table(bugs)
-    for seconds, goal in GOALS.items():
-        share = share_within(seconds, efforts)
-        print(f"{share:.0f} % of {len(bugs)} bugs are found within {seconds} s (goal: {goal} %)")
+    chosen = {
+        title: [bug for bug in read_bugs() if text in title or text in str(bug)]
+        for title, read_bugs in TABLES.items()
+    }
+    if not any(chosen.values()):
+        sys.exit(f"No table and no bug has {text!r} in its title.")
+    for title, bugs in chosen.items():
+        if not bugs:
+            continue
+        efforts = print_table(bugs)
+        for seconds in GOALS:
+            share = share_within(seconds, efforts)
+            print(f"{title}: {share:.0f} % of {len(bugs)} bugs are found within {seconds} s")
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 
 One worker runs the first seeds of a search, with all their faults and with the judges. The real
 servers have no fault, no client and no judge. The steps of `--watch` are timed as the page makes
-them: a request that moves, and one for the new view. The last rows print the table of search.py.
+them: a request that moves, and one for the new view. The last rows print the tables of search.py.
 """
 
 import contextlib
@@ -17,6 +17,7 @@ from labtools.catalog import plain_folder
 from labtools.common.ports import free_port
 from labtools.common.processes import running, spawning
 from labtools.simulation.chance import Seed
+from labtools.simulation.raft.options import SECONDS
 from labtools.simulation.raft.preparing import prepare
 from labtools.simulation.raft.runner import Runner
 from labtools.simulation.raft.search import Search
@@ -69,15 +70,20 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     for seconds, share in search_of_bugs.GOALS.items():
         goal = f"goal of {share}"
         contestants = {
-            "labs simulate": functools.partial(share_of_bugs, seconds),
+            "labs simulate": functools.partial(share_of_bugs, search_of_bugs.OUR_TABLE, seconds),
             goal: functools.partial(float, share),
         }
         title = f"bugs of the table that are found within {seconds} s"
         yield Row("simulate", title, "%", "higher", contestants, [Goal(goal, 1)], 1)
+    contestants = {
+        table: functools.partial(share_of_bugs, table, SECONDS) for table in search_of_bugs.TABLES
+    }
+    title = f"bugs that are found within {SECONDS} s, by the kind of program"
+    yield Row("simulate", title, "%", "higher", contestants, [], 1)
 
 
-def share_of_bugs(seconds: float) -> float:
-    return search_of_bugs.share_within(seconds, search_of_bugs.whole_table())
+def share_of_bugs(table: str, seconds: float) -> float:
+    return search_of_bugs.share_within(seconds, search_of_bugs.whole_table(table))
 
 
 @contextlib.contextmanager

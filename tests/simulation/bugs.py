@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labtools.catalog import OPTIONAL, label
+from tests.designs import catalog
 from tests.grading.zoo import specimens
 from tests.simulation.planted import CASES, planted, read_cases
 
@@ -39,3 +40,13 @@ def all_bugs() -> list[Bug]:
             plant_original = partial(specimens.plant, row | {"edits": []})
             bugs.append(Bug(lab, "zoo", row["bug"], plant, plant_original))
     return sorted(bugs, key=lambda bug: bug.lab)
+
+
+def design_bugs(are_held_out: bool) -> list[Bug]:
+    """Return the bugs of the servers in tests/designs that the search was, or was not, tuned on."""
+    designs = [name for name in catalog.designs() if (name in catalog.HELD_OUT) == are_held_out]
+    return [
+        Bug(bug.lab, design, bug.name, bug.plant, catalog.Program(design).plant)
+        for design in designs
+        for bug in catalog.bugs_of(design)
+    ]

@@ -17,6 +17,10 @@ class Terminal(Observer):
     def __init__(self):
         self.lines = []
         self.has_exited = False
+        self.save_count = 0
+
+    def saves(self, task):
+        self.save_count += 1
 
     def printed(self, process, line, is_error):
         if not is_error:

@@ -168,7 +168,9 @@ def test_each_kind_of_finding_names_its_place(tmp_path, lab, edit, shown):
 def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven():
     done = simulate("--seconds", 1)
     assert done.returncode == 0
-    assert re.match(r"Nothing found in our plain .* 6: \d+ run.*\nThat proves nothing", done.stdout)
+    assert re.match(r"Nothing found in our plain .* 6: \d+ run", done.stdout)
+    judged = r"\nJudged: \d+ elections?, 0 commits, 0 reads and 0 restarts.\nRules that were never"
+    assert re.search(rf"{judged} judged: .*\nThat proves nothing", done.stdout)
     runs = int(re.search(r"(\d+) runs?", done.stdout)[1])
     next_seed = int(re.search(r"simulate --seconds 1 --start (\d+)\n$", done.stdout)[1])
     assert next_seed == runs + 1

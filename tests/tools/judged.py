@@ -19,7 +19,7 @@ TICK = 0.001  # s between two events
 
 
 @functools.cache
-def _methods(*edits):
+def methods_with(*edits):
     with tempfile.TemporaryDirectory() as folder:
         proto = Path(shutil.copyfile(plain_folder("6c") / "raft.proto", Path(folder, "raft.proto")))
         for old, new in edits:
@@ -31,7 +31,7 @@ class Cluster:
     """An edit is an old and a new text of the .proto file."""
 
     def __init__(self, size=3, *edits, is_exact=True):
-        methods = _methods(*edits)
+        methods = methods_with(*edits)
         self.judge = Judge(task_of(methods, [])._replace(lab="6c"), size, is_exact)
         self.now = 0.0
         self.violations = []

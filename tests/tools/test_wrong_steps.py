@@ -135,6 +135,48 @@ def test_commits_are_not_judged_once_another_rpc_may_have_carried_entries(kind, 
     assert cluster.judge.unknown_rpc == ("" if is_judged else "Push")
 
 
+def test_a_request_that_sets_out_before_the_first_entry_may_confirm_its_own():
+    cluster = led()
+    second = cluster.send(0, 1, 1, after=(1, 1), entries=[X])
+    cluster.append(0, 1, 1, entries=[{"term": 1}])
+    cluster.answer(second, term=1, success=True)
+    cluster.send(0, 2, 1, after=(2, 1), commit=2)
+    assert not cluster.violations
+    told = cluster.send(0, 2, 1, after=(2, 1), entries=[{"term": 1}], commit=3)
+    assert verdict(cluster) == (Requirement.COMMIT_BY_MAJORITY, "server 0", told)
+
+
+@pytest.mark.parametrize(
+    ("sent", "is_wrong"), [({"term": 1}, True), ({"term": 1, "value": "y=2 z=3"}, False)]
+)
+def test_a_true_for_a_write_that_no_request_has_carried_is_wrong(sent, is_wrong):
+    cluster = led()
+    cluster.append(0, 1, 1, entries=[X])
+    cluster.begin("SetVal", CLIENT, 0, key="z", value="3")
+    write = cluster.begin("SetVal", CLIENT, 0, key="y", value="2")
+    cluster.append(0, 1, 1, after=(1, 1), entries=[sent])
+    cluster.answer(write, success=True)
+    wrong = Requirement.COMMIT_BEFORE_TRUE, "server 0", write
+    assert verdict(cluster) == (wrong if is_wrong else None)
+
+
+@pytest.mark.parametrize("sign", ["a candidacy", "a refusal"])
+@pytest.mark.parametrize(("copies", "is_wrong"), [(1, True), (2, False)])
+def test_a_leader_that_has_needed_its_own_copy_has_it_after_a_restart(copies, is_wrong, sign):
+    cluster = led()
+    for follower in range(1, copies + 1):
+        cluster.append(0, follower, 1, entries=[X])
+    cluster.answer(cluster.set_x, success=True)
+    cluster.restart(0)
+    if sign == "a candidacy":
+        call = cluster.ask_for_vote(0, 2, term=2)
+    else:
+        cluster.elect(1, [2], term=2, end=(1, 1))
+        call = cluster.answer(cluster.send(1, 0, 2, after=(1, 1)), term=2, success=False)
+    wrong = Requirement.SAVED_OWN_COPY, "server 0", call
+    assert verdict(cluster) == (wrong if is_wrong else None)
+
+
 # What a follower applies
 
 
@@ -149,6 +191,29 @@ def test_a_follower_applies_no_entry_before_it_is_told_of_its_commit():
     assert not cluster.violations
     read = read_x(cluster, 1)
     assert verdict(cluster) == (Requirement.APPLY_COMMITTED, "server 1", read)
+
+
+@pytest.mark.parametrize(
+    ("rpc", "when", "is_wrong"),
+    [
+        ("Ping", "before the commit", True),
+        ("Ping", "after it", False),
+        ("Ping", "across it", False),
+        ("PreVote", "after it", True),
+    ],
+)
+def test_an_added_rpc_tells_only_of_the_commits_before_its_end(rpc, when, is_wrong):
+    cluster = led(3, (SERVICE, f"{SERVICE} rpc {rpc}(SuspendRequest) returns (SuspendReply);"))
+    if when != "after it":
+        added = cluster.begin(rpc, 0, 1)
+    if when == "before the commit":
+        cluster.answer(added)
+    cluster.append(0, 1, 1, entries=[X])
+    if when == "after it":
+        cluster.answer(cluster.begin(rpc, 0, 1))
+    read = read_x(cluster, 1)
+    wrong = Requirement.APPLY_COMMITTED, "server 1", read
+    assert verdict(cluster) == (wrong if is_wrong else None)
 
 
 def test_a_follower_applies_nothing_past_what_its_leader_has_confirmed():
@@ -269,6 +334,16 @@ def test_a_request_that_has_arrived_before_the_higher_term_may_be_answered_after
     cluster.vote(2, 1, term=5)
     cluster.answer(heartbeat, term=1, success=True)
     assert not cluster.violations
+
+
+@pytest.mark.parametrize("has_refused", [True, False])
+def test_a_new_candidate_that_has_refused_a_rival_has_cast_its_own_vote(has_refused):
+    cluster = Cluster()
+    cluster.answer(cluster.ask_for_vote(1, 2, term=1), term=1, result=False)
+    if has_refused:
+        cluster.answer(cluster.ask_for_vote(0, 1, term=1), term=1, result=False)
+    vote = cluster.vote(0, 1, term=1)
+    assert verdict(cluster) == ((Requirement.ONE_VOTE, "server 1", vote) if has_refused else None)
 
 
 def test_a_pre_vote_changes_no_term_and_binds_no_vote():

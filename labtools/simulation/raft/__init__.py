@@ -10,7 +10,8 @@ late_copies.py  repeats a request long after its time
 clients.py      writes, reads and suspends
 workload.py     decides when the clients do that
 attacks.py      aims these faults at leaders
-crashes.py      aims crashes at promises and at saves
+crashes.py      aims crashes at promises, and at the statements that change files
+saves.py        cuts the power at a sync or a transaction, or makes that slow
 findings.py     broken rules and exceptions, in words
 evidence.py     adds to a broken rule the calls that have caused it
 hangs.py        deadlocks and blocked threads, in words

@@ -4,7 +4,7 @@ A run with all kinds of faults at once gets nowhere, and a bug may need some kin
 each seed leaves most kinds out (swarm testing: Groce et al., 2012). Kinds that help each other make
 up a profile, and the seeds take the profiles in turn. Runs are short, so that a search tries many.
 
-After a change, measure the table of bugs: python -m tests.benchmarks.search
+After a change, measure the tables of bugs: python -m tests.benchmarks.search
 """
 
 from dataclasses import dataclass, replace
