@@ -1,14 +1,15 @@
 """The runs that `labs simulate` needs for each known bug: python -m tests.benchmarks.search
 
 Each bug is searched from five first seeds, on two cores, for the default time at most. The tables
-have the medians. An argument chooses the tables or the bugs with that text, such as "held out".
+have the medians. Words choose the tables or the bugs with that text, such as "held out".
 """
 
+import argparse
 import functools
 import math
 import statistics
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from labtools.simulation.raft.options import SECONDS
@@ -45,14 +46,14 @@ def effort_from(search: Search, start: int) -> Effort:
     return effort if found else Effort()
 
 
-def median_effort(bug: Bug) -> Effort:
+def median_effort(bug: Bug, starts: Sequence[int]) -> Effort:
     efforts: list[Effort] = []
     with folder() as spare:
         try:
             with searching(bug.plant(spare), spare / "search", CORES) as search:
-                for start in STARTS:
+                for start in starts:
                     efforts.append(effort_from(search, start))
-                    if efforts.count(Effort()) > len(STARTS) // 2:
+                    if efforts.count(Effort()) > len(starts) // 2:
                         return Effort()
         except CannotSimulate:
             return Effort()
@@ -60,11 +61,11 @@ def median_effort(bug: Bug) -> Effort:
     return Effort(runs, statistics.median(effort.seconds for effort in efforts))
 
 
-def print_table(bugs: Iterable[Bug]) -> list[Effort]:
+def print_table(bugs: Iterable[Bug], starts: Sequence[int] = STARTS) -> list[Effort]:
     print(COLUMNS.format("runs", "seconds", "lab, source and bug"))
     efforts = []
     for bug in bugs:
-        effort = median_effort(bug)
+        effort = median_effort(bug, starts)
         figures = ("-", "missed") if effort == Effort() else (effort.runs, f"{effort.seconds:.1f}")
         print(COLUMNS.format(*figures, bug), flush=True)
         efforts.append(effort)
@@ -81,7 +82,12 @@ def share_within(seconds: float, efforts: list[Effort]) -> float:
     return 100 * sum(effort.seconds <= seconds for effort in efforts) / len(efforts)
 
 
-def main(text: str = "") -> None:
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("words", nargs="*")
+    parser.add_argument("--quick", action="store_true", help="search only from seed 1")
+    args = parser.parse_args()
+    text = " ".join(args.words)
     chosen = {
         title: [bug for bug in read_bugs() if text in title or text in str(bug)]
         for title, read_bugs in TABLES.items()
@@ -91,11 +97,11 @@ def main(text: str = "") -> None:
     for title, bugs in chosen.items():
         if not bugs:
             continue
-        efforts = print_table(bugs)
+        efforts = print_table(bugs, STARTS[:1] if args.quick else STARTS)
         for seconds in GOALS:
             share = share_within(seconds, efforts)
             print(f"{title}: {share:.0f} % of {len(bugs)} bugs are found within {seconds} s")
 
 
 if __name__ == "__main__":
-    main(" ".join(sys.argv[1:]))
+    main()

@@ -3,6 +3,8 @@
 import pytest
 
 from labtools.simulation import deadlocks
+from labtools.simulation.chance import Faults, Seed
+from labtools.simulation.pauses import Pauses, Pausing
 from tests.simulation.simulated import simulate, started
 
 SHUFFLED = """
@@ -228,3 +230,19 @@ def test_only_a_thread_that_must_end_proves_that_a_lock_is_held_for_good(
         threading.Thread(target=lock.acquire, name="{waiter}").start()
     """
     assert stuck(script, source) == chain
+
+
+def test_a_line_that_is_polled_is_paused_again_after_a_rest(script):
+    main, folder = script("""
+        import time
+        while True:
+            time.sleep(0.001)
+    """)
+    with started(main, folder) as (world, process, terminal):
+        faults = Faults(Seed(1), world.scheduler, None)
+        pauses = Pauses(world.program, faults, Pausing(share=1, probability=1, longest=0.01))
+        terminal.statement = pauses.draw
+        pauses.begin(process)
+        world.scheduler.run(5)
+    times = [fault.time for fault in faults.happened]
+    assert max(times) > 4 and len(times) < 50

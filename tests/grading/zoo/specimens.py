@@ -7,8 +7,9 @@ Each of these folders has a JSON list for each lab:
     habits  another right way to do something: the `tests` must pass.
     fakes   programs that do no work get `at_most` so many points.
     cases   `expect` is "all points", "loses points", "named test passes" or "named test fails".
-            The tests in `keeps` lose nothing, or are not judged. `first` lists the requirements
-            that the report's first step may name, and `without` those that the rubric drops.
+            The tests in `keeps`, or "all", lose nothing, or are not judged. `first` lists the
+            requirements that the report's first step may name, and `without` those that the rubric
+            drops.
 
 An edit replaces `old` by `new` in a `file`; without `old` it writes the whole file. A row may also
 have a `folder` to copy over the lab, a pattern that a `remark` must match, and points `at_least`.
@@ -133,7 +134,8 @@ class Specimen:
         good = set(PASSED) - {"excused"} if self.is_right else PASSED
         wanted = dict.fromkeys(self.passing(set(status)), good)
         wanted |= dict.fromkeys(self.failing(), LOST)
-        wanted |= dict.fromkeys(self.row.get("keeps", []), (*PASSED, "unjudged"))
+        kept = status if self.row.get("keeps") == "all" else self.row.get("keeps", [])
+        wanted |= dict.fromkeys(kept, (*PASSED, "unjudged"))
         tests = status.keys() if is_partial else wanted.keys() | status.keys()
         for test in sorted(tests):
             allowed = wanted.get(test, (*PASSED, *LOST, "blocked"))
