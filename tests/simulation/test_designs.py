@@ -38,7 +38,7 @@ def test_a_right_server_survives_and_every_rule_is_judged(tmp_path, name):
     assert not tally.coverage.never_judged(RIGHT[name].lab)
 
 
-@pytest.mark.parametrize("bug", map(marked, design_bugs(are_held_out=False)))
+@pytest.mark.parametrize("bug", [marked(bug) for bug in design_bugs(are_held_out=False)])
 def test_a_bug_is_found(tmp_path, bug):
     found, _ = first_finding(bug.plant(tmp_path), tmp_path / "spare", MOST_RUNS)
     assert found
