@@ -9,7 +9,7 @@ import re
 from labtools.records.calls import Call
 from labtools.rules.messages import true_flags
 
-_RPC = re.compile(r"(?i)pre\w*vote")
+_RPC = re.compile(r"(?i)pre_?(request_?)?vote")
 _FLAG = re.compile(r"(?i)(^|_|is)pre($|_|vote)")
 
 

@@ -126,8 +126,10 @@ class Commits:
     def _note_own_copy(self, entry: Entry, lane: str, call: Call) -> None:
         self._count_in_flight()
         term, copies = self._copies(entry, lane)
-        # Of an entry of another term, this server may only have been told that it is committed.
-        if self.is_judged and term == entry.term and len(copies) == self._size // 2:
+        # Once there is a later leader, this server may only have been told of the commit.
+        is_latest = all(other_term <= term for other_term, _ in self._terms)
+        has_counted = self.is_judged and is_latest and term == entry.term
+        if has_counted and len(copies) == self._size // 2:
             self.own_copies[lane] = Counted(entry, call)
 
     def has_counted_copies(self, entry: Entry, lane: str) -> bool:

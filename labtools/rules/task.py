@@ -12,7 +12,7 @@ VOTE = "RequestVote"
 APPEND = "AppendEntries"
 WRITES = "SetVal", "CompareAndSet"
 RPCS = {  # by the task's name: what a submission's name for it contains
-    "RequestVote": "^(?!.*pre.*vote).*vote",
+    "RequestVote": "(?<!pre)(?<!prerequest)vote",
     "AppendEntries": "append|heartbeat",
     "GetLeader": "leader",
     "Suspend": "suspend|sleep",

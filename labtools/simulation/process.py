@@ -95,7 +95,7 @@ class Process:
         self.argv = [Path(self.program.script).name, *arguments]
         self.is_dead = False
         self.syncs = 0  # threads that wait for the disk
-        self.on_death: dict[object, Callable[[], None]] = {}
+        self.on_death: dict[object, Callable[[], None]] = {}  # by resource: how it is given back
         self.order = Random(f"{seed} order")
         self.entropy = Random(f"{seed} entropy")  # in place of the operating system's
         self.tasks: dict[Task, None] = {}  # a set that keeps its order

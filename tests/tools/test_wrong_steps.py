@@ -177,6 +177,17 @@ def test_a_leader_that_has_needed_its_own_copy_has_it_after_a_restart(copies, is
     assert verdict(cluster) == (wrong if is_wrong else None)
 
 
+def test_a_deposed_leader_that_passes_a_success_on_has_not_counted_its_own_copy():
+    cluster = led()
+    cluster.append(0, 1, 1, entries=[X])
+    cluster.elect(1, [2], term=2, end=(1, 1))
+    cluster.append(1, 2, 2, entries=[X, {"term": 2}])
+    cluster.answer(cluster.set_x, success=True)
+    cluster.restart(0)
+    cluster.ask_for_vote(0, 2, term=3)
+    assert not cluster.violations
+
+
 # What a follower applies
 
 

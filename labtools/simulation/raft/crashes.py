@@ -82,7 +82,8 @@ class Crashes:
             self._next_crash = self._scheduler.now + _INTERVAL
             where = "as it saves"
             if stack:
-                where = f"in {stack[-1].function}, at {self._quoted(stack[-1])}"
+                place = stack[-1]
+                where = f"in {place.function}, at {place} `{server.program.text(place)}`"
             self._cluster.crash(fault, server.name, where, needs_power_cut=True)
 
     def see_claim(self, lane: str, append: Append) -> None:
@@ -157,5 +158,5 @@ class Crashes:
             where = self._quoted(statement)
             self._cluster.crash(fault, lane, f"in {statement.function}, before {where}")
 
-    def _quoted(self, statement: Statement | Place) -> str:
+    def _quoted(self, statement: Statement) -> str:
         return f"{statement.file}:{statement.line} `{self._program.text(statement)}`"
