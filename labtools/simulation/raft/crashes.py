@@ -10,7 +10,7 @@ from labtools.rules.raft_entries import Append, Entry
 from labtools.rules.task import VOTE, WRITES
 from labtools.simulation.chance import Fault, Faults
 from labtools.simulation.process import Process
-from labtools.simulation.program import Place, Program
+from labtools.simulation.program import Program
 from labtools.simulation.raft.calls import Call
 from labtools.simulation.raft.cluster import CRASH, Cluster
 from labtools.simulation.raft.mix import COMMITTED, Mix
@@ -74,17 +74,10 @@ class Crashes:
         if not server.is_dead:
             self._cluster.crash(fault, lane, when, needs_power_cut=server.syncs > 0)
 
-    def crash_in_save(
-        self, server: Process, stack: list[Place], probability: float, site: str, visit: int
-    ) -> None:
-        """Perhaps cut the power of a server whose running thread begins a save."""
-        if fault := self._faults.draw(probability, CRASH, site, visit, place=f"save in {site}"):
-            self._next_crash = self._scheduler.now + _INTERVAL
-            where = "as it saves"
-            if stack:
-                place = stack[-1]
-                where = f"in {place.function}, at {place} `{server.program.text(place)}`"
-            self._cluster.crash(fault, server.name, where, needs_power_cut=True)
+    def cut_power(self, fault: Fault, lane: str, where: str) -> None:
+        """Crash a server in the middle of a save."""
+        self._next_crash = self._scheduler.now + _INTERVAL
+        self._cluster.crash(fault, lane, where, needs_power_cut=True)
 
     def see_claim(self, lane: str, append: Append) -> None:
         """Take an AppendEntries that this server is about to send, or has accepted."""

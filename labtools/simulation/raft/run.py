@@ -143,12 +143,13 @@ class Run(Observer, Router):
         if self.judge.unknown_rpc:
             remarks.append(
                 f"The servers call {self.judge.unknown_rpc}, which the task lacks. It may carry"
-                " entries, so a wrong commit or read is found only when it has done harm."
+                " entries, so a wrong commit or read is found only when it has done harm. To have"
+                " each commit judged, leave that call out, or give its messages only numbers."
             )
         if self.judge.numeric_rpc:
             remarks.append(
-                f"The servers call {self.judge.numeric_rpc}, which the task lacks. Both ends of"
-                " such a call may apply all that is committed by then."
+                f"The servers call {self.judge.numeric_rpc}, which the task lacks. It may tell of"
+                " commits, so a follower that applies an entry too soon may go unnoticed."
             )
         return remarks
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from labtools.simulation.chance import Faults
 from labtools.simulation.process import Process
+from labtools.simulation.raft.cluster import CRASH
 from labtools.simulation.raft.crashes import Crashes
 from labtools.simulation.raft.mix import Mix
 from labtools.simulation.scheduler import Task
@@ -51,7 +52,10 @@ class Saves:
         probability = self._mix.half_save if earlier_saves else self._mix.torn_save
         # A rare way to save, such as the repair of a log, must get its crash too.
         probability /= self._visits[site]
-        self._crashes.crash_in_save(server, stack, probability, site, self._visits[site])
+        visit = self._visits[site]
+        if fault := self._faults.draw(probability, CRASH, site, visit, place=f"save in {site}"):
+            when = "between two saves of one step" if earlier_saves else "as it saves"
+            self._crashes.cut_power(fault, server.name, f"{when}{_where(task)}")
 
     def _count_earlier_saves(self, task: Task, operations: int) -> int:
         step = self._steps.get(task.process)
@@ -71,7 +75,14 @@ class Saves:
         if not (fault := self._faults.draw(probability, _SLOW_DISK, occasion, place="save")):
             return None
         seconds = fault.chance.pick(_DELAYS, "delay")
-        stack = task.process.program.stack(sys._getframe())
-        where = f" in {stack[-1].function}, at {stack[-1]}" if stack else ""
-        fault.text = f"{lane} waits {seconds * 1000:.0f} ms for its disk{where}"
+        fault.text = f"{lane} waits {seconds * 1000:.0f} ms for its disk{_where(task)}"
         return seconds
+
+
+def _where(task: Task) -> str:
+    """Return the line of the running thread, as the end of a sentence."""
+    program = task.process.program
+    stack = program.stack(sys._getframe())
+    if not stack:
+        return ""
+    return f", in {stack[-1].function} at {stack[-1]} `{program.text(stack[-1])}`"
