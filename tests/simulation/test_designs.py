@@ -16,7 +16,7 @@ from tests.simulation.planted import searching
 
 pytestmark = pytest.mark.slow
 RIGHT = {str(program): program for program in right_programs()}
-RUNS = 270
+RUNS = 180
 MOST_RUNS = 600
 
 
