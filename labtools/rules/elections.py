@@ -37,15 +37,21 @@ def _own_vote(run: Elections, given: Sent) -> list[Sent]:
     if beat := run.reigns.get((term, voter)):
         has_needed_it = len(_voters(_votes_for(run, beat), term)) == run.majority - 1
         return [candidacy, beat] if has_needed_it else []
-    refusals = [
+    refusals = _earlier_refusals(run, given, candidacy)
+    of_fake_peers = [vote for vote in refusals if not is_student(vote.call.sender)]
+    return [candidacy, of_fake_peers[0]] if of_fake_peers else []
+
+
+def _earlier_refusals(run: Elections, given: Sent, candidacy: Sent) -> list[Sent]:
+    """Return the calls in which a candidate has refused the request that it later grants."""
+    same = given.receiver, given.term, given.call.request
+    return [
         vote
         for vote in run.votes
-        if not is_student(vote.call.sender)
-        and (vote.receiver, vote.term, vote.call.request) == (voter, term, given.call.request)
-        and (vote.result, stated_term(vote.call.reply)) == (False, term)
+        if (vote.receiver, vote.term, vote.call.request) == same
+        and (vote.result, stated_term(vote.call.reply)) == (False, given.term)
         and candidacy.call.began < vote.call.delivered <= vote.call.answered < given.call.delivered
     ]
-    return [candidacy, refusals[0]] if refusals else []
 
 
 def second_votes(run: Elections) -> Violations:
@@ -80,8 +86,11 @@ def votes_of_candidates(run: Elections) -> Violations:
     granted = (vote for vote in run.votes if vote.result)
     for given in granted:
         for candidacy in run.asked(given.receiver):
+            if candidacy.term != given.term:
+                continue
             is_earlier = candidacy.call.began + _SELF_CALL < given.call.delivered
-            if candidacy.term == given.term and (is_earlier or _has_refused(run, given, candidacy)):
+            # A refusal shows as well that its own vote was cast.
+            if is_earlier or _earlier_refusals(run, given, candidacy):
                 yield Violation(
                     Requirement.ONE_VOTE,
                     server=given.call.receiver,
@@ -91,17 +100,6 @@ def votes_of_candidates(run: Elections) -> Violations:
                     f" then has voted for server {given.sender}",
                     evidence=[candidacy.call, given.call],
                 )
-
-
-def _has_refused(run: Elections, given: Sent, candidacy: Sent) -> bool:
-    """Tell whether a candidate has refused this request before, so that its own vote was cast."""
-    for vote in run.votes:
-        is_same = (vote.receiver, vote.call.request) == (given.receiver, given.call.request)
-        is_refused = vote.result is False and stated_term(vote.call.reply) == given.term
-        is_between = candidacy.call.began < vote.call.delivered
-        if is_same and is_refused and is_between and vote.call.answered < given.call.delivered:
-            return True
-    return False
 
 
 def _minority_leaders(run: Elections) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:

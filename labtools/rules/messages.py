@@ -25,6 +25,7 @@ class _Layout:
     def __init__(self, blank: Message) -> None:
         self.values = list(_single_values(blank))
         self.places = _in_order_of_task(self.values)
+        self.flags = [(path, field) for path, field in self.values if field.type == field.TYPE_BOOL]
         first = self.places[:1]
         self.terms = [path for path, field in first if "term" in field.name.lower()]
 
@@ -81,8 +82,7 @@ def _slot_at(message: Message, path: str, field: FieldDescriptor) -> Slot:
 
 def _flags(message: Message) -> list[Slot]:
     """Return the slots that hold a truth value."""
-    slots = [_slot_at(message, path, field) for path, field in _layout(message).values]
-    return [(holder, field) for holder, field in slots if field.type == FieldDescriptor.TYPE_BOOL]
+    return [_slot_at(message, path, field) for path, field in _layout(message).flags]
 
 
 def places(message: Message) -> list[Slot]:

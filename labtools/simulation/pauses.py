@@ -15,7 +15,7 @@ from labtools.simulation.scheduler import Task
 from labtools.simulation.statements import Statement
 
 PAUSE = "pause"
-_UNDER_A_LOCK = 0.1  # A pause with a lock held mostly stops the whole server, and shows nothing.
+UNDER_A_LOCK = 0.1  # A pause with a lock held mostly stops the whole server, and shows nothing.
 _POLLING = 10  # visits in a tenth of a second, after which a statement is left alone for a while
 _REST = 0.4  # s; without it, a thread that polls would be paused all the time
 
@@ -75,7 +75,7 @@ class Pauses:
             task.scheduler.after(_REST, partial(self._slow_down, task.process, statement))
         probability = self._pausing.probability / count**2
         if task.locks:
-            probability *= _UNDER_A_LOCK
+            probability *= UNDER_A_LOCK
         if not (fault := self._faults.draw(probability, PAUSE, occasion, place=statement.key)):
             return None
         seconds = round(fault.chance.between(0.2, 1) * self._pausing.longest, 3)

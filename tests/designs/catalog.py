@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labtools.catalog import plain_folder
-from tests.support.edits import copy_to_edit
+from tests.support.edits import change_once, copy_to_edit
 
 HERE = Path(__file__).parent
 _GIVEN = "raft.proto", "config.conf", "client.py"
@@ -46,11 +46,7 @@ class Program(NamedTuple):
             if not (folder / name).exists():
                 shutil.copyfile(plain_folder(self.lab) / name, folder / name)
         for edit in (*self.edits, *further_edits):
-            path = folder / edit["file"]
-            source = path.read_text("utf-8")
-            if source.count(edit["old"]) != 1:
-                raise ValueError(f"{edit['old']!r} is not once in {self}/{edit['file']}")
-            path.write_text(source.replace(edit["old"], edit["new"]), "utf-8")
+            change_once(folder / edit["file"], edit["old"], edit["new"])
         return folder
 
 

@@ -12,6 +12,13 @@ def change(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new), "utf-8")
 
 
+def change_once(path: Path, old: str, new: str) -> None:
+    """Replace a text; raise ValueError unless the file has it exactly once."""
+    if path.read_text("utf-8").count(old) != 1:
+        raise ValueError(f"{old!r} is not once in {path}")
+    change(path, old, new)
+
+
 def copy_to_edit(source: Path, target: Path, **options) -> Path:
     """Do as shutil.copytree, but let the copy be written even if the checkout is read-only."""
     shutil.copytree(source, target, **options)

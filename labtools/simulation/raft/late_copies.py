@@ -47,8 +47,10 @@ class LateCopies:
 
         That shows only until it has an entry of the term, since it then refuses for its log anyway.
         """
+        if call.name != APPEND or not self._mix.split_vote:
+            return
         answer = call.receiver, call.term, agrees(call.reply)
-        if call.name != APPEND or answer in self._answers or not self._mix.split_vote:
+        if answer in self._answers:
             return
         self._answers.add(answer)
         self._copy_in_turn(self._refused_votes(call.receiver, call.term), 0.8, answer)

@@ -9,6 +9,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from labtools.simulation.chance import Faults
+from labtools.simulation.pauses import UNDER_A_LOCK
 from labtools.simulation.process import Process
 from labtools.simulation.raft.cluster import CRASH
 from labtools.simulation.raft.crashes import Crashes
@@ -17,7 +18,6 @@ from labtools.simulation.scheduler import Task
 
 _SLOW_DISK = "slow disk"
 _DELAYS = 0.01, 0.06, 0.12, 0.4  # s; the longer ones outlast a heartbeat, or an election timeout
-_UNDER_A_LOCK = 0.1  # As with a pause, the whole server would stop, and show nothing.
 
 
 class _Step(NamedTuple):
@@ -49,10 +49,10 @@ class Saves:
         stack = server.program.stack(sys._getframe())
         site = " ".join([*(place.function for place in stack), str(earlier_saves)])
         self._visits[site] += 1
+        visit = self._visits[site]
         probability = self._mix.half_save if earlier_saves else self._mix.torn_save
         # A rare way to save, such as the repair of a log, must get its crash too.
-        probability /= self._visits[site]
-        visit = self._visits[site]
+        probability /= visit
         if fault := self._faults.draw(probability, CRASH, site, visit, place=f"save in {site}"):
             when = "between two saves of one step" if earlier_saves else "as it saves"
             self._crashes.cut_power(fault, server.name, f"{when}{_where(task)}")
@@ -71,7 +71,7 @@ class Saves:
             return None
         lane = task.process.name
         occasion, _ = self._faults.occasion(f"{lane} saves")
-        probability = self._mix.slow_save * (_UNDER_A_LOCK if task.locks else 1)
+        probability = self._mix.slow_save * (UNDER_A_LOCK if task.locks else 1)
         if not (fault := self._faults.draw(probability, _SLOW_DISK, occasion, place="save")):
             return None
         seconds = fault.chance.pick(_DELAYS, "delay")

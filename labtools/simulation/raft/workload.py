@@ -63,12 +63,14 @@ class Workload:
         Only writes are news. A server may put each read into its log, and would get ever more.
         """
         self._write_indexes.update(entry.index for entry in append.entries if entry.write)
+        if lane == append.call.sender:
+            return
         state = (
             append.term,
             self._writes_up_to(append.last_index),
             self._writes_up_to(append.commit),
         )
-        if lane == append.call.sender or self._states.get(lane) == state:
+        if self._states.get(lane) == state:
             return
         self._states[lane] = state
         self._probe(lane)

@@ -33,7 +33,7 @@ from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED, LabResult
 from labtools.grading.reports.words import by_urgency
 from tests.designs.catalog import right_programs
-from tests.support.edits import copy_to_edit
+from tests.support.edits import change_once, copy_to_edit
 from tests.support.releases import plain_of, unpacked
 
 HERE = Path(__file__).parent
@@ -69,14 +69,11 @@ def plant(row: dict, folder: Path) -> Path:
         copy_to_edit(HERE / row["folder"], target, dirs_exist_ok=True)
     for edit in row.get("edits", []):
         path = target / edit["file"]
-        text = edit["new"]
         if "old" in edit:
-            source = path.read_text("utf-8")
-            if source.count(edit["old"]) != 1:
-                raise ValueError(f"{edit['old']!r} is not once in {target.name}/{edit['file']}")
-            text = source.replace(edit["old"], edit["new"])
-        path.parent.mkdir(exist_ok=True)
-        path.write_text(text, "utf-8")
+            change_once(path, edit["old"], edit["new"])
+        else:
+            path.parent.mkdir(exist_ok=True)
+            path.write_text(edit["new"], "utf-8")
     return target
 
 
