@@ -16,7 +16,7 @@ COMMANDS = {
     "cluster": (LAUNCHER, "start a Raft cluster, also of your programs: labs cluster lab6"),
     "watch": (LAUNCHER, "start both, each with a live page"),
     "simulate": (
-        "labtools.simulation.raft.cli",
+        "labtools.simulation.commands.cli",
         "find bugs of timing in your Raft, and repeat them: labs simulate lab6",
     ),
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),

@@ -12,10 +12,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from labtools.simulation.raft.options import SECONDS
-from labtools.simulation.raft.search import CannotSimulate
-from labtools.simulation.raft.simplifying import simplify
-from labtools.simulation.stopwatch import Stopwatch
+from labtools.simulation.commands.options import SECONDS
+from labtools.simulation.search.search import CannotSimulate
+from labtools.simulation.search.shrinking import simplify
+from labtools.simulation.search.stopwatch import Stopwatch
 from tests.benchmarks.processes import folder
 from tests.benchmarks.search import CORES
 from tests.simulation.bugs import Bug, all_bugs

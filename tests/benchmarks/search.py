@@ -12,9 +12,9 @@ import sys
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from labtools.simulation.raft.options import SECONDS
-from labtools.simulation.raft.search import CannotSimulate, Search
-from labtools.simulation.stopwatch import Stopwatch
+from labtools.simulation.commands.options import SECONDS
+from labtools.simulation.search.search import CannotSimulate, Search
+from labtools.simulation.search.stopwatch import Stopwatch
 from tests.benchmarks.processes import folder
 from tests.simulation.bugs import Bug, all_bugs, design_bugs
 from tests.simulation.planted import searching

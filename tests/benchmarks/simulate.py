@@ -16,12 +16,12 @@ import psutil
 from labtools.catalog import plain_folder
 from labtools.common.ports import free_port
 from labtools.common.processes import running, spawning
-from labtools.simulation.chance import Seed
-from labtools.simulation.raft.options import SECONDS
-from labtools.simulation.raft.preparing import prepare
-from labtools.simulation.raft.runner import Runner
-from labtools.simulation.raft.search import Search
-from labtools.simulation.workers import Workers
+from labtools.simulation.commands.options import SECONDS
+from labtools.simulation.commands.preparing import prepare
+from labtools.simulation.search.runner import Runner
+from labtools.simulation.search.search import Search
+from labtools.simulation.search.workers import Workers
+from labtools.simulation.world.chance import Seed
 from tests.benchmarks import search as search_of_bugs
 from tests.benchmarks.measure import Goal, Row, one_core
 from tests.benchmarks.processes import folder

@@ -11,10 +11,10 @@ import sys
 from pathlib import Path
 
 from labtools.catalog import ROOT, plain_folder
-from labtools.simulation.raft.preparing import prepare
-from labtools.simulation.raft.runner import Runner
-from labtools.simulation.raft.search import Search
-from labtools.simulation.workers import Workers
+from labtools.simulation.commands.preparing import prepare
+from labtools.simulation.search.runner import Runner
+from labtools.simulation.search.search import Search
+from labtools.simulation.search.workers import Workers
 from tests.support.edits import change, copy_to_edit
 from tests.support.releases import plain_of
 

@@ -5,10 +5,10 @@ import shutil
 import traceback
 from pathlib import Path
 
-from labtools.simulation.network import Router
-from labtools.simulation.process import Observer
-from labtools.simulation.program import Program
-from labtools.simulation.world import World
+from labtools.simulation.world.network import Router
+from labtools.simulation.world.process import Observer
+from labtools.simulation.world.program import Program
+from labtools.simulation.world.world import World
 
 
 class Terminal(Observer):

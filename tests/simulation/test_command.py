@@ -8,7 +8,7 @@ from labtools.catalog import full_folder, plain_folder
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.common.files import digest
-from labtools.simulation.raft.options import parse_args
+from labtools.simulation.commands.options import parse_args
 from tests.simulation.planted import (
     CASES,
     UNTIL_FOUND,
@@ -40,7 +40,7 @@ ThreadPoolExecutor(1).submit(lambda: {}[Peer()])
 # The loader imports the checks by their names, which the contracts of `make lint` cannot see.
 PREPARE = """
 import pathlib, sys
-from labtools.simulation.raft import cli
+from labtools.simulation.commands import cli
 cli.prepare(*map(pathlib.Path, sys.argv[1:]))
 print(*sys.modules)
 """

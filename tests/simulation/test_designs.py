@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from labtools.simulation.chance import Seed
-from labtools.simulation.pauses import Pausing
-from labtools.simulation.raft.mix import Mix
+from labtools.simulation.faults.mix import Mix
+from labtools.simulation.faults.pauses import Pausing
+from labtools.simulation.world.chance import Seed
 from tests.designs.catalog import right_programs
 from tests.simulation.bugs import design_bugs
 from tests.simulation.planted import searching

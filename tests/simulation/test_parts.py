@@ -4,10 +4,10 @@ import ast
 
 import pytest
 
-from labtools.simulation.chance import Faults, Seed
-from labtools.simulation.scheduler import Scheduler
-from labtools.simulation.shrinking import Shrinker
-from labtools.simulation.statements import add_hooks
+from labtools.simulation.search.delta_debugging import Shrinker
+from labtools.simulation.world.chance import Faults, Seed
+from labtools.simulation.world.hooks import add_hooks
+from labtools.simulation.world.scheduler import Scheduler
 
 BEFORE = '''
 def vote(self, candidate):

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from labtools.simulation.raft import trial
-from labtools.simulation.raft.lab import Habits
-from labtools.simulation.raft.real_cluster import Failure, Goal
+from labtools.simulation.cluster.lab import Habits
+from labtools.simulation.real_servers import trial
+from labtools.simulation.real_servers.cluster import Failure, Goal
 from tests.simulation.planted import edited, simulate
 from tests.support.marks import NEXT_STAGE
 

@@ -7,10 +7,10 @@ import pytest
 
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.simulation.chance import Seed
-from labtools.simulation.pauses import PAUSE
-from labtools.simulation.raft import cli
-from labtools.simulation.raft.simplifying import simplify
+from labtools.simulation.commands import cli
+from labtools.simulation.faults.pauses import PAUSE
+from labtools.simulation.search.shrinking import simplify
+from labtools.simulation.world.chance import Seed
 from tests.simulation.planted import edited, options_in, searching, simulate, story
 from tests.simulation.test_search import BUGS, finding_in
 from tests.support.marks import next_stage

@@ -5,10 +5,10 @@ import re
 
 import pytest
 
-from labtools.simulation.chance import Seed
-from labtools.simulation.raft.lab import SIZES, USUAL_SIZE
-from labtools.simulation.raft.mix import mix_of
-from labtools.simulation.raft.simplifying import simplify
+from labtools.simulation.cluster.lab import SIZES, USUAL_SIZE
+from labtools.simulation.faults.mix import mix_of
+from labtools.simulation.search.shrinking import simplify
+from labtools.simulation.world.chance import Seed
 from tests.grading.zoo import specimens
 from tests.simulation.bugs import HARMLESS, all_bugs
 from tests.simulation.planted import edited, searching

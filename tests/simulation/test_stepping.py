@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import plain_folder
 from labtools.grading.common.files import digest
-from labtools.simulation.raft.options import parse_args
+from labtools.simulation.commands.options import parse_args
 from tests.simulation.planted import (
     CASES,
     UNTIL_FOUND,

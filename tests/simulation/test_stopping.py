@@ -12,7 +12,7 @@ import pytest
 
 from labtools.catalog import ROOT, plain_folder
 from labtools.common.waiting import wait_until
-from labtools.simulation.watchdog import HANG
+from labtools.simulation.world.watchdog import HANG
 from tests.simulation.planted import edited, options_in, simulate
 from tests.tools.commands import python
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from labtools.simulation import excerpts, races, ranking
-from labtools.simulation.causes import Causes
-from labtools.simulation.network import Router
-from labtools.simulation.process import Observer
-from labtools.simulation.program import Program
-from labtools.simulation.steps import ORDER, Trace
-from labtools.simulation.world import World
+from labtools.simulation.explaining import excerpts, races, ranking
+from labtools.simulation.explaining.causes import Causes
+from labtools.simulation.explaining.steps import ORDER, Trace
+from labtools.simulation.world.network import Router
+from labtools.simulation.world.process import Observer
+from labtools.simulation.world.program import Program
+from labtools.simulation.world.world import World
 
 COUNTER = """
 import threading, time

@@ -4,7 +4,7 @@ import textwrap
 
 import pytest
 
-from labtools.simulation.variables import Variables
+from labtools.simulation.world.variables import Variables
 from tests.simulation.simulated import started
 
 CLASSES = """

@@ -2,9 +2,9 @@
 
 import pytest
 
-from labtools.simulation import deadlocks
-from labtools.simulation.chance import Faults, Seed
-from labtools.simulation.pauses import Pauses, Pausing
+from labtools.simulation.faults.pauses import Pauses, Pausing
+from labtools.simulation.world import deadlocks
+from labtools.simulation.world.chance import Faults, Seed
 from tests.simulation.simulated import simulate, started
 
 SHUFFLED = """

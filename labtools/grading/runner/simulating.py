@@ -1,4 +1,4 @@
-"""Run the simulation of a Raft lab in a sandbox, as a program: simulation/raft/for_grader.py
+"""Run the simulation of a Raft lab in a sandbox, as a program: simulation/commands/for_grader.py
 
 The student's code runs inside that program, so nothing that it prints is trusted.
 """
@@ -23,7 +23,7 @@ from labtools.grading.common.simulations import Simulation
 from labtools.grading.loader.known import BUNDLED
 from labtools.grading.sandbox.plain import Sandbox, family
 
-_PROGRAM = "labtools.simulation.raft.for_grader"
+_PROGRAM = "labtools.simulation.commands.for_grader"
 # The folders of labtools that it imports from. None has a solution.
 _FOLDERS = "common", "compat", "grading", "launcher", "records", "rules", "simulation"
 _PACKAGES = "greenlet", "psutil"  # that it needs beside those of the labs

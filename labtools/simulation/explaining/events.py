@@ -1,0 +1,126 @@
+"""The events of a finding: its faults, the calls that prove it, and those behind its lines."""
+
+from collections.abc import Iterator
+from enum import IntEnum, auto
+from typing import NamedTuple
+
+from labtools.records.batch import CLIENT
+from labtools.rules.messages import agrees
+from labtools.rules.task import WRITES
+from labtools.simulation.cluster.calls import Call, brief, reply_in_words, request_in_words
+from labtools.simulation.cluster.servers import CRASH
+from labtools.simulation.explaining.steps import Step
+from labtools.simulation.judging.findings import Finding
+from labtools.simulation.judging.run import Run
+from labtools.simulation.world.chance import Fault
+from labtools.simulation.world.scheduler import LATENCY
+
+_LEADERS = 8  # the latest, that are named
+_CAUSES = 2  # the latest calls that have changed what a finding is about; they go before faults
+_PROMPT = 0.004  # s within which a call without a fault has its reply
+
+
+class Weight(IntEnum):
+    """A full screen keeps the heaviest events."""
+
+    BACKGROUND = auto()
+    CONTEXT = auto()
+    FAULT = auto()
+    CAUSE = auto()
+    CRASH = auto()
+    PROOF = auto()
+    WRONG = auto()  # the step that is marked
+
+
+class Event(NamedTuple):
+    time: float
+    text: str
+    weight: Weight
+
+
+def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) -> list[Event]:
+    """Return the events in their order, for a screen that shows these steps.
+
+    Args:
+        topical: the variables that the finding is about.
+    """
+    setters = [step for step in steps if step.changes]
+    on_topic = dict.fromkeys(_calls_behind([step for step in steps if step.changes & topical], run))
+    calls = dict.fromkeys(_calls_behind(setters, run), Weight.BACKGROUND)
+    calls |= dict.fromkeys(_retried_writes(finding, run), Weight.FAULT)
+    calls |= dict.fromkeys(list(on_topic)[-_CAUSES:], Weight.CAUSE)
+    calls |= dict.fromkeys(finding.calls, Weight.PROOF)
+    events = [event for call, weight in calls.items() for event in _of_call(call, weight, finding)]
+    if finding.event:
+        events.append(Event(finding.time, finding.event, Weight.WRONG))
+    wrong = max(events, key=lambda event: event.weight)
+
+    for time, lane, term in run.leaders[-_LEADERS:]:
+        weight = Weight.CAUSE if lane == finding.lane and not finding.is_hang else Weight.CONTEXT
+        events.append(Event(time, f"{lane} leads term {term}", weight))
+    for fault in run.faults.happened:
+        if fault.text and not any(_is_request_of(call, fault) for call in calls):
+            weight = Weight.CRASH if fault.kind == CRASH else Weight.FAULT
+            events.append(Event(fault.time, fault.text, weight))
+    for call in run.calls.of.values():
+        if _is_write(call) and agrees(call.reply) and call not in calls:
+            events.append(Event(call.answered, reply_in_words(call), Weight.CONTEXT))
+
+    def is_shown(event: Event) -> bool:
+        """What comes after the wrong step matters only if it proves that step wrong."""
+        is_proof = event.weight >= Weight.PROOF
+        return event.time <= finding.time if is_proof else event.time < wrong.time
+
+    return sorted(filter(is_shown, events), key=_order)
+
+
+def _order(event: Event) -> tuple[float, bool, bool, Weight]:
+    """At the same time, a call sets out before the fault that it meets."""
+    is_fault = event.weight in (Weight.FAULT, Weight.CRASH)
+    return event.time, event.weight == Weight.WRONG, is_fault, event.weight
+
+
+def _of_call(call: Call, weight: Weight, finding: Finding) -> Iterator[Event]:
+    request = request_in_words(call)
+    is_wrong = call is finding.call
+    if is_wrong and call.sender == finding.lane:
+        yield Event(call.began, request, Weight.WRONG)
+        return
+    is_prompt = 0 < call.returned < min(call.began + _PROMPT, finding.time)
+    if call.reply and is_prompt and not is_wrong:
+        yield Event(call.began, f"{request}, and gets ({brief(call.reply)})", weight)
+        return
+    yield Event(call.began, request, weight)
+    if call.answered or call.error:
+        when = call.answered or call.delivered or call.began
+        yield Event(when, reply_in_words(call), Weight.WRONG if is_wrong else weight)
+    if call.sender == finding.lane and call.returned > call.answered + _PROMPT:
+        late = f"{call.sender} gets the reply that {call.receiver} sent at {call.answered:.3f} s"
+        yield Event(call.returned, late, weight)
+
+
+def _calls_behind(steps: list[Step], run: Run) -> Iterator[Call]:
+    """Yield the calls whose requests or replies these steps have dealt with."""
+    for step in steps:
+        rpc = step.turn.reply or step.turn.serves
+        if rpc in run.calls.of:
+            yield run.calls.of[rpc]
+
+
+def _retried_writes(finding: Finding, run: Run) -> Iterator[Call]:
+    """Yield the tries of writes to the finding's key that a client has repeated with success."""
+    key = getattr(finding.call and finding.call.request, "key", None)
+    writes = [call for call in run.calls.of.values() if _is_write(call)]
+    for place, write in enumerate(writes if key else ()):
+        is_retry = any(earlier.request == write.request for earlier in writes[:place])
+        if is_retry and agrees(write.reply) and getattr(write.request, "key", None) == key:
+            yield write
+
+
+def _is_write(call: Call) -> bool:
+    return call.name in WRITES and call.sender == CLIENT
+
+
+def _is_request_of(call: Call, fault: Fault) -> bool:
+    """A client's request is a fault too. An earlier try has the same text."""
+    return abs(call.began - fault.time) <= LATENCY and request_in_words(call) == fault.text

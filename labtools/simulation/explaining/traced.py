@@ -1,0 +1,101 @@
+"""A run that notes every statement and can tell all that happens, for the screen of a finding."""
+
+from collections.abc import Callable
+from typing import Any
+
+from labtools.common.words import plain
+from labtools.simulation.cluster.calls import Call, display_name, reply_in_words, request_in_words
+from labtools.simulation.cluster.clients import REQUEST
+from labtools.simulation.explaining.steps import Step, Trace
+from labtools.simulation.judging.run import Run
+from labtools.simulation.world.hooks import Statement
+from labtools.simulation.world.network import Network, Packet, Rpc
+from labtools.simulation.world.process import Process
+from labtools.simulation.world.scheduler import Activity, Task
+
+_LATE = 0.002  # s after which the arrival of a packet is worth a line of its own
+
+
+class TracedRun(Run):
+    """It goes the same way as a `Run` of its plan, only slower.
+
+    Args:
+        on_line: if given, gets each call, print and fault at once.
+    """
+
+    def __init__(self, *arguments: Any, on_line: Callable[[str], None] | None = None) -> None:
+        super().__init__(*arguments)
+        self.trace = Trace()
+        self.senders: dict[Rpc, Step] = {}  # the step that has made each call
+        self._on_line = on_line
+
+    def _prepare(self, process: Process, is_restart: bool) -> None:
+        super()._prepare(process, is_restart)
+        self.trace.follow(process)
+        self._tell(f"{process.name} {'restarts' if is_restart else 'starts'}")
+
+    def listens(self, process: Process) -> None:
+        super().listens(process)
+        self.trace.variables[process].find_servicers(self._methods)
+
+    def started(self, activity: Activity) -> None:
+        self.trace.see_start(activity)
+
+    def statement(self, task: Task, statement: Statement) -> None:
+        step = self.trace.reach(task, statement)
+        super().statement(task, statement)
+        if not task.process.is_dead:
+            task.process.last_statement = statement
+            self.trace.add(step, self.scheduler.now)
+
+    def printed(self, process: Process, line: str, is_error: bool) -> None:
+        if not process.is_dead:
+            self._tell(f"{process.name} | {line}")
+
+    def record(self, packet: Packet) -> Call | None:
+        call = super().record(packet)
+        is_new = packet.outcome is None and not packet.rpc.is_copy
+        if is_new and (step := self.trace.current_step()):
+            self.senders[packet.rpc] = step
+        if call and self._on_line:
+            self._print(reply_in_words(call) if packet.outcome else request_in_words(call))
+        return call
+
+    def route(self, network: Network, packet: Packet) -> None:
+        super().route(network, packet)
+        self._tell_faults()
+
+    def lose(self, packet: Packet, call: Call) -> None:
+        super().lose(packet, call)
+        self._tell(f"that {'reply' if packet.outcome else 'request'} does not arrive")
+
+    def arrives(self, packet: Packet) -> None:
+        super().arrives(packet)
+        call = self.calls.of.get(packet.rpc)
+        if call and self.scheduler.now - (call.answered or call.began) > _LATE and not call.error:
+            ends = call.ends(is_reply=packet.outcome is not None)
+            sender, receiver = map(display_name, ends)
+            what = f"{'reply to ' if packet.outcome else ''}{call.method.name}"
+            sent = call.answered or call.began
+            self._tell(f"{receiver} gets the {what} that {sender} sent at {sent:.3f} s")
+
+    def _tell(self, text: str) -> None:
+        if self._on_line and not self.scheduler.is_stopped:
+            self._print(text)
+
+    def _tell_faults(self) -> None:
+        if not self._on_line:
+            return
+        for fault in self.faults.take_new():
+            if fault.text and fault.kind != REQUEST:
+                self._write(fault.time, f"fault: {fault.text}")
+
+    def _print(self, text: str) -> None:
+        self._tell_faults()
+        self._write(self.scheduler.now, text)
+
+    def _write(self, time: float, text: str) -> None:
+        text = text.replace(str(self.world.folder), ".")  # That copy has a new name each time.
+        assert self._on_line
+        with self.world.unguarded():
+            self._on_line(f"{time:7.3f} s  {plain(text)}")

@@ -1,0 +1,161 @@
+"""The findings of a cluster that does not recover, each with the last calls that have failed it.
+
+No single step is known to be wrong here, so the server whose lines are shown is a guess.
+"""
+
+from labtools.records.batch import CLIENT
+from labtools.rules.messages import agrees
+from labtools.rules.task import APPEND, VOTE
+from labtools.simulation.cluster.calls import Call
+from labtools.simulation.judging.findings import Finding
+
+_LATELY = 5.0  # s within which a server that still tries has sent something
+_IN_FLIGHT = 0.3  # s; what a later call leads to may be yet to come
+_SHORTEST_TIMEOUT = 0.15  # s (R7 of lab 6)
+_TIMERS = "time|deadline|state|role|^follower$"  # See `Causes`.
+
+
+class Standstill:
+    """Explains the end of a run.
+
+    Args:
+        lanes: the servers that are not silent, of `size` in all.
+    """
+
+    def __init__(self, calls: list[Call], lanes: list[str], size: int, now: float) -> None:
+        self._calls = [call for call in calls if not call.is_copy and call.sender != call.receiver]
+        self._lanes = lanes
+        self._size = size
+        self._now = now
+
+    def without_leader(self) -> Finding:
+        finding = self._finding(
+            "A majority elects a leader (R10 of lab 6)",
+            "a leader that a majority follows",
+            "there is none",
+        )
+        votes = self._last_round(VOTE)
+        beats = self._last_round(APPEND)
+        if self._is_recent(votes):
+            self._explain_election(finding, votes)
+            return finding
+        finding.details = self._last_requests()
+        if self._is_recent(beats):
+            finding.seen = f"no majority follows the heartbeats of {beats[0].sender}"
+            _show_round(finding, beats, "term")
+        elif votes:
+            finding.seen += f", and no server has asked for votes since {votes[0].began:.3f} s"
+            finding.calls = [vote for vote in votes if vote.answered]
+            _show_quiet(finding, votes[0].sender)
+        else:
+            finding.seen = "no server asks for votes"
+            _show_quiet(finding, self._lanes[0])
+        return finding
+
+    def without_steady_leader(self, seconds: float) -> Finding:
+        finding = self._finding(
+            "A leader's heartbeats go on (R9 of lab 6)",
+            f"a leader keeps its majority for {seconds:g} s",
+            "each leader has lost it sooner",
+        )
+        last_beats: dict[str, Call] = {}  # by receiver
+        for call in self._calls:
+            if call.name == APPEND and call.answered:
+                last_beats[call.receiver] = call
+            elif call.name == VOTE and call.sender in last_beats and call.sender in self._lanes:
+                finding.calls = [last_beats[call.sender], call]
+                last_beats.clear()
+        if not finding.calls:
+            beats = self._last_round(APPEND)
+            finding.calls = beats
+            _show_quiet(finding, beats[0].sender if beats else self._lanes[0])
+            return finding
+        beat, vote = finding.calls
+        silence = vote.began - beat.delivered
+        finding.seen += f"; {vote.sender} asks for votes {silence * 1000:.0f} ms after the last"
+        finding.seen += f" heartbeat that it got from {beat.sender}"
+        finding.lane = vote.sender if silence < _SHORTEST_TIMEOUT else beat.sender
+        finding.topic = _TIMERS
+        return finding
+
+    def without_commit(self) -> Finding:
+        finding = self._finding(
+            "A leader with a majority commits (R2 and R4 of lab 6b)",
+            "a SetVal returns True",
+            "there is a leader, but each try of a client fails",
+        )
+        beats = self._last_round(APPEND)
+        if not beats:
+            return finding
+        leader = beats[0].sender
+        _show_round(finding, beats, "commit|match|next|log")
+        if finding.peer:
+            finding.seen += f"; {finding.peer} still refuses its {beats[0].method.name}"
+        else:
+            writes = (call for call in self._calls if call.name == "SetVal")
+            tries = [call for call in writes if (call.sender, call.receiver) == (CLIENT, leader)]
+            ended = [call for call in tries if call.done]
+            finding.calls += (ended or tries)[-1:]
+        return finding
+
+    def _last_requests(self) -> list[str]:
+        """Say what each server has last sent to a peer."""
+        last = {call.sender: call for call in self._calls if call.name in (VOTE, APPEND)}
+        if not last:
+            return []
+        sentences = []
+        for lane in self._lanes:
+            sent = "has neither asked for votes nor led"
+            if call := last.get(lane):
+                sent = f"has last sent {call.method.name} in term {call.term}"
+                sent += f", at {call.began:.3f} s"
+            sentences.append(f"{lane.capitalize()} {sent}.")
+        return sentences
+
+    def _finding(self, rule: str, expected: str, seen: str) -> Finding:
+        if len(self._lanes) < self._size:
+            expected += ", also while one peer does not answer"
+        return Finding(rule, expected, seen, is_hang=True, is_standstill=True)
+
+    def _explain_election(self, finding: Finding, votes: list[Call]) -> None:
+        count = 1 + sum(bool(vote.returned) and agrees(vote.reply) for vote in votes)
+        finding.seen += f"; in term {votes[0].term}, {votes[0].sender} has got {count} of"
+        finding.seen += f" {self._size} votes, its own included"
+        if count > self._size // 2:
+            votes = [vote for vote in votes if agrees(vote.reply)]
+        _show_round(finding, votes, "vote|majority|quorum")
+
+    def _last_round(self, name: str) -> list[Call]:
+        """Return what the last server to call this RPC has last sent to each peer in that term."""
+        named = (call for call in self._calls if call.name == name and call.sender in self._lanes)
+        calls = list(named)
+        settled = [call for call in calls if call.began < self._now - _IN_FLIGHT]
+        if not settled:
+            return []
+        last = settled[-1]
+        by_peer: dict[str, Call] = {}
+        for call in calls:
+            is_needed = call.began <= last.began or call.receiver not in by_peer
+            if is_needed and (call.sender, call.term) == (last.sender, last.term):
+                by_peer[call.receiver] = call
+        return list(by_peer.values())
+
+    def _is_recent(self, calls: list[Call]) -> bool:
+        return any(call.began > self._now - _LATELY for call in calls)
+
+
+def _show_round(finding: Finding, calls: list[Call], topic: str) -> None:
+    """Show requests of one server. If some are refused, either side may be wrong."""
+    refused = [call for call in calls if call.delivered and call.done and not agrees(call.reply)]
+    finding.calls = refused or [call for call in calls if call.delivered] or calls
+    finding.lane = calls[0].sender
+    finding.peer = refused[0].receiver if refused else ""
+    finding.topic = topic
+    if refused and refused[0].error:  # It may never have woken from a suspension.
+        _show_quiet(finding, finding.peer)
+
+
+def _show_quiet(finding: Finding, lane: str) -> None:
+    finding.lane = lane
+    finding.is_quiet = True
+    finding.topic = _TIMERS

@@ -1,0 +1,1 @@
+"""Play many seeds in worker processes, and shrink the run that fails."""

@@ -1,0 +1,171 @@
+"""What a worker does: it plays runs of one program, and tells how each has ended."""
+
+import contextlib
+import gc
+import shutil
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from labtools.rules.coverage import Coverage
+from labtools.simulation.cluster.calls import methods_of
+from labtools.simulation.cluster.lab import USUAL_SIZE, Habits, Lab
+from labtools.simulation.explaining.experiments import Experiment, OneAtATime, Suspicion
+from labtools.simulation.explaining.screen import Screen
+from labtools.simulation.explaining.traced import TracedRun
+from labtools.simulation.faults.mix import Mix
+from labtools.simulation.judging.rehearsal import Rehearsal
+from labtools.simulation.judging.run import Plan, Run
+from labtools.simulation.world import debugger
+from labtools.simulation.world.chance import Seed
+from labtools.simulation.world.disk import Descriptors
+from labtools.simulation.world.program import Program
+from labtools.simulation.world.watchdog import Watchdog
+
+_Run = TypeVar("_Run", bound=Run)
+_LATER = 1.0  # virtual s by which an experiment may put a finding off; no pause is that long
+
+
+@dataclass
+class Result:
+    """How a run has ended."""
+
+    plan: Plan
+    seconds: float  # virtual ones
+    steps: int
+    rule: str = ""  # that is broken, if any
+    refusal: str = ""  # why the program cannot be simulated
+    faults: dict[str, str] = field(default_factory=dict)  # the site of each, by its name
+    mask: int = 0  # the same faults; see `Faults`
+    last_pauses: list[str] = field(default_factory=list)  # of the guilty server: their sites
+    lane: str = ""  # of the guilty server
+    is_hang: bool = False
+    is_standstill: bool = False
+    remarks: list[str] = field(default_factory=list)  # on what the run could not judge
+    coverage: Coverage = field(default_factory=Coverage)
+    rows: list[str] = field(default_factory=list)  # that explain a finding
+
+    def is_like(self, other: "Result") -> bool:
+        return (self.rule, self.lane) == (other.rule, other.lane)
+
+
+class Runner:
+    def __init__(self, lab: Lab, folder: Path, watchdog: Watchdog) -> None:
+        copy = lab.copies[USUAL_SIZE]
+        self._lab = lab
+        self._folder = folder.resolve()
+        self._watchdog = watchdog
+        self._descriptors = Descriptors()  # of the last run
+        self._changed: set[Path] = set()  # copies that a run has written into
+        self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
+        self._tasks = {name: lab.task(name) for name in lab.names}
+        self._methods = methods_of(lab.methods, self._tasks[lab.names[0]])
+
+    def rehearse(self) -> Habits | str:
+        """Return the program's habits, or why it cannot be simulated."""
+        problems = []
+        for name in self._lab.names:
+            for form in self._lab.forms:
+                with self._played(Rehearsal, Plan(Seed(0), Mix(), Habits(name, form))) as run:
+                    if run.world.refusal:
+                        return run.world.refusal
+                    if run.problem:
+                        problems.append(run.problem)
+                        continue
+                    if name == self._lab.names[-1] or run.does_its_lab:
+                        return run.habits
+                break  # It takes these arguments, but is an earlier lab.
+        return problems[0]
+
+    def play(self, plan: Plan, until: float = float("inf")) -> Result:
+        with self._played(Run, plan, until) as run:
+            return _result_of(run, plan)
+
+    def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
+        """Play a run, and explain its finding. In a repeat, breakpoints stop."""
+        kind = partial(TracedRun, on_line=self._print if is_verbose else None)
+        with debugger.allowed(self._watchdog) if is_repeat else contextlib.nullcontext():
+            result, rows_by_race = self._explain(kind, plan)
+        for suspicion, rows in rows_by_race.items():
+            if self._proves(suspicion, result):
+                return replace(result, rows=rows)
+        return result
+
+    def _explain(
+        self, kind: Callable[..., TracedRun], plan: Plan
+    ) -> tuple[Result, dict[Suspicion, list[str]]]:
+        """Return a result, and the rows that it is to have instead if a race is proven.
+
+        These are only texts, since the run must be gone before the next one uses its folder.
+        """
+        with self._played(kind, plan) as run:
+            result = _result_of(run, plan)
+            if not run.finding:
+                return result, {}
+            self._watchdog.rest()
+            screen = Screen(run, run.finding)
+            result.rows = screen.with_lines()
+            return result, screen.with_races()
+
+    def _proves(self, suspicion: Suspicion, found: Result) -> bool:
+        """Tell whether a race is the cause of a finding; see explaining/experiments.py."""
+        for kind in suspicion.experiments:
+            result = self._try(kind, suspicion, found)
+            has_ended_early = result.rule and result.seconds <= found.seconds
+            if result.refusal or result.is_hang or has_ended_early or result.is_like(found):
+                return False
+        if not self._try(OneAtATime, suspicion.afterwards, found).is_like(found):
+            return False
+        return self._try(OneAtATime, suspicion.everywhere, found).rule != found.rule
+
+    def _try(self, kind: type[Experiment], suspicion: Suspicion, found: Result) -> Result:
+        experiment = partial(kind, suspicion=suspicion)
+        with self._played(experiment, found.plan, found.seconds + _LATER) as run:
+            return _result_of(run, found.plan)
+
+    def _print(self, line: str) -> None:
+        with self._watchdog.waiting_for_user(), contextlib.suppress(BrokenPipeError):
+            print(line, file=sys.__stdout__, flush=True)
+
+    @contextlib.contextmanager
+    def _played(
+        self, kind: Callable[..., _Run], plan: Plan, until: float = float("inf")
+    ) -> Iterator[_Run]:
+        with self._prepared(kind, plan) as run:
+            run.play(until, self._watchdog.feed)
+            yield run
+
+    @contextlib.contextmanager
+    def _prepared(self, kind: Callable[..., _Run], plan: Plan) -> Iterator[_Run]:
+        """A context with a run that has not begun, in a clean copy of the folder."""
+        gc.collect()  # This closes the files of the last run.
+        self._descriptors.close()
+        folder = self._folder / f"servers-{plan.mix.size}"
+        if folder in self._changed:
+            shutil.rmtree(folder)
+        if not folder.exists():
+            shutil.copytree(self._lab.copies[plan.mix.size], folder, copy_function=shutil.copyfile)
+        self._changed.discard(folder)
+        run = kind(self._program, folder, self._tasks[plan.habits.lab], self._methods, plan)
+        self._descriptors = run.world.descriptors
+        yield run
+        if run.world.has_changed_folder:
+            self._changed.add(folder)
+
+
+def _result_of(run: Run, plan: Plan) -> Result:
+    result = Result(plan, run.scheduler.now, run.scheduler.steps, refusal=run.world.refusal)
+    result.faults = {fault.name: fault.site for fault in run.faults.happened}
+    result.mask = run.faults.mask
+    result.remarks = run.remarks()
+    result.coverage = run.judge.coverage
+    if run.finding:
+        result.rule = run.finding.rule
+        result.lane = run.finding.lane
+        result.last_pauses = run.pauses.last_sites(run.finding.lane)
+        result.is_hang = run.finding.is_hang
+        result.is_standstill = run.finding.is_standstill
+    return result

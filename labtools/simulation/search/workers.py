@@ -1,0 +1,168 @@
+"""The real processes in which runs take place.
+
+A run needs a process of its own kind: with a fixed seed for the hashes of strings, and with the
+generated messages of one program. And a program that hangs or crashes it must not end the search.
+"""
+
+import contextlib
+import gc
+import multiprocessing
+import os
+import signal
+import sys
+import traceback
+import warnings
+from collections.abc import Callable, Iterator
+from multiprocessing import resource_tracker
+from multiprocessing.connection import wait
+from pathlib import Path
+from typing import Any
+
+from labtools.simulation.world.watchdog import Watchdog
+
+_FILES = 10240  # open at once; macOS allows no more
+
+
+class WorkerEnded(Exception):
+    """A worker has hung or crashed in a job. Its stack trace is empty if it is not known."""
+
+    def __init__(self, job: object, stack: str) -> None:
+        self.job = job
+        self.stack = stack
+
+
+class JobFailed(Exception):
+    """A job has raised an exception. The argument is its stack trace."""
+
+
+class Workers:
+    """A context with some workers. A job is a picklable function of a worker's state.
+
+    Args:
+        make: is called once in each worker, with a folder of its own and its watchdog, and returns
+            that state.
+    """
+
+    def __init__(self, count: int, spare: Path, make: Callable[[Path, Watchdog], object]) -> None:
+        os.environ["PYTHONHASHSEED"] = "0"  # Only a Python that starts after this reads it.
+        context = multiprocessing.get_context("spawn")
+        self.idle: list[Any] = []  # their connections
+        self.busy: dict[Any, object] = {}  # the job of each
+        self._abandoned: set[Any] = set()  # of those, the ones whose results are dropped
+        self._folders: dict[Any, Path] = {}
+        self._processes = []
+        for number in range(count):
+            ours, theirs = context.Pipe()
+            folder = spare / f"worker-{number}"
+            folder.mkdir()
+            process = context.Process(target=_serve, args=(theirs, folder, make), daemon=True)
+            with _ctrl_c_blocked():
+                process.start()
+                self._processes.append(process)
+            theirs.close()
+            self._folders[ours] = folder
+            self.idle.append(ours)
+
+    def __enter__(self) -> "Workers":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        for process in self._processes:
+            process.kill()
+            process.join()
+        for connection in self._folders:
+            connection.close()
+
+    @property
+    def has_jobs(self) -> bool:
+        """Whether a result is still to come."""
+        return bool(self.busy.keys() - self._abandoned)
+
+    def abandon(self) -> None:
+        """Drop the results of the jobs that are running."""
+        self._abandoned = set(self.busy)
+
+    def give(self, job: Callable[[Any], object]) -> Any:
+        """Hand a job to an idle worker; return its connection."""
+        connection = self.idle.pop()
+        self.busy[connection] = job
+        with contextlib.suppress(OSError):  # Taking the result tells how it has ended.
+            connection.send(job)
+        return connection
+
+    def take(self, timeout: float | None = None) -> list[Any]:
+        """Wait until a job is done, but no longer than this; return the results that are there."""
+        results = []
+        for connection in wait(list(self.busy), timeout):
+            result = self._result_of(connection)
+            if connection not in self._abandoned:
+                results.append(result)
+            self._abandoned.discard(connection)
+        return results
+
+    def do(self, job: Callable[[Any], object]) -> Any:
+        """Return the result of a job. Those of earlier jobs may be dropped."""
+        if not self.idle:
+            self.take()
+        return self._result_of(self.give(job))
+
+    def _result_of(self, connection: Any) -> Any:
+        try:
+            result, error = connection.recv()
+        except (EOFError, OSError):
+            report = self._folders[connection] / "stack.txt"
+            text = report.read_text("utf-8", "replace") if report.exists() else ""
+            raise WorkerEnded(self.busy[connection], text) from None
+        del self.busy[connection]
+        self.idle.append(connection)
+        if error:
+            raise JobFailed(error)
+        return result
+
+
+@contextlib.contextmanager
+def _ctrl_c_blocked() -> Iterator[None]:
+    """A context in which Ctrl-C is put off, also for a new process until it is ready for that."""
+    if sys.platform == "win32":
+        yield
+        return
+    resource_tracker.ensure_running()  # The start of the first process would unblock it for this.
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
+def _serve(connection: Any, folder: Path, make: Callable[[Path, Watchdog], object]) -> None:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent ends its workers.
+    if sys.platform != "win32":
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # The debugger needs it.
+    sys.breakpointhook = lambda *arguments, **options: None
+    sys.unraisablehook = lambda unraisable: None  # The finalizers of killed programs fail.
+    warnings.simplefilter("ignore")
+    _allow_many_files()
+    with (folder / "stack.txt").open("w") as report, contextlib.suppress(EOFError, OSError):
+        watchdog = Watchdog(report)
+        state = make(folder, watchdog)
+        gc.disable()
+        gc.freeze()  # Each run ends with a collection, which need not look at all this again.
+        while True:
+            job = connection.recv()
+            try:
+                answer = job(state), ""
+            except Exception:
+                answer = None, traceback.format_exc()
+            watchdog.rest()
+            connection.send(answer)
+
+
+def _allow_many_files() -> None:
+    """All servers share this process's descriptors, and no garbage is collected during a run."""
+    if sys.platform != "win32":
+        import resource
+
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        most = _FILES if hard == resource.RLIM_INFINITY else min(hard, _FILES)
+        with contextlib.suppress(ValueError, OSError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, most), hard))

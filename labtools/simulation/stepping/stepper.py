@@ -1,0 +1,114 @@
+"""The jobs of a page's worker, which keeps one run open between them."""
+
+import contextlib
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from typing import Literal, NamedTuple
+
+from labtools.simulation.cluster.lab import Lab
+from labtools.simulation.judging.run import Plan
+from labtools.simulation.search.runner import Runner
+from labtools.simulation.stepping.controls import Controls
+from labtools.simulation.stepping.describing import Framer
+from labtools.simulation.stepping.frames import Action, Frame, Impossible, Move, Position
+from labtools.simulation.stepping.run import SteppedRun
+from labtools.simulation.world.watchdog import Watchdog
+
+_LONGEST_START = 10.0  # s until all servers listen
+
+# After which step time stops: any, one that is no idle heartbeat, or only one with a new finding.
+Stop = Literal["step", "news", "finding"]
+
+
+class Progress(NamedTuple):
+    frames: list[Frame]
+    position: Position  # that the run has reached; nothing has happened since the last frame
+
+
+class Stepper(Runner):
+    def __init__(self, lab: Lab, folder: Path, watchdog: Watchdog) -> None:
+        super().__init__(lab, folder, watchdog)
+        self._open_run = contextlib.ExitStack()
+
+    def begin(self, plan: Plan, until: float) -> tuple[list[Frame], int]:
+        """Return the first frames of a run, and the index of the one to show.
+
+        Args:
+            until: the end of a seed's run. Without a seed, the frames end when all servers listen.
+        """
+        self._open(plan)
+        verdicts = self._run.verdicts
+        frames = [self._framer.frame()]
+        while not self._has_started():
+            frames += self.advance(_LONGEST_START, "step").frames
+        started = len(frames) - 1
+        if self._run.has_seed and not verdicts.by_rule:
+            frames += self.advance(until, "finding").frames
+        if not verdicts.by_rule:
+            return frames, started
+        earlier = sum(frame.time < verdicts.first_cause for frame in frames)
+        return frames, max(earlier - 1, 0)
+
+    def replay(self, plan: Plan, moves: list[Move], position: Position, time: float) -> bool:
+        """Bring a new run to a frame of the old one, and on to a time before the next.
+
+        Return False if it has gone another way.
+        """
+        self._open(plan)
+        for move in moves:
+            if not self._run.go_to(move.position):
+                return False
+            try:
+                self._controls.do(move.action)
+            except Impossible:
+                return False
+        has_arrived = self._run.go_to(position)
+        self._framer.frame()  # The next frame tells what has changed since this one.
+        if time > position.time:
+            self._run.advance(time)
+        return has_arrived
+
+    def advance(self, until: float, stop: Stop) -> Progress:
+        """Let time pass."""
+        run = self._run
+        frames: list[Frame] = []
+        known = len(run.verdicts.by_rule)
+        while not run.scheduler.is_stopped:
+            run.advance(until)
+            frame = self._framer.frame()
+            if run.story.events or frame.changes or frame.end or not frame.is_idle:
+                frames.append(frame)
+            is_awaited = stop == "step" or (stop == "news" and not frame.is_idle)
+            if is_awaited or not run.story.events or len(frame.findings) > known:
+                break
+        return Progress(frames, run.position)
+
+    def act(self, action: Action) -> Frame | Impossible:
+        move = Move(self._run.position, action)
+        try:
+            self._controls.do(action)
+        except Impossible as why:
+            return why
+        return self._framer.frame(move)
+
+    def _open(self, plan: Plan) -> None:
+        self._open_run.close()
+        self._open_run.enter_context(self._running(plan))
+
+    @contextlib.contextmanager
+    def _running(self, plan: Plan) -> Iterator[None]:
+        kind = partial(SteppedRun, keep_alive=self._watchdog.feed)
+        with self._prepared(kind, plan) as run, run.world.entered():
+            self._run = run
+            self._controls = Controls(run)
+            self._framer = Framer(run, self._controls)
+            yield
+        # Its files stay open as long as anything refers to the run.
+        del self._run, self._controls, self._framer
+
+    def _has_started(self) -> bool:
+        run = self._run
+        listening = {listener.process.name for listener in run.world.network.listeners.values()}
+        is_late = run.scheduler.now >= _LONGEST_START or run.scheduler.is_stopped
+        return len(listening) == len(run.cluster.lanes) or is_late or bool(run.calls.of)

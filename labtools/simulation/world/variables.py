@@ -1,0 +1,267 @@
+"""The variables of a running process, by name, with the statement that has last changed each.
+
+They are the globals of its modules, and the attributes of its own objects that these or its gRPC
+servicers refer to. Reading them runs none of the program's code, so it cannot change a run.
+"""
+
+import dataclasses
+import datetime
+import enum
+import re
+from collections import Counter, defaultdict, deque
+from collections.abc import Collection, Iterator
+from typing import Any, NamedTuple
+
+from google.protobuf.message import Message
+
+from labtools.simulation.world.hooks import Statement
+from labtools.simulation.world.process import Process
+
+_DEPTH = 3  # of objects within objects, and of containers within containers
+_MOST_WRITES = 12  # to a name between two updates, that are told apart; later ones get no line
+_LONGEST_INT = 10_000  # bits; Python refuses to print one that is much longer
+_INTERNAL = re.compile(r"__.*|_Thread__.*|_target|_args|_kwargs")  # Python's, and our Thread's
+_PLAIN = {type(None), bool, int, str, bytes}
+_MEASURES = {float, datetime.datetime, datetime.timedelta}
+_CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
+
+
+class Value(NamedTuple):
+    text: str
+    is_data: bool  # It is neither a time nor an object such as a timer or a lock.
+
+
+class Change(NamedTuple):
+    name: str
+    old: str  # empty for a new variable
+    new: str
+    statement: Statement | None  # if it is known
+
+
+class Variables:
+    """`texts` has each variable as of the last `update`."""
+
+    def __init__(self, process: Process) -> None:
+        self.texts: dict[str, str] = {}
+        self.servicers: list[object] = []
+        self._process = process
+        self._messages: dict[tuple[type, bytes, int], str] = {}  # the text of each
+        # These four are about the time since the last update.
+        self._writers: dict[str, Statement] = {}  # by what each writes
+        self._writes: Counter[str] = Counter()
+        self._between: dict[str, str] = {}  # the latest values that were noted
+        self._changes: list[Change] = []
+        self._assigned: set[str] = set()  # by functions, so these are no constants
+        for statement in process.program.statements:
+            if statement.source.writes or statement.source.aliased_writes:
+                process.watch(statement)
+            if statement.function != "the module":
+                self._assigned |= statement.direct_writes
+
+    def find_servicers(self, paths: Collection[str]) -> None:
+        """Also read the objects that handle these RPCs. The process must listen by now."""
+        for listener in self._process.around.network.listeners.values():
+            if listener.process is not self._process:
+                continue
+            for servicer in map(listener.servicer_of, paths):
+                is_known = any(servicer is known for known in self.servicers)
+                if servicer is not None and not is_known:
+                    self.servicers.append(servicer)
+
+    def read(self, last_names: Collection[str]) -> dict[str, Value]:
+        """Return the present values of these variables, unless two have the same last name."""
+        found = defaultdict(list)
+        for name, value in self._all():
+            if (last_name := _last_part(name)) in last_names:
+                text = self._describe(value, _DEPTH)
+                found[last_name].append(Value(text, bool(text) and type(value) not in _MEASURES))
+        return {name: values[0] for name, values in found.items() if len(values) == 1}
+
+    def see(self, statement: Statement) -> None:
+        """Take a statement that the process is about to run."""
+        for name in statement.source.writes | statement.source.aliased_writes:
+            self._writes[name] += 1
+            if self._writes[name] <= _MOST_WRITES:
+                if name in self._writers:
+                    self._note_values_of(name)
+                self._writers[name] = statement
+            else:
+                self._writers.pop(name, None)
+
+    def _note_values_of(self, last_name: str) -> None:
+        """Note what has become of the variables with this name, before one changes again."""
+        for name, value in self._all():
+            if _last_part(name) != last_name:
+                continue
+            if text := self._describe(value, _DEPTH):
+                self._note(name, text)
+
+    def _note(self, name: str, text: str) -> None:
+        old = self._between.get(name) or self.texts.get(name, "")
+        if text != old:
+            self._between[name] = text
+            self._changes.append(Change(name, old, text, self._writer_of(name, text)))
+
+    def update(self) -> list[Change]:
+        """Read the variables anew, and return their changes since the last time."""
+        texts = {}
+        for name, value in self._all():
+            if text := self._describe(value, _DEPTH):
+                texts[name] = text
+                self._note(name, text)
+        if texts != self.texts:  # Otherwise its users can share the old one.
+            self.texts = texts
+        order = {name: place for place, name in enumerate(texts)}
+        changes = sorted(self._changes, key=lambda change: order.get(change.name, 0))
+        self._changes.clear()
+        self._between.clear()
+        self._writes.clear()
+        self._writers.clear()
+        return changes
+
+    def _writer_of(self, name: str, text: str) -> Statement | None:
+        if _last_part(name) in self._writes:
+            return self._writers.get(_last_part(name))
+        listed = set(map(_last_part, self.texts))
+        for field, writer in self._writers.items():  # as `next_index` in a list of peers
+            if field not in listed and (f"{field}=" in text or f"{field!r}:" in text):
+                return writer
+        return None
+
+    # Names
+
+    def _all(self) -> Iterator[tuple[str, object]]:
+        seen: set[int] = set()
+        taken: set[str] = set()
+        roots = [(type(servicer).__name__, attributes_of(servicer)) for servicer in self.servicers]
+        seen.update(map(id, self.servicers))
+        for name, module in self._process.own_modules.items():
+            if "_pb2" not in name:
+                roots.append((name, vars(module)))
+        for root, members in roots:
+            for name, value in self._members("", members, seen, _DEPTH):
+                yield f"{root}.{name}" if name in taken else name, value
+                taken.add(name)
+
+    def _members(
+        self, prefix: str, members: dict[str, Any], seen: set[int], depth: int
+    ) -> Iterator[tuple[str, object]]:
+        for name, value in members.items():
+            is_unassigned = name.isupper() and name not in self._assigned
+            is_constant = is_unassigned and type(value) in (*_PLAIN, float, list)
+            if is_constant or _INTERNAL.fullmatch(name):
+                continue
+            inner = self._namespace(value) if depth else None
+            if inner is None:
+                yield prefix + name, value
+            elif id(value) not in seen:
+                seen.add(id(value))
+                yield from self._members(f"{prefix}{name}.", inner, seen, depth - 1)
+
+    def _namespace(self, value: Any) -> dict[str, Any] | None:
+        """Return the members of a value that only holds other variables."""
+        kind = type(value)
+        if kind in _PLAIN:
+            return None
+        if kind is dict:  # as with `state["term"] += 1`
+            if self._assigned.isdisjoint(key for key in value if type(key) is str):
+                return None
+            is_named = all(type(key) is str and key.isidentifier() for key in value)
+            return value if is_named else None
+        if issubclass(kind, type):
+            is_record = dataclasses.is_dataclass(value) or issubclass(value, enum.Enum | tuple)
+            if is_record or not self._process.defines(value):
+                return None
+            return {name: member for name, member in vars(value).items() if name in self._assigned}
+        is_value = issubclass(kind, (enum.Enum, Message, dict, *_CONTAINERS))
+        return attributes_of(value) if self._process.defines(kind) and not is_value else None
+
+    # Values
+
+    def _describe(self, value: Any, depth: int) -> str:
+        """Return a value as text; an empty one if it is no data, as a lock or a stub is not."""
+        kind = type(value)
+        if kind in _PLAIN or kind in _MEASURES:
+            return _simple(value)
+        if issubclass(kind, enum.Enum):
+            return str(value._name_)
+        if issubclass(kind, Message):
+            return self._message(value, depth)
+        if issubclass(kind, dict):
+            return self._mapping(value, depth)
+        for container in _CONTAINERS:
+            if issubclass(kind, container):
+                return self._container(container, value, depth)
+        if self._process.defines(kind):
+            return self._record(attributes_of(value), depth)
+        if kind.__name__.startswith("Repeated"):  # Protobuf has no public class for such a field.
+            return self._container(list, list(value), depth)
+        return ""
+
+    def _message(self, message: Any, depth: int) -> str:
+        """A log has many messages that never change, and to serialize one is faster."""
+        key = type(message), message.SerializePartialToString(), depth
+        if key not in self._messages:
+            self._messages[key] = self._record(_fields_of(message), depth)
+        return self._messages[key]
+
+    def _record(self, fields: dict[str, Any], depth: int) -> str:
+        if not depth:
+            return "(...)"
+        texts = {name: self._describe(value, depth - 1) for name, value in fields.items()}
+        parts = (f"{name}={text}" for name, text in texts.items() if text)
+        return f"({' '.join(parts)})"
+
+    def _mapping(self, mapping: dict, depth: int) -> str:
+        if not depth:
+            return "{...}"
+        pairs = dict.items(mapping)
+        parts = (f"{self._item(key, depth)}: {self._item(value, depth)}" for key, value in pairs)
+        return f"{{{', '.join(parts)}}}"
+
+    def _item(self, value: object, depth: int) -> str:
+        return self._describe(value, depth - 1) or f"<{type(value).__name__}>"
+
+    def _container(self, container: Any, items: Any, depth: int) -> str:
+        form = _CONTAINERS[container]
+        if not depth:
+            return form % "..."
+        texts = [self._item(item, depth) for item in container.__iter__(items)]
+        if container in (set, frozenset):
+            if not texts:
+                return "set()"
+            texts.sort()
+        return form % ", ".join(texts)
+
+
+def _last_part(name: str) -> str:
+    return name.rpartition(".")[2]
+
+
+def _simple(value: object) -> str:
+    if isinstance(value, int) and value.bit_length() > _LONGEST_INT:
+        return f"<int of {value.bit_length()} bits>"
+    if isinstance(value, float):
+        return repr(round(value, 4))
+    return repr(value) if type(value) in _PLAIN else str(value)
+
+
+def _fields_of(message: Any) -> dict[str, Any]:
+    """Return the fields that are set. If none is, return the first, as in `term=0`."""
+    fields = [field for field, _ in message.ListFields()] or list(message.DESCRIPTOR.fields)[:1]
+    return {field.name: getattr(message, field.name) for field in fields}
+
+
+def attributes_of(thing: object) -> dict[str, Any]:
+    """Return the attributes that an object has stored. No property or `__getattr__` is run."""
+    try:
+        return object.__getattribute__(thing, "__dict__")
+    except AttributeError:
+        pass
+    attributes = {}
+    for name in getattr(type(thing), "__slots__", ()):
+        try:
+            attributes[name] = object.__getattribute__(thing, name)
+        except AttributeError:  # The slot is not set yet.
+            continue
+    return attributes
