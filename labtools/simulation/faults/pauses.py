@@ -99,7 +99,14 @@ class Pauses:
         """
         if task.locks:
             return False
-        names = statement.source.names
-        if not statement.is_first:
-            names = names | self._statements[statement.number - 1].source.names
-        return task.has_locked or not self._changing.isdisjoint(names)
+        if task.has_locked or self._may_use_state(statement):
+            return True
+        previous = self._statements[statement.number - 1]
+        return not statement.is_first and self._may_use_state(previous)
+
+    def _may_use_state(self, statement: Statement) -> bool:
+        """An attribute of a local variable, as in `node.term`, may be state whatever its name."""
+        source = statement.source
+        if source.aliased_writes or source.aliased_reads - source.calls:
+            return True
+        return not self._changing.isdisjoint(source.reads | source.writes)

@@ -18,8 +18,7 @@ from labtools.common import statements as sources
 FILES = "its files"  # All files of a process count as one variable, which has this name.
 _PRINTS = re.compile(
     r"print|breakpoint|(pprint\.)?pp(rint)?|\w+\.set_trace|traceback\.print_\w+"
-    r"|sys\.std(out|err)\.\w+|([\w.]*log\w*)\.(debug|info|warn(ing)?|error|critical|exception)",
-    re.IGNORECASE,
+    r"|sys\.std(out|err)\.\w+|[\w.]+\.(debug|info|warn(ing)?|error|critical|exception)"
 )
 _FILE_WORDS = {
     *("dump", "flush", "fsync", "open", "rename", "replace", "truncate", "unlink"),
@@ -37,7 +36,7 @@ class Statement:
     """A statement that has a hook; of a compound one, only the head."""
 
     number: int  # its index among those of the program
-    key: str  # names it without its line number, which a new print would change
+    key: str  # It stays the same when prints are added, and when variables are renamed.
     kind: type[ast.stmt]
     source: sources.Statement
     is_first: bool  # Each call of its function begins with it.
@@ -143,8 +142,7 @@ class _Hooks:
 
     def _add(self, node: ast.stmt, scope: list[str]) -> Statement:
         source = self._described[node]
-        first_line = ast.unparse(node).partition("\n")[0]
-        key = f"{source.function.file} {'.'.join(scope)} {first_line}"
+        key = f"{source.function.file} {'.'.join(scope)} {_shape(node)}"
         self._counts[key] += 1
         statement = Statement(
             number=len(self._statements),
@@ -157,6 +155,13 @@ class _Hooks:
         self._statements.append(statement)
         self._hooked[node] = statement
         return statement
+
+
+def _shape(node: ast.stmt) -> str:
+    """Describe a statement, without its blocks, by the kinds of its parts and by no name."""
+    heads = [child for child in ast.iter_child_nodes(node) if isinstance(child, ast.expr)]
+    parts = [node, *(part for head in heads for part in ast.walk(head))]
+    return " ".join(type(part).__name__ for part in parts)
 
 
 def _at(node: ast.stmt, source: str) -> ast.stmt:
