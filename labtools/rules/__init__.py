@@ -19,13 +19,16 @@ Lab 6 and later (elections.py, raft_terms.py)
     term or in that one; a stale request that a candidate or a leader grants.
     Not judged: the terms before a restart, except in lab 6c; a pre-vote.
 
-Lab 6b and later (raft_logs.py, raft_commits.py, raft_store.py)
+Lab 6b and later (raft_placeholders.py, raft_logs.py, raft_commits.py, raft_store.py)
     Judged: each commit that a peer or a client is told of (R2, R4), reads (R5, R6), replies that
-    contradict a server's log (R7, R9), votes for an older log, and lost entries (R10).
+    contradict a server's log (R7, R9), votes for an older log, and lost entries (R10); a
+    placeholder that is sent in the place of the first entry (R3).
     Not judged: a stale read in the first 3 s after the server has heard of the commit; logs and
     reads once a restart has lost entries; commits once servers have called an RPC that the task
     lacks, and that may carry entries. A call of such an RPC that has only numbers may tell both its
-    ends of all commits so far, but of no later ones.
+    ends of all commits so far, but of no later ones. Logs, commits and reads are not judged once a
+    request has begun with a placeholder, or with what may be one, unless that is certainly at the
+    index at which an empty log ends. Lab 6c's linearizability is still judged then.
 
 Lab 6c and the full solution (raft_own_copies.py, raft_reads.py, raft_order.py, raft_sessions.py)
     Each server starts with an empty data directory, and keeps it when it is restarted.

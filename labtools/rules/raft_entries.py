@@ -23,8 +23,10 @@ from labtools.rules.requests import Sent
 
 Write = tuple[str, str]  # a key and a value
 _TERM = re.compile(r'(?i)\b\w*term\w*(?:\\")?: (?:\\?")?(\d+)')
+_SIGNED_TERM = re.compile(r'(?i)\b\w*term\w*(?:\\")?: (?:\\?")?(-?\d+)')
 _INDEX = re.compile(r'(?i)\b\w*index\w*(?:\\")?: \d+')
 _NUMBER = re.compile(r"(?<![\w.])\d+(?![\w.])")
+_SIGNED_NUMBER = re.compile(r"(?<![\w.])-?\d+(?![\w.])")
 _STRING = re.compile(r'"((?:[^"\\]|\\.)*)"')
 _KEY = re.compile(rf"\bkey: {_STRING.pattern}")
 _LABEL = re.compile(r'\b\w+"?(: | \{)')
@@ -106,6 +108,19 @@ class Entries:
         """Whether a request has shown how the program counts, by carrying the first entry."""
         return self._empty is not None
 
+    @property
+    def empty_index(self) -> int | None:
+        """The previous index of the first entry, as the program counts, once it is known."""
+        return self._empty[0] if self._empty else None
+
+    def is_start(
+        self, previous_index: int, previous_term: int, empty_log_index: int | None
+    ) -> bool:
+        """Tell whether a request with these numbers follows no entry. See also `read`."""
+        if self.empty_index is not None:
+            return previous_index <= self.empty_index
+        return previous_term <= 0 or previous_index <= min(empty_log_index or 0, 0)
+
     def certainly_lack(self, write: Write) -> bool:
         """Tell whether no request has carried a write, though we can read this program's entries.
 
@@ -117,23 +132,31 @@ class Entries:
         texts = (text for known in self._by_index.values() for text in known)
         return not any(value in _unescaped(text) for text in texts)
 
-    def read(self, request: Sent, empty_log_index: int | None = None) -> Append | None:
+    def read(
+        self, request: Sent, empty_log_index: int | None = None, placeholders: int = 0
+    ) -> Append | None:
         """Take a request that has begun. Return None if it says nothing of a log.
 
         That includes each request until the entries `are_numbered`.
 
         Args:
             empty_log_index: the last index in the RequestVote of an empty log, if that is known.
+            placeholders: how many of the request's first items are no entries.
         """
         call = request.call
         values = numbers(call.requests[0])
-        texts = _entry_texts(call.requests[0])
+        texts = entry_texts(call.requests[0])[placeholders:]
         if len(values) < 5:
             return None
         previous_index, previous_term, commit = values[2:5]
+        if placeholders:
+            previous_index += placeholders
+            previous_term = 0
+            # A commit index of -1 only says that the placeholder is not committed yet.
+            commit = max(commit, 0)
         # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
-        follows_nothing = previous_term <= 0 or previous_index <= min(empty_log_index or 0, 0)
-        if texts and not self._empty and follows_nothing:
+        follows_nothing = self.is_start(previous_index, previous_term, empty_log_index)
+        if (texts or placeholders) and not self._empty and follows_nothing:
             self._empty = previous_index, min(commit, max(previous_index, 0))
         if not self._empty:
             return None
@@ -161,8 +184,7 @@ class Entries:
     def _entry(self, index: int, text: str, before: Entry | None, request: Sent) -> Entry:
         known = self._by_index[index]
         if text not in known:
-            without_position = _INDEX.sub("", _TERM.sub("", text))
-            write = self._write_in(without_position)
+            write = self.write_in(text)
             lowest_term = before.term if before else 1
             term = _term_in(text, write, index, range(lowest_term, request.term + 1))
             words = " ".join(write or map(_unescaped, _STRING.findall(text)))
@@ -178,8 +200,9 @@ class Entries:
         entry.before = entry.before or before  # A leader may send that one only later.
         return entry
 
-    def _write_in(self, text: str) -> Write | None:
+    def write_in(self, text: str) -> Write | None:
         """Find a key with its value: in two fields, or else in a command such as "set x 1"."""
+        text = _INDEX.sub("", _TERM.sub("", text))
         strings = list(map(_unescaped, _STRING.findall(text)))
         keys = list(map(_unescaped, _KEY.findall(text)))  # Other fields may look like a write, too.
         words = _WORD.findall(_LABEL.sub("", _unescaped(text)))
@@ -198,7 +221,8 @@ def first_arrivals(earlier: list[Call], call: Call) -> list[Call]:
     return not_lost if has_arrived else [*not_lost, call]
 
 
-def _entry_texts(request: Message) -> list[str]:
+def entry_texts(request: Message) -> list[str]:
+    """Return each entry of an AppendEntries in protobuf's text format."""
     kind = cast(Descriptor, request.DESCRIPTOR)
     if _lists_in(kind):  # Then a single message is something else, such as a time stamp.
         return items(request, only_lists=True)
@@ -219,6 +243,36 @@ def _wrapped_list(kind: Descriptor) -> FieldDescriptor | None:
     """Return the list of entries in a message. Words beside a term are one entry, and no list."""
     lists = (field for field in _lists_in(kind) if field.message_type or len(kind.fields) == 1)
     return next(lists, None)
+
+
+def named_term(text: str, request: Message) -> int | None:
+    """Return the term of one of a request's entries, if the name of a field tells which it is."""
+    if terms := _SIGNED_TERM.findall(text):
+        return max(map(int, terms))
+    # The text leaves out a field of 0. But that field may be unused, and the term be elsewhere.
+    has_field = _has_term_field(cast(Descriptor, request.DESCRIPTOR))
+    has_other_number = any(number > 0 for number in unnamed_numbers(text))
+    return 0 if has_field and not has_other_number else None
+
+
+def unnamed_numbers(text: str) -> list[int]:
+    """Return the numbers of an entry, except one that is named as its index."""
+    without_index = _INDEX.sub("", text)
+    return [int(word) for word in _SIGNED_NUMBER.findall(_unescaped(without_index))]
+
+
+@functools.cache
+def _has_term_field(request: Descriptor) -> bool:
+    """Tell whether the entries of this kind of request are listed messages with a term."""
+    wrappers = (field.message_type for field in request.fields if field.message_type)
+    lists = _lists_in(request) or filter(None, map(_wrapped_list, wrappers))
+    entry_kinds = (field.message_type for field in lists if field.message_type)
+    for kind in entry_kinds:
+        blank = message_factory.GetMessageClass(kind)()
+        terms = (field.name for field in kind.fields if "term" in field.name.lower())
+        if any(type(getattr(blank, name)) is int for name in terms):
+            return True
+    return False
 
 
 def _term_in(text: str, write: Write | None, index: int, terms: range) -> int:

@@ -51,6 +51,10 @@ class Reads:
     def is_passed_on(self, call: Call) -> bool:
         return call in self._in_flight and self._in_flight[call].is_passed_on
 
+    def forget(self, call: Call) -> None:
+        """Take a call that has ended, and that cannot be judged."""
+        self._in_flight.pop(call, None)
+
     def end(self, call: Call, is_confirmed: bool) -> Violations:
         """Take a GetVal that has got its reply, or has failed."""
         read = self._in_flight.pop(call, None)

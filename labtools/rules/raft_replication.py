@@ -12,6 +12,7 @@ from labtools.rules.raft_entries import Append, Entries
 from labtools.rules.raft_logs import Logs
 from labtools.rules.raft_order import Order
 from labtools.rules.raft_own_copies import OwnCopies
+from labtools.rules.raft_placeholders import Placeholders
 from labtools.rules.raft_reads import Reads
 from labtools.rules.raft_sessions import Sessions
 from labtools.rules.raft_store import Store
@@ -42,8 +43,10 @@ class Replication:
         self._is_current = is_current
         self._on_claim = on_claim
         self._appends: dict[Call, Append] = {}  # in flight
-        self._early: dict[Call, Sent] = {}  # AppendEntries in flight that cannot be read yet
+        # AppendEntries in flight that cannot be read yet, each with its number of placeholders.
+        self._early: dict[Call, tuple[Sent, int]] = {}
         self._entries = Entries()
+        self._placeholders = Placeholders(self._entries, coverage)
         self._logs = Logs(size, coverage)
         self._sessions = Sessions()
         self._commits = Commits(size, coverage)
@@ -64,7 +67,13 @@ class Replication:
         self._store.excuse_delay(lane)
 
     def notes(self, now: float) -> Iterator[str]:
-        yield from self._store.notes(now)
+        if self._placeholders.hide_indexes:
+            yield (
+                "An AppendEntries begins with what may be a placeholder, so the indexes of the"
+                " entries are not known. Logs, commits and unconfirmed reads are no longer judged."
+            )
+        else:
+            yield from self._store.notes(now)
         yield from self._order.notes()
 
     def read(
@@ -75,14 +84,21 @@ class Replication:
             self._note_call(call)
         for name, request in begun:
             yield from self._read_request(name, request)
+        if self._placeholders.hide_indexes:
+            for call in batch.ended:
+                self._reads.forget(call)
+        else:
+            yield from self._read_ends(batch, ended)
+        if self._task.lab == "6c":  # This rule needs only the calls of the clients.
+            yield from self._order.read(batch)
+
+    def _read_ends(self, batch: Batch, ended: list[tuple[str, Sent]]) -> Violations:
         for name, request in ended:
             yield from self._read_reply(name, request)
         for call in batch.ended:
             self._commits.end_other(call)
             yield from self._read_answer(call)
         yield from self._store.judge_writes()
-        if self._task.lab == "6c":
-            yield from self._order.read(batch)
 
     def _note_call(self, call: Call) -> None:
         name = self._task.names.get(call.method, "")
@@ -115,16 +131,21 @@ class Replication:
         call = request.call
         self._reads.sent(request)
         if name == VOTE:
-            if not call.is_copy:
+            self._placeholders.asked(request)
+            if not call.is_copy and not self._placeholders.hide_indexes:
                 yield from self._read_candidacy(request)
             return
-        yield from self._read_append(request)
+        placeholders = self._placeholders.count_in(request)
+        yield from self._placeholders.judge(request, placeholders)
+        if self._placeholders.hide_indexes:
+            return
+        yield from self._read_append(request, placeholders)
         if not self._entries.are_numbered:
-            self._early[call] = request
+            self._early[call] = request, placeholders
             return
         # These may yet arrive after the first entry, and be accepted.
         for early_call in list(self._early):
-            yield from self._read_append(self._early.pop(early_call))
+            yield from self._read_append(*self._early.pop(early_call))
 
     def _read_candidacy(self, vote: Sent) -> Violations:
         yield from self._logs.asked(vote)
@@ -133,9 +154,9 @@ class Replication:
             last_index, _ = end
             yield from self._own_copies.asked(vote.call, last_index)
 
-    def _read_append(self, request: Sent) -> Violations:
+    def _read_append(self, request: Sent, placeholders: int) -> Violations:
         call = request.call
-        append = self._entries.read(request, self._logs.empty_log_index)
+        append = self._entries.read(request, self._logs.empty_log_index, placeholders)
         if not append:
             return
         self._appends[call] = append

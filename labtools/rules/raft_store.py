@@ -112,7 +112,8 @@ class Store:
     def sent(self, append: Append) -> None:
         """Take a request of lab 6c, whose entries name the writes that they hold."""
         messages = getattr(append.call.request, "entries", ())
-        for entry, message in zip(append.entries, messages, strict=False):
+        # Pair them from the end, since a placeholder may come before the entries.
+        for entry, message in zip(reversed(append.entries), reversed(messages), strict=False):
             self._by_session[session_of(message)].add(entry)
 
     def written(self, name: str, call: Call) -> Violations:

@@ -33,6 +33,7 @@ _TOPICS = {
     Requirement.MAJORITY: _VOTES,
     Requirement.ONE_LEADER: _VOTES,
     Requirement.COMMIT_BEFORE_TRUE: _COMMIT,
+    Requirement.SEND_ENTRIES: _LOG,
     Requirement.COMMIT_BY_MAJORITY: _COMMIT,
     Requirement.COMMIT_IN_OWN_TERM: _COMMIT,
     Requirement.APPLY_COMMITTED: _STORE,
