@@ -7,7 +7,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from labtools.author import Call, flat, unfold
+from labtools.author import Call, flat, show, unfold
 
 ADDRESS = r"(?:(?:\d{1,3}\.){3}\d+|localhost)\D{1,14}(\d{4,5})"
 PEER = re.compile(rf"(?<![\d.])(\d+)[^\d.]{{1,30}}?{ADDRESS}")
@@ -40,6 +40,21 @@ def ids_in(text: str) -> list[int]:
     text = re.sub(ADDRESS, "", text)
     numbers = re.findall(r"(?i)node\D{0,12}(\d+)", text) or re.findall(r"\d+", text)
     return list(map(int, numbers))
+
+
+def given_id(call: Call) -> int | None:
+    """Return the id in a reply to register; None if it has no number, or a negative one."""
+    text = re.sub(ADDRESS, "", replied(call))
+    number = re.search(r"(?i)node\D{0,12}(\d+)", text) or re.search(r"(\d+)", text)
+    if not number:
+        return None
+    has_minus = re.search(r"(?<![\w-])-\Z", text[: number.start(1)])  # not as in "node-24"
+    return None if has_minus else int(number[1])
+
+
+def may_refuse(call: Call) -> bool:
+    """Tell whether a reply to register has a sign of a refusal anywhere."""
+    return is_refusal(call) or bool(re.search(r"(?i)-1\b|\b(false|full)\b", replied(call)))
 
 
 def peers_in(text: str) -> list[tuple[int, int]]:
@@ -102,6 +117,15 @@ def replied(call: Call) -> str:
     return " ".join(map(str, values))
 
 
+def quoted(call: Call) -> str:
+    """Return how a call has ended, for a report: its error, or its reply field by field."""
+    if call.error:
+        return f"{call.error}: {call.details}" if call.details else call.error
+    if not call.replies:
+        return "no reply"
+    return "; ".join(map(show, call.replies)) or "an empty reply"
+
+
 def _in_rows(values: list[object]) -> list[object]:
     """Pair up lists of equal length, such as one of ids and one of addresses."""
     columns = [value for value in values if isinstance(value, list)]
@@ -157,10 +181,14 @@ class Result:
         left_out = [(node, port) for node, port in sent if node == 0 and port not in ports]
         return left_out + shown
 
+    @property
+    def ids_by_port(self) -> dict[int, int]:
+        return {port: node_id for node_id, port in self.peers}
+
     def __str__(self) -> str:
         reply = "none, it made no call"
         if self.call:
-            reply = self.call.error or self.wire or "none"
+            reply = self.call.error or self.wire or ("empty" if self.call.replies else "none")
         printed = (self.preamble + self.printed).strip(" >\n")
         told = self.obstacle or f"the reply was: {reply}"
         return f"the client printed: {printed}\n{told}" if printed else told

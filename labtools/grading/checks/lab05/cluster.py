@@ -1,15 +1,24 @@
 """A registry and its nodes: start them, let them join and leave, and wait until all know."""
 
 import contextlib
+import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from google.protobuf.message import Message
 
 from labtools import author
 from labtools.author import HOST, Call, Failed, GrpcRelay, Program, Scene, failure, require, wait
-from labtools.grading.checks.lab05.answers import Result, ids_in, numbers_named, ports_in, replied
+from labtools.grading.checks.lab05.answers import (
+    Result,
+    given_id,
+    is_refusal,
+    may_refuse,
+    numbers_named,
+    ports_in,
+    quoted,
+)
 from labtools.grading.checks.lab05.client import ANSWER_TIME, Client, call_past
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
 from labtools.grading.checks.lab05.topology import Topology
@@ -25,6 +34,10 @@ LEAVE_TIME = _POLL_TIME  # Some nodes wait for the thread that polls.
 _ROUND_TIME = 2.5  # s in which a node that keeps to the task asks at least once
 _LATE_POLL = 1.2  # s
 _HOLD_TIME = 0.5  # s for a new node's first call; the polls that wait for it must not time out
+
+
+class Refused(Failed):
+    """The registry has refused a node although the ring has a free id."""
 
 
 @dataclass(eq=False)
@@ -76,6 +89,8 @@ class Cluster:
         self._changed = time.perf_counter()
         self._timed_out_at = 0.0  # when a wait for the polls of all nodes last timed out
         self._fakes: dict[int, author.GrpcPeer] = {}  # by port
+        self._registrations: dict[int, Call] = {}  # by port
+        self._register_steps: dict[int, int] = {}  # their numbers, by the port of a fake node
         self.port = port or self.scene.new_port()
         self._all = author.Cluster(scene, "node", 0, start=self._start, swaps_ports=True)
         self.registry = self._all.join("registry", self.port)
@@ -126,7 +141,10 @@ class Cluster:
             )
         method = self.scene.services.find("(?<!de)(?<!un)regist(?!ry)|^join$", "the RPC register")
         values = [HOST, port] if len(method.input_type.fields) > 1 else [f"{HOST}:{port}"]
-        return call_past(self.scene, self.front, method, *values)
+        call = call_past(self.scene, self.front, method, *values)
+        self._registrations[port] = call
+        self._register_steps[port] = len(self.scene.tried)
+        return call
 
     def deregister(self, node_id: int) -> Result:
         method = self.scene.services.find(DEREGISTER, "the RPC deregister")
@@ -141,18 +159,78 @@ class Cluster:
         ids = {}
         ports = [self.scene.new_port() for _ in range(count)]
         for port in ports:
-            call = self.register(port)
-            told = ids_in(replied(call))
-            require(told, "register returns an id", call.error or "none")
-            ids[port] = told[0]
+            self.register(port)
+            ids[port] = self._id_in_reply(port)
         return ids
+
+    def _id_in_reply(self, port: int) -> int:
+        """Return the id that register has given to a port; raise Failed if it has given none."""
+        call = self._registrations[port]
+        node_id = given_id(call)
+        if self._is_refused(port):
+            raise self._refusal(port)
+        if node_id is None:
+            raise self.wrong_id("register returns an id", {port: None}, certain=False)
+        return node_id
+
+    def _is_refused(self, port: int) -> bool:
+        call = self._registrations[port]
+        node_id = given_id(call)
+        if node_id or not may_refuse(call):
+            return False
+        if node_id is None:
+            return True
+        # An id that was not set reads as 0, so only the list tells a refusal from node 0.
+        listed = {}
+        with contextlib.suppress(Failed):  # Other checks are about that.
+            listed = self.listed()
+        return bool(listed) and port not in listed
+
+    def _refusal(self, port: int) -> Refused:
+        number = list(self._registrations).index(port) + 1
+        expected = f"with m={self.m} there are {2**self.m} ids, so registration {number} gets one"
+        seen = f"the reply was: {quoted(self._registrations[port])}"
+        refused = Refused(expected, seen, "registry", certain=True)
+        self._mark_registration(refused, port)
+        return refused
+
+    def wrong_id(self, expected: str, ids: Mapping[int, int | None], certain: bool) -> Failed:
+        """Return a failure that quotes the replies behind these ids. The last port's is wrong."""
+        lines = []
+        for port, node_id in ids.items():
+            call = self._registrations[port]
+            number = list(self._registrations).index(port) + 1
+            line = f"the reply to registration {number} was: {quoted(call)}"
+            if node_id != given_id(call):
+                line += f"; the registry lists that node with the id {node_id}"
+            lines.append(line)
+        failed = Failed(expected, "\n".join(lines), certain=certain)
+        self._mark_registration(failed, list(ids)[-1])
+        return failed
+
+    def _mark_registration(self, failed: Failed, port: int) -> None:
+        notes = failed._labtools_notes
+        notes.wrong_step = self._register_steps.get(port, 0)
+        notes.has_a_reply = bool(self._registrations[port].replies)
+        if port not in self._register_steps:  # A node has made the call, during some step.
+            failed.evidence = [self._registrations[port]]
+
+    def require_ids(self, ids: dict[int, int], expected: str, limit: float = math.inf) -> None:
+        """Raise Failed unless these ids, by port, are all different and below the limit."""
+        for port, node_id in ids.items():
+            first = next(other for other in ids if ids[other] == node_id)
+            if first != port or node_id >= limit:
+                raise self.wrong_id(expected, {first: node_id, port: node_id}, certain=True)
+
+    def listing(self) -> Result:
+        """Return the registry's list; a result without a call if there is no way to ask."""
+        if "list" in self.scene.known(Habits).broken:
+            return Result("", None)
+        return self.client.ask(self.front, "get_info")
 
     def listed(self) -> dict[int, int]:
         """Return the ids that the registry lists, by port; none if there is no way to ask."""
-        if "list" in self.scene.known(Habits).broken:
-            return {}
-        result = self.client.ask(self.front, "get_info")
-        return {port: node_id for node_id, port in result.peers}
+        return self.listing().ids_by_port
 
     # Joining and leaving
 
@@ -171,15 +249,32 @@ class Cluster:
         expected = "the node registers its address"
         call = wait(node.registration, node.program)
         if not call or call.replies:  # A node whose call has failed may have ended for that.
-            self._all.await_port(node.program)
+            self._await_port(node)
             call = wait(node.registration, node.program, timeout=_JOIN_TIME)
         if not call:
             self._require_answers([node])
             raise failure(expected, "", node.program)
+        self._registrations[node.port] = call
+        if self.nodes and is_refusal(call):
+            raise self._refusal(node.port)
         has_raised = call.error == "UNKNOWN"  # No other try or command line would avoid that.
         require(call.replies, expected, f"{call.error}\n{self.registry.tail()}", has_raised)
         self.nodes.append(node)
         return node
+
+    def _await_port(self, node: Node) -> None:
+        """Wait until a node listens. If it was refused, that is the failure: it is right to end."""
+        try:
+            self._all.await_port(node.program)
+        except Failed as failed:
+            call = node.registration()
+            if not call:
+                raise
+            self._registrations[node.port] = call
+            # The first node may be refused for what it has sent, as after a wrong command line.
+            if self.nodes and self._is_refused(node.port):
+                raise self._refusal(node.port) from failed
+            raise
 
     def join(self) -> Node:
         """Start a node, and wait until it listens and has registered."""
@@ -196,10 +291,7 @@ class Cluster:
         if "list" not in self.scene.known(Habits).broken:
             wait(has_all, timeout=_JOIN_TIME, every=0.1)
         for node in self.nodes:
-            call = node.registration()
-            told = ids_in(replied(call)) if call else []
-            require(node.port in listed or told, "the registry gives an id", self.registry.tail())
-            node.id = listed[node.port] if node.port in listed else told[0]
+            node.id = listed[node.port] if node.port in listed else self._id_in_reply(node.port)
             self.scene.trace.rename(node.lane, f"node {node.id}")
         self._changed = time.perf_counter()
 
@@ -341,13 +433,14 @@ class Cluster:
         if call := self.overdue_call(nodes):
             raise failure(f"the registry answers {call.method.name}", "no answer", self.registry)
 
-    def told_predecessors(self, node: Node) -> set[int] | None:
-        """Return the nodes that the latest reply to its polls names as its predecessor."""
+    def told_predecessors(self, node: Node) -> tuple[set[int] | None, str]:
+        """Return the nodes that its polls' latest reply names as its predecessor, and the reply."""
         for call in reversed(node.polls(self._changed)):
             for reply in call.replies:
                 if told := numbers_named("pred", reply):
-                    return {other.id for other in self.nodes if told & {other.id, other.port}}
-        return None
+                    ids = {other.id for other in self.nodes if told & {other.id, other.port}}
+                    return ids, author.show(reply)
+        return None, ""
 
     def is_steady(self) -> bool:
         """Tell whether all nodes run, and know of the last join or leave, or do not ask for it."""

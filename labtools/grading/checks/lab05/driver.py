@@ -3,12 +3,13 @@
 import functools
 import threading
 import time
+from contextlib import AbstractContextManager
 from dataclasses import replace
 
 from labtools.author import Call, Scene, require, setting_up, wait
 from labtools.grading.checks.lab05 import steps, traffic
 from labtools.grading.checks.lab05.client import Client
-from labtools.grading.checks.lab05.cluster import LEAVE_TIME, Cluster, M, Node
+from labtools.grading.checks.lab05.cluster import LEAVE_TIME, Cluster, M, Node, Refused
 from labtools.grading.checks.lab05.departure import Departure
 from labtools.grading.checks.lab05.overlap import Overlap
 from labtools.grading.checks.lab05.programs import Habits
@@ -19,17 +20,25 @@ from labtools.grading.checks.lab05.topology import Topology
 _FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
 
 
+def _setting_up(m: int, check: str) -> AbstractContextManager[None]:
+    # If not even the example's ring can be built, the checks that need a ring earn nothing.
+    return setting_up() if m == M else setting_up(check)
+
+
 class Driver:
     """A registry with this m, and `count` nodes. Raises Failed if they do not start."""
 
     def __init__(self, scene: Scene, m: int, count: int) -> None:
         self._scene = scene
-        self._cluster = Cluster(scene, count, m)
+        try:
+            self._cluster = Cluster(scene, count, m)
+        except Refused:
+            with _setting_up(m, "full_ring_takes_no_node"):
+                raise
         ids = self.topology.nodes
-        # If not even the example's ring can be built, the checks that need a ring earn nothing.
-        with setting_up() if m == M else setting_up("ids_are_those_of_the_example"):
-            are_possible = len(set(ids)) == len(ids) and max(ids) < 2**m
-            require(are_possible, f"different ids from 0 to {2**m - 1}", str(ids), certain=True)
+        with _setting_up(m, "ids_are_those_of_the_example"):
+            by_port = {node.port: node.id for node in self._cluster.nodes}
+            self._cluster.require_ids(by_port, f"different ids from 0 to {2**m - 1}", 2**m)
         if not scene._job.is_traced:  # Only a verdict needs this proof, which takes a second.
             self._cluster.settle(sure=True)
         self._require_nodes()
@@ -90,7 +99,10 @@ class Driver:
             for finger, port in peers
         ]
         words = f"[{', '.join(shown)}]" if peers else str(result)
-        return Table(node_id, ids, cluster.told_predecessors(node), words, node.polls(0)[-1:])
+        if any(finger not in ports for finger, _ in peers):  # Such a number may be no id at all.
+            words += f", as read from the reply: {result.wire}"
+        predecessors, reply = cluster.told_predecessors(node)
+        return Table(node_id, ids, predecessors, words, node.polls(0)[-1:], reply)
 
     def join(self, keys: list[Key]) -> Change:
         before = self.topology

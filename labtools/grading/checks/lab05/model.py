@@ -173,4 +173,4 @@ def judge_predecessor(ring: Topology, table: Table) -> None:
     told = table.predecessors
     if told is not None and before not in told:
         expected = f"the registry names to node {table.node} its predecessor, node {before}"
-        raise Failed(expected, f"it names {sorted(told)}", certain=True)
+        raise Failed(expected, f"the reply was: {table.predecessor_reply}", certain=True)

@@ -4,9 +4,9 @@ import contextlib
 import random
 import re
 
-from labtools.author import Failed, Scene, check, require, wait
-from labtools.grading.checks.lab05.answers import ids_in, is_refusal, replied
-from labtools.grading.checks.lab05.cluster import Cluster, M
+from labtools.author import Failed, Scene, check, relying_on, require, wait
+from labtools.grading.checks.lab05.answers import ids_in, is_refusal, quoted, replied
+from labtools.grading.checks.lab05.cluster import Cluster, M, Refused
 from labtools.grading.checks.lab05.programs import Habits
 
 _EXAMPLE_IDS = [24, 26, 2, 16, 31, 25]
@@ -33,16 +33,35 @@ def registry_lists_all_nodes(scene: Scene) -> None:
 def ids_are_those_of_the_example(scene: Scene) -> None:
     """Ids are drawn at random with seed 0, which gives 24, 26, 2, 16, 31 and 25 for m=5."""
     ring = Cluster(scene, 0)
-    ids = list(_populate(ring, 6).values())
-    # Only a ring that is filled shows the whole range of the draws, and draws that collide.
-    m = 2 if ring.nodes else 4
-    drawn = list(_populate(Cluster(scene, 0, m), 2**m).values())
-    expected = f"with m={m}, {2**m} nodes get the ids from 0 to {2**m - 1}, each once"
-    require(sorted(drawn) == list(range(2**m)), expected, drawn, certain=True)
-    if ids != _EXAMPLE_IDS and ids in _other_draws():
-        scene.remark(f"The ids {ids} come from seed 0, but not from random.randint.")
+    ids = _populate(ring, 6)
+    drawn = list(ids.values())
+    if drawn != _EXAMPLE_IDS and drawn in _other_draws():
+        scene.remark(f"The ids {drawn} come from seed 0, but not from random.randint.")
     else:
-        require(ids == _EXAMPLE_IDS, f"the ids {_EXAMPLE_IDS}", ids, certain=True)
+        _require_the_example(ring, ids)
+    # Only a ring that is filled shows the whole range of the draws, and draws that collide.
+    try:
+        _fill(Cluster(scene, 0, m=2 if ring.nodes else 4))
+    except Refused:
+        with relying_on(scene, full_ring_takes_no_node):  # R3 says when a ring is full.
+            raise
+
+
+def _require_the_example(ring: Cluster, ids: dict[int, int]) -> None:
+    for (port, node_id), wanted in zip(ids.items(), _EXAMPLE_IDS, strict=True):
+        if node_id != wanted:
+            expected = f"the id {wanted}, since the ids are {_EXAMPLE_IDS}"
+            raise ring.wrong_id(expected, {port: node_id}, certain=True)
+
+
+def _fill(ring: Cluster) -> None:
+    """Give out all ids. Each is judged at once, so that a later refusal hides no wrong one."""
+    size = 2**ring.m
+    expected = f"with m={ring.m}, {size} nodes get the ids from 0 to {size - 1}, each once"
+    ids: dict[int, int] = {}
+    for _ in range(size):
+        ids |= _populate(ring, 1)
+        ring.require_ids(ids, expected, size)
 
 
 def _other_draws() -> list[list[int]]:
@@ -63,8 +82,7 @@ def _other_draws() -> list[list[int]]:
 def full_ring_takes_no_node(scene: Scene) -> None:
     """With 2^m nodes in the ring, register returns -1 and a reason."""
     ring = Cluster(scene, 0, m=1)
-    ids = sorted(_populate(ring, 2).values())
-    require(len(set(ids)) == 2, "two different ids for m=1", ids, certain=True)
+    ring.require_ids(_populate(ring, 2), "two different ids for m=1")
     before = ring.listed()
     expected = "register returns -1 and a reason: the ring is full"
     if ring.nodes:
@@ -74,9 +92,11 @@ def full_ring_takes_no_node(scene: Scene) -> None:
     else:
         call = ring.register(scene.new_port())
     is_refused = is_refusal(call) or re.search(r"(?i)-1|false|full", replied(call))
-    require(is_refused, expected, call.error or replied(call), certain=bool(call.replies))
-    after = ring.listed()
-    require(after == before, f"the registry lists its two nodes as before: {before}", after)
+    require(is_refused, expected, quoted(call), certain=bool(call.replies))
+    after = ring.listing()
+    nodes = ", ".join(f"{node_id} on port {port}" for port, node_id in before.items())
+    expected = f"the registry lists its nodes as before: {nodes or 'none'}"
+    require(after.ids_by_port == before, expected, str(after))
     if scene.milestone in (0, 4, 5) and before:
         _check_id_is_reused(ring, before)
 
@@ -87,10 +107,11 @@ def _check_id_is_reused(ring: Cluster, ids: dict[int, int]) -> None:
     if not _has_deregistered(ring, port):
         return
     call = ring.register(port)
-    reply = replied(call)
-    is_back = ids[port] in ids_in(reply) and ring.listed() == ids
     expected = f"a node that comes back gets the free id {ids[port]}"
-    require(is_back, expected, call.error or reply)
+    require(ids[port] in ids_in(replied(call)), expected, quoted(call))
+    after = ring.listing()
+    seen = f"the reply to register was: {quoted(call)}\nThen, for get_info, {after}"
+    require(after.ids_by_port == ids, f"{expected}, and is listed again", seen)
 
 
 def _has_deregistered(ring: Cluster, port: int) -> bool:

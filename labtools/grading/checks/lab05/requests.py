@@ -6,7 +6,14 @@ from collections import defaultdict
 
 from labtools.author import Call, wait
 from labtools.grading.checks.lab05 import traffic
-from labtools.grading.checks.lab05.answers import Result, has_key, is_about, is_refusal, ports_in
+from labtools.grading.checks.lab05.answers import (
+    Result,
+    has_key,
+    is_about,
+    is_refusal,
+    ports_in,
+    quoted,
+)
 from labtools.grading.checks.lab05.client import ANSWER_TIME, Client
 from labtools.grading.checks.lab05.cluster import Cluster, Node
 from labtools.grading.checks.lab05.programs import Habits
@@ -115,6 +122,8 @@ class Requests:
 
 def _in_words(result: Result) -> str:
     error = result.call.error if result.call else ""
+    if result.success is None and result.call and result.call.replies and not error:
+        return f"neither True nor False ({quoted(result.call)})"
     if result.success is None:
         return f"no answer ({error or result})"
     return " ".join((result.wire or error).split())

@@ -69,6 +69,7 @@ class Table:
     predecessors: set[int] | None = None
     words: str = ""  # for a report
     source: list[Call] = field(default_factory=list)  # its last call to the registry
+    predecessor_reply: str = ""  # from which `predecessors` was read, for a report
 
 
 @dataclass(eq=False)
