@@ -23,6 +23,7 @@ from labtools.grading.checks.lab04.messages import (
     values,
 )
 from labtools.grading.checks.lab04.peers import CLIENT, Server
+from labtools.grading.checks.unanswered import note_if_ready, reaction
 
 
 def _answer(
@@ -101,7 +102,13 @@ class Client:
         self.scene.note_step(f"type in the client: {line}")
         self.program.type(line)
         expected = f"the client calls the server for `{line}`"
-        wait(self._is_answered, *self.programs, expected=expected)
+        try:
+            wait(self._is_answered, *self.programs, expected=expected)
+        except Failed as failed:
+            if not self.calls and self.program.awaits_input():
+                failed.seen = f"no call came; {reaction(self.program, self.output)}\n{failed.seen}"
+                note_if_ready(failed, self.program)
+            raise
 
     ask = command
 

@@ -40,6 +40,7 @@ class Client:
         self.quotes = self._habits.quotes
         self._terminal: Terminal | None = None
         self._address = ""
+        self._has_connect_called = False
         self._callers: dict[int, Caller] = {}
 
     @property
@@ -53,6 +54,12 @@ class Client:
     @property
     def program(self) -> Program:
         return self.terminal.program
+
+    @property
+    def running_program(self) -> Program | None:
+        """Return the client if it runs. Unlike `program`, this starts none."""
+        is_running = self._terminal and self._terminal.program.running
+        return self.program if is_running else None
 
     def connect(self, port: int) -> str:
         """Connect by a port alone, for checks that were written for version 1.2.0."""
@@ -75,6 +82,7 @@ class Client:
         exchange = terminal.answer(
             f"connect {address}", relay, ANSWER_TIME, lambda exchange: is_right(exchange.printed)
         )
+        self._has_connect_called = bool(exchange.calls)
         return exchange.printed
 
     def type(
@@ -103,6 +111,10 @@ class Client:
         if "Traceback" in program.err[errors:]:
             program.ends(1)  # or the next command would go to a client that is about to end
         result = _result(exchange, relay, key)
+        if not exchange.calls and not result.call:
+            result.obstacle = f"no call came for {command}"
+            if not self._has_connect_called:
+                result.obstacle += ", nor for the connect before it"
         if result.call and not result.call.done and not result.call.returned:
             program.stop()  # its late answer would be taken for that of the next command
         return result

@@ -4,7 +4,7 @@ import functools
 import itertools
 import re
 
-from labtools.author import HOST, GrpcRelay, Scene, check, require, wait
+from labtools.author import HOST, Failed, GrpcRelay, Scene, check, require, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
@@ -12,6 +12,7 @@ from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, Node
 from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY, Habits
 from labtools.grading.checks.lab05.terminal import Terminal
+from labtools.grading.checks.unanswered import note_if_ready
 
 _CONNECT_TIME = 8.0  # s
 _of_client = functools.partial(check, requirement="R12", milestone=3, batch="client")
@@ -31,6 +32,16 @@ def _in_the_task(scene: Scene, *commands: str) -> list[str]:
     if "removed_key_is_gone" in scene._dropped:
         return [command for command in commands if command != "remove"]
     return list(commands)
+
+
+def _require(fact: object, expected: str, client: Client, result: Result) -> None:
+    """Judge the result of a command that was typed."""
+    try:
+        require(fact, expected, str(result))
+    except Failed as failed:
+        if client.running_program:
+            note_if_ready(failed, client.running_program)
+        raise
 
 
 @check(
@@ -141,7 +152,7 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
         is_listed = functools.partial(_lists_the_reply, others)
         result = ring.client.type(relay, "get_info", is_right=is_listed)
         expected = f"a line `id: address` for each node that the {relay.receiver} names"
-        require(is_listed(result), expected, str(result))
+        _require(is_listed(result), expected, ring.client, result)
     program = ring.client.program
     program.answer("quit", 1)
     require(program.ends(5), "quit ends the client", program.tail(), certain=True)
@@ -166,7 +177,7 @@ def client_prints_the_results(scene: Scene) -> None:
         result = ring.client.type(owner.front, command, key, "text", is_right=is_printed)
         rpc = result.call.method.name if result.call and has_key(result.call, key) else ""
         is_own = rpc and commands.setdefault(rpc, command) == command
-        require(is_own, f"{command} calls its RPC with the key {key}", str(result))
+        _require(is_own, f"{command} calls its RPC with the key {key}", ring.client, result)
         expected = f"the result of {command}: True and the node's id, or False and a reason"
         require(result.success is None or is_printed(result), expected, str(result))
         require(result.success is not None or len(commands) > 1, "a reply to save", str(result))
@@ -201,6 +212,17 @@ def key_and_text_may_have_blanks(scene: Scene) -> None:
     has_reacted = bool(sent or (not result.call and result.printed.strip(" >\n")))
     require(key in sent and text in sent, expected, sent or str(result), certain=has_reacted)
     for command in _in_the_task(scene, "find", "remove"):
-        calls = (client.type(relay, command, form).call for form in (key, left + key + right))
-        is_whole = any(call and key in asked(call) for call in calls)
-        require(is_whole, f"{command} sends the key `{key}`", client.program.tail())
+        _check_whole_key(client, relay, command, key)
+
+
+def _check_whole_key(client: Client, relay: GrpcRelay, command: str, key: str) -> None:
+    """The key may stand in quotes or not; one form is enough."""
+    lines = []
+    for form in key, client.quotes[0] + key + client.quotes[1]:
+        call = client.type(relay, command, form).call
+        if call and key in asked(call):
+            return
+        outcome = f"{call.method.name} got {asked(call)}" if call else "no call came"
+        lines.append(f"for `{command} {form}`, {outcome}")
+    failed = Failed(f"{command} sends the key `{key}`", "\n".join([*lines, client.program.tail()]))
+    raise note_if_ready(failed, client.program)

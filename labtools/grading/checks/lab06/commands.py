@@ -1,17 +1,22 @@
 """Lab 6: the checks of the client."""
 
+import contextlib
 import re
 
 from labtools.author import HOST, Failed, GrpcRelay, Program, Scene, check, relying_on, require
 from labtools.grading.checks.lab06.programs.client import (
     SEPARATORS,
+    Attempt,
     Client,
     FakeServer,
+    failure_of,
     start_client,
 )
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 
 _START_TIME = 10.0  # s
+_SLEEPS = "suspended_server_is_silent"
+_SUSPEND = "suspend 1"
 
 
 @check(
@@ -29,8 +34,9 @@ def client_calls_the_connected_server(scene: Scene) -> None:
     replies = {"GetLeader": (leader, f"{HOST}:{port}", port, True)}
     first = FakeServer(scene, replies)
     second = FakeServer(scene, replies)
+    other_line = "" if _SLEEPS in scene._dropped else _SUSPEND
+    client = Client(scene, first.port, first.calls, "getleader", other_line)
     try:
-        client = Client(scene, first.port, first.calls, "getleader")
         text = client.run("getleader", "GetLeader")
         require(
             re.search(rf"\b{leader}\b[\s\S]*{HOST}\D+{port}", text),
@@ -38,8 +44,6 @@ def client_calls_the_connected_server(scene: Scene) -> None:
             client.program.tail(),
         )
     except Failed:
-        if not first.calls:
-            raise
         cluster = Cluster(scene)  # Its own server may lay out the reply in another way.
         real_leader, _ = cluster.settled_leader()
         server = cluster.servers[real_leader]
@@ -49,7 +53,7 @@ def client_calls_the_connected_server(scene: Scene) -> None:
         require(named == server.id, f"{server.id} {HOST}:{server.port}", client.program.tail())
     client.connect(second.port, second.calls)
     period = scene.random.randint(11, 30)
-    with relying_on(scene, "suspended_server_is_silent"):
+    with relying_on(scene, _SLEEPS):
         client.run(f"suspend {period}", "Suspend", period)
 
 
@@ -77,19 +81,29 @@ def _started(scene: Scene) -> Program:
 def client_names_an_unavailable_server(scene: Scene) -> None:
     """When a call fails, the client says that the server is unavailable, and goes on."""
     port = scene.new_port()
-    seen = []
+    attempts = []
     line = rf"(?i)server .*{port}.* is unavailable"
     for separator in SEPARATORS:
-        client = start_client(scene, [port])
-        connect = f"connect {HOST}{separator}{port}"
-        if re.search(line, client.answer(connect, timeout=0.5)):
+        attempt = Attempt(scene, port, separator)
+        attempts.append(attempt)
+        if re.search(line, attempt.connect()):
             return  # some already make a call for connect
-        try:
-            client.ask("getleader", line, "", 4)
-            client.answer(connect, timeout=0.5)  # some forget a server that has failed
-            with relying_on(scene, "suspended_server_is_silent"):
-                client.ask("suspend 1", line, "", 4)
+        with contextlib.suppress(Failed):
+            attempt.begin("getleader")
+            attempt.program.ask("getleader", line, "", 4)
+            attempt.connect()  # some forget a server that has failed
+            with relying_on(scene, _SLEEPS):
+                attempt.begin(_SUSPEND)
+                attempt.program.ask(_SUSPEND, line, "", 4)
             return
-        except Failed as failure:
-            seen.append(failure.seen)
-    raise Failed(f"The server {HOST}:{port} is unavailable", "\n".join(seen))
+
+    def prove(attempt: Attempt) -> str:
+        if attempt.line == _SUSPEND:
+            return "after `getleader`, the client printed that line"
+        if _SLEEPS in scene._dropped or not attempt.program.awaits_input():
+            return ""
+        is_told = re.search(line, attempt.program.answer(_SUSPEND, timeout=1))
+        return f"after `{_SUSPEND}`, the client printed that line" if is_told else ""
+
+    expected = f"The server {HOST}:{port} is unavailable"
+    raise failure_of(attempts, expected, "no such line after the last command", prove)

@@ -129,7 +129,7 @@ def client_sets_and_gets(scene: Scene) -> None:
     request = fill(described(scene, "SetVal").input_type, [key, "x"])
     takes_words = "x" in unfold(request)
     word = f"Volga={other}" if takes_words else other
-    client = Client(scene, first.port, first.calls, f"getval {key}")
+    client = Client(scene, first.port, first.calls, f"getval {key}", f"setval {key} {number}")
     key = key.title()
     for server, written, stored in (first, number, word), (second, word, number):
         server.replies["GetVal"] = [stored, True]

@@ -1,0 +1,25 @@
+"""What a report may say of a typed command for which a client has not made its call."""
+
+from labtools.author import Failed, Program
+
+_MAX_QUOTE = 120  # characters
+
+
+def reaction(program: Program, printed: str) -> str:
+    """Return in one line what a client has done about a command for which it has printed this."""
+    tracebacks = program.out_stream.tracebacks()
+    if not program.running:
+        error = f" with {_shortened(tracebacks[-1].error)}" if tracebacks else ""
+        return f"the client has ended{error}"
+    text = " ".join(printed.strip(" >\n").split())
+    return f'the client printed "{_shortened(text)}"' if text else "the client printed nothing"
+
+
+def note_if_ready(failed: Failed, client: Program) -> Failed:
+    """Keep a report from calling it a timeout if the client waits for its next command."""
+    failed._labtools_notes.has_a_reply = client.awaits_input()
+    return failed
+
+
+def _shortened(text: str) -> str:
+    return text if len(text) <= _MAX_QUOTE else f"{text[: _MAX_QUOTE - 3]}..."
