@@ -43,6 +43,7 @@ GRADER = (
     "records/*.py",
     "rules/**/*.py",
     "simulation/**/*.py",
+    "slicing/*.py",
 )
 NEED_THE_LABS = {"launcher/one_script.py"}
 TEMPLATES = jinja2.Environment(

@@ -2,13 +2,14 @@
 
 import pytest
 
-from labtools.simulation.explaining import excerpts, races, ranking
-from labtools.simulation.explaining.causes import Causes
-from labtools.simulation.explaining.steps import ORDER, Trace
+from labtools.simulation.explaining import excerpts, races
+from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.world.network import Router
 from labtools.simulation.world.process import Observer
 from labtools.simulation.world.program import Program
 from labtools.simulation.world.world import World
+from labtools.slicing.causes import Cause, Causes, Focus
+from labtools.slicing.trace import ORDER
 
 COUNTER = """
 import threading, time
@@ -43,7 +44,7 @@ class Tracer(Observer):
         step = self.trace.reach(task, statement)
         if "slow" in statement.source.names:
             task.hold(0.1)
-        self.trace.add(step, task.scheduler.now)
+        self.trace.resume(step, task.scheduler.now)
 
 
 def traced(source, folder):
@@ -55,15 +56,31 @@ def traced(source, folder):
     )
     with world.entered():
         process = world.add("program", "seed", [])
+        process.watch_all()
         tracer.trace.follow(process)
+        tracer.trace.listening.add(process)
         world.start(process)
         world.scheduler.run(10)
-    tracer.trace.finish()
+    tracer.trace.finish([])
     return tracer.trace
 
 
 def races_in(trace):
-    return races.find(trace, Causes(trace, dict.fromkeys(trace.steps, 1), "count"))
+    return races.find(trace, Causes(trace, [Cause(step, 1) for step in trace.steps], Focus()))
+
+
+def causes_of_last(trace):
+    """Return the steps that explain the last one of the function `answer`, the best first."""
+    *_, last = (step for step in trace.steps if step.statement.function.name == "answer")
+    return Causes(trace, [Cause(last, 0)], Focus()).ranked()
+
+
+def texts_of(steps):
+    return [step.statement.text for step in steps]
+
+
+def values_of(step):
+    return list(step.values.values())
 
 
 def test_a_step_leads_back_to_the_last_change_of_what_it_reads(tmp_path):
@@ -77,20 +94,20 @@ def other():
 def answer():
     if term < 0:
         return None
-    return term
+    return term + 1
 observe(4)
 observe(5)
 other()
 answer()
 """
     trace = traced(source, tmp_path)
-    steps = sorted(ranking.ranked(Causes(trace, {trace.steps[-1]: 0}, "")), key=ORDER)
-    assert [row.strip() for row in excerpts.listing(steps, 100)] == [
+    steps = sorted(causes_of_last(trace), key=ORDER)
+    assert [row.strip() for row in excerpts.listing(steps, trace, 100)] == [
         "0.000 s, the main thread:",
         "4  if new > 3: term = new  (in observe)  # yes",
         "4  if new > 3: term = new  # now 5",
         "9  if term < 0:  (in answer)  # no",
-        "11  return term",
+        "11  return term + 1",
     ]
 
 
@@ -104,7 +121,7 @@ term = 1
 term = inner()
 """
     first, outer, *_ = traced(source, tmp_path).steps
-    assert (first.values, outer.values) == ({"term": "1"}, {})
+    assert (values_of(first), values_of(outer)) == (["1"], [])
 
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
@@ -116,16 +133,167 @@ def save():
 save()
 text = open("state").read()
 """
-    assert traced(source, tmp_path).steps[-1].values == {"text": "'saved'"}
+    assert values_of(traced(source, tmp_path).steps[-1]) == ["'saved'"]
 
 
 def test_a_change_between_a_read_and_a_write_is_a_race(tmp_path):
     source = COUNTER.format(first="old = count", second="count = old + 1")
     (race,) = races_in(traced(source, tmp_path))
-    texts = [[step.statement.source.text for step in part][-1] for part in race.parts]
+    texts = [[step.statement.text for step in part][-1] for part in race.parts]
     assert texts == ["old = count", "count = count + 10", "count = old + 1"]
 
 
 def test_a_thread_that_is_only_late_is_in_no_race(tmp_path):
     source = COUNTER.format(first="step = 1", second="count = count + step")
     assert not races_in(traced(source, tmp_path))
+
+
+def test_a_thread_that_polls_is_in_no_race_with_the_one_that_it_waits_for(tmp_path):
+    polling = "for _ in range(20):\n        if count: break\n        time.sleep(0.01)"
+    source = COUNTER.format(first=polling, second="seen = count").replace("slow = True", "pass")
+    assert not races_in(traced(source, tmp_path))
+
+
+def test_threads_that_use_different_items_are_in_no_race(tmp_path):
+    source = COUNTER.format(first="old = counts[1]", second="counts[1] = old + 1")
+    source = source.replace("count = 0", "counts = {1: 0, 2: 0}; count = 0")
+    assert not races_in(traced(source.replace("count = count + 10", "counts[2] += 10"), tmp_path))
+    assert races_in(traced(source.replace("count = count + 10", "counts[1] += 10"), tmp_path))
+
+
+WORK = """
+import asyncio, queue, threading, time
+from concurrent.futures import Future, ThreadPoolExecutor
+class Box:
+    pass
+def wrong(box):
+    box.value = 6 * 7
+    return box
+def right(box):
+    box.value = 6 + 7
+    return box
+"""
+HAND_OVERS = {
+    "a queue with a backlog": """
+inbox = queue.Queue()
+def fill():
+    inbox.put(wrong(Box()))
+    second = right(Box())
+    inbox.put(second)
+def answer():
+    box = inbox.get(timeout=1 + 1)
+    return box.value + 1
+fill()
+answer()
+""",
+    "an actor": """
+inbox = queue.Queue()
+def act():
+    for work, box, future in iter(inbox.get, None):
+        future.set_result(work(box).value)
+def ask(work):
+    future = Future()
+    inbox.put((work, Box(), future))
+    return future
+def answer():
+    first = ask(wrong)
+    ask(right)
+    value = first.result()
+    return value + 1
+threading.Thread(target=act, daemon=True).start()
+answer()
+""",
+    "a pool": """
+def value_of(work):
+    box = work(Box())
+    return box.value
+def answer():
+    pool = ThreadPoolExecutor(2)
+    future = pool.submit(value_of, wrong)
+    pool.submit(value_of, right)
+    value = future.result()
+    return value + 1
+answer()
+""",
+    "a callback": """
+def register(future, work):
+    box = work(Box())
+    value = box.value
+    def answer(done):
+        return value + 1
+    future.add_done_callback(answer)
+def run():
+    first, second = Future(), Future()
+    register(first, wrong)
+    register(second, right)
+    threading.Timer(0.1, first.set_result, [None]).start()
+run()
+""",
+    "a task": """
+async def value_of(work):
+    box = work(Box())
+    await asyncio.sleep(0.1)
+    return box.value
+async def answer():
+    task = asyncio.create_task(value_of(wrong))
+    asyncio.create_task(value_of(right))
+    value = await task
+    return value + 1
+asyncio.run(answer())
+""",
+    "an alias": """
+boxes = [Box(), Box()]
+def answer():
+    wrong(boxes[0])
+    right(boxes[1])
+    return boxes[0].value + 1
+answer()
+""",
+}
+
+
+@pytest.mark.parametrize("way", HAND_OVERS)
+def test_a_value_is_followed_to_where_it_was_made(tmp_path, way):
+    best = texts_of(causes_of_last(traced(WORK + HAND_OVERS[way], tmp_path)))[:4]
+    assert "box.value = 6 * 7" in best
+    assert "box.value = 6 + 7" not in best
+    assert not any(
+        word in text for text in best for word in ("inbox.put", ".result(", "asyncio.run")
+    )
+
+
+def test_a_condition_is_shown_from_the_call_in_which_it_mattered(tmp_path):
+    source = """
+def observe(new):
+    global term
+    if new > 3:
+        term = 1
+def answer():
+    return term + 1
+observe(4)
+observe(2)
+answer()
+"""
+    conditions = [
+        step for step in causes_of_last(traced(source, tmp_path)) if step.statement.is_condition
+    ]
+    assert [step.is_taken for step in conditions] == [True]
+
+
+def test_reading_a_statement_runs_none_of_the_program_s_code(tmp_path):
+    source = """
+calls = []
+class Nosy(dict):
+    @property
+    def size(self):
+        return calls.append("size")
+    def __getattr__(self, name):
+        return calls.append(name)
+    def __getitem__(self, key):
+        return calls.append(key)
+def answer(nosy):
+    return False and (nosy.size, nosy.other, nosy[1], [each.size for each in nosy.values()])
+answer(Nosy(one=Nosy()))
+count = len(calls)
+"""
+    assert values_of(traced(source, tmp_path).steps[-1]) == ["0"]

@@ -5,7 +5,7 @@ supervisor  a process that forks a judge for each job, and kills the processes t
 judge       runs the check in a sandbox; stray_imports, stubs and building prepare its copy
 leads       finds the student's code behind a failure, by stacks or lines; source parses it
 stacks      gets the stack traces of a crash or a timeout
-lines       chooses the lines of a traced run; line_log reads them
+lines       finds the wrong step of a traced run; line_log reads that, and excerpts shows its causes
 simulating  runs the search of `labs grade --simulate` in a sandbox, in place of a check
 attached    runs a check with a server that the student has started
 crashes     explains why a program in another language has ended

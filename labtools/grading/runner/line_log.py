@@ -1,139 +1,122 @@
-"""The lines that the programs have run, as sandbox/tracer.py logs them."""
+"""The trace of the programs of a check, as sandbox/tracer.py logs it."""
 
 import bisect
 import contextlib
+import json
 import operator
-from collections import defaultdict
-from dataclasses import dataclass, field
-from typing import IO
+from typing import IO, Any
 
-from labtools.common.statements import Statement
 from labtools.grading.runner.source import Sources
+from labtools.slicing.statements import Statement
+from labtools.slicing.trace import Frame, Step, Trace
+from labtools.slicing.usage import Access, Place, Sort, Usage
 
-_MAX_LOG = 32 << 20  # bytes
+_MAX_LOG = 128 << 20  # bytes
 _TIME = operator.attrgetter("time")
-_MOMENT = 0.04  # s; the runs of a statement within one such interval count as one
-_RESULT = "return ", "yield "
 _WRAPPER = 10  # lines that a decorator may run before it calls the handler
 
 
-Runs = dict[Statement, list["Row"]]  # the rows of each statement, in one frame or in one program
-
-
-@dataclass(eq=False, repr=False)
-class Frame:
-    """One call of a function. That of a thread, a task or a handler has no caller."""
-
-    lane: str
-    caller: "Row | None"
-    rows: list["Row"] = field(default_factory=list)
-    runs: Runs = field(default_factory=lambda: defaultdict(list))
-
-    def result(self) -> "Row":
-        """Return the row of its last `return` or `yield`, or else its last row.
-
-        The two can differ, since the end of a `with` block runs after a `return` in it.
-        """
-        results = (row for row in reversed(self.rows) if row.statement.text.startswith(_RESULT))
-        return next(results, self.rows[-1])
-
-
-@dataclass(eq=False, repr=False)
-class Row:
-    """One run of a statement, at a time of `time.perf_counter`."""
-
-    time: float
-    statement: Statement
-    frame: Frame
-    callees: list[Frame] = field(default_factory=list)
-
-    @property
-    def root(self) -> Frame:
-        return self.frame.caller.root if self.frame.caller else self.frame
-
-
-def before(runs: Runs, time: float) -> list[Row]:
-    """Return the last row of each statement before a time, the latest first."""
-    latest = []
-    for rows in runs.values():
-        place = bisect.bisect_left(rows, time, key=_TIME)
-        if place:
-            latest.append(rows[place - 1])
-    latest.sort(key=_TIME, reverse=True)
-    return latest
-
-
-class LineLog:
-    """The rows of all programs. `rpcs` has the names of their RPCs."""
+class LineLog(Trace):
+    """The steps of all programs, at times of `time.perf_counter`. `rpcs` names their RPCs."""
 
     def __init__(self, file: IO[bytes], sources: Sources, rpcs: set[str]) -> None:
-        self.sources = sources
+        super().__init__()
         self.rpcs = rpcs
-        self._file = file
-        self.lanes = defaultdict[str, Runs](lambda: defaultdict(list))
         self.roots: list[Frame] = []
+        self._sources = sources
+        self._file = file
         self._frames: dict[str, Frame] = {}
+        self._usages: dict[tuple[str, Statement], Usage] = {}  # the last of each, by process
 
     def read(self) -> bool:
         """Take in the new rows; tell whether the log was short enough to read them all."""
-        for line in self._file.read(_MAX_LOG - self._file.tell()).splitlines():
-            with contextlib.suppress(ValueError):
-                time, number, file, lane, name, caller = line.decode().split("\t")
-                if statement := self.sources.at(file, int(number)):
-                    row = Row(float(time), statement, self._frame(lane, name, caller))
-                    self._add(row)
+        for row in self._file.read(_MAX_LOG - self._file.tell()).splitlines():
+            # A program can write anything into the log.
+            with contextlib.suppress(ValueError, TypeError, KeyError):
+                self._take(*row.decode().split("\t"))
         return self._file.tell() < _MAX_LOG
 
-    def _add(self, row: Row) -> None:
-        frame = row.frame
-        statement = row.statement
-        if not frame.rows or frame.rows[-1].statement is not statement:  # It may have many lines.
-            frame.rows.append(row)
-            frame.runs[statement].append(row)
-            self.lanes[frame.lane][statement].append(row)
+    def _take(
+        self,
+        time: str,
+        line: str,
+        file: str,
+        lane: str,
+        name: str,
+        caller: str,
+        start: str,
+        usage: str,
+    ) -> None:
+        statement = self._sources.at(file, int(line))
+        if not statement:
+            return
+        process, _, _ = name.partition(".")
+        if usage:
+            self._usages[process, statement] = _usage_of(*json.loads(usage))
+        frame = self._frames.get(name) or self._new_frame(lane, caller, start)
+        step = Step(
+            statement, frame, float(time), self._usages[process, statement], statement.is_start
+        )
+        if frame.is_root and not frame.steps:
+            self.roots.append(frame)
+        self._frames[name] = frame
+        self.add(step)
 
-    def _frame(self, lane: str, name: str, caller: str) -> Frame:
-        if name not in self._frames:
-            calling_row = self._frames[caller].rows[-1] if caller in self._frames else None
-            frame = Frame(lane, calling_row)
-            self._frames[name] = frame
-            if calling_row:
-                calling_row.callees.append(frame)
-            else:
-                self.roots.append(frame)
-        return self._frames[name]
+    def _new_frame(self, lane: str, caller: str, start: str) -> Frame:
+        code, arguments = json.loads(start or "[0, []]")
+        if caller in self._frames:
+            return Frame(lane, int(code), self._frames[caller].steps[-1], is_root=False)
+        frame = Frame(lane, int(code))
+        self.find_caller(frame, arguments)
+        return frame
 
-    def handler_of(self, row: Row) -> list[Frame]:
-        """Return the frame in another program that has answered the RPC in a row, if it has one."""
-        names = row.statement.names & self.rpcs
-        if not names:
-            return []
-        for root in self.roots:
-            is_later = row.time < root.rows[0].time
-            if is_later and root.lane != row.frame.lane and self.rpc_of(root) in names:
-                return [root]
-        return []
+    def before(self, lane: str, time: float) -> list[Step]:
+        """Return a program's last step of each statement before a time, the latest first."""
+        latest = []
+        for steps in self.runs.get(lane, {}).values():
+            place = bisect.bisect_left(steps, time, key=_TIME)
+            if place:
+                latest.append(steps[place - 1])
+        return sorted(latest, key=_TIME, reverse=True)
 
-    def requests(self, lane: str, rpc: str, time: float) -> list[Row]:
-        """Return the row in which a lane has last named an RPC before a time, if any."""
-        latest = before(self.lanes.get(lane, {}), time)
-        return [row for row in latest if rpc in row.statement.names][:1]
+    def answers_to(self, step: Step) -> list[Frame]:
+        """If a step makes an RPC, then another program's handler is among them."""
+        names = step.statement.names & self.rpcs
+        for root in self.roots if names else ():
+            is_later = step.time < root.steps[0].time
+            if is_later and root.lane != step.frame.lane and self.rpc_of(root) in names:
+                return [*step.callees, root]
+        return step.callees
 
-    def times_run(self, statement: Statement) -> int:
-        """Return how often a program has run a statement. A short loop counts once."""
-        counts = []
-        for runs in self.lanes.values():
-            moments = {row.time // _MOMENT for row in runs.get(statement, ())}
-            counts.append(len(moments))
-        return max(counts)
+    def requests(self, lane: str, rpc: str, time: float) -> list[Step]:
+        """Return the step in which a lane has last named an RPC before a time, if any."""
+        return [step for step in self.before(lane, time) if rpc in step.statement.names][:1]
 
-    def rpc_of(self, root: Frame) -> str:
+    def rpc_of(self, frame: Frame) -> str:
         """Return the RPC that a frame handles, perhaps as a decorator's wrapper."""
-        name = root.rows[0].statement.function.name
+        name = frame.steps[0].statement.function.name
         if name in self.rpcs:
             return name
-        for row in root.rows[:_WRAPPER]:
-            rpc = self.rpc_of(row.callees[0]) if row.callees else ""
-            if rpc:
+        for step in frame.steps[:_WRAPPER]:
+            callees = [callee for callee in step.callees if not callee.is_root]
+            if callees and (rpc := self.rpc_of(callees[0])):
                 return rpc
         return ""
+
+
+def _usage_of(reads: list, writes: list, objects: list, passed: list) -> Usage:
+    return Usage(
+        [_access_of(*fields) for fields in reads],
+        [_access_of(*fields) for fields in writes],
+        list(map(int, objects)),
+        list(map(int, passed)),
+    )
+
+
+def _access_of(place: list, variable: list | None, sort: int, field: Any, waits: Any) -> Access:
+    holder = _place_of(*variable) if variable else None
+    return Access(_place_of(*place), holder, Sort(sort), str(field), bool(waits))
+
+
+def _place_of(owner: int, key: str | int) -> Place:
+    return Place(int(owner), key if isinstance(key, int) else str(key))

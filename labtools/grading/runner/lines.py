@@ -1,43 +1,28 @@
-"""The second run of a failed check: choose the student's lines behind the wrong step.
+"""The second run of a failed check: find the student's statement that has made the wrong answer.
 
-They are the function that made the wrong reply or message, and then what lies on the way back from
-there: the functions that it called, its caller, and those that last wrote the state that it read.
+labtools.slicing then goes back from there, as it does for `labs simulate`.
 """
 
-import heapq
-import itertools
 import math
 import re
 import time
-from collections.abc import Callable, Iterator
-from typing import NamedTuple
 
-from labtools.common.statements import Function, Statement
 from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
 from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.harness.verdicts import Failed
-from labtools.grading.runner import short_form
-from labtools.grading.runner.line_log import Frame, LineLog, Row, before
+from labtools.grading.runner.excerpts import excerpts_of
+from labtools.grading.runner.line_log import LineLog
 from labtools.records.calls import Call
+from labtools.slicing.causes import DETOUR, Cause, Causes, Focus
+from labtools.slicing.statements import Function
+from labtools.slicing.trace import Frame, Step
 
-_MAX_STATEMENTS = 40  # in all
 _SENDS = re.compile(r"send.*|write.*")
-# Distances from the wrong step.
-_HOP = 0.25  # to a line before
-_OWN = 1.0  # to any line that the handler ran in the step
-_OTHER = 2.0  # to another program, thread or call that bears on the step
-_STEP = 0.5  # for each step since a write
-_MAX_STEPS = 4  # An older write is no further away.
-_LONG_AGO = 0.3  # s
-_Age = Callable[[Row], float]  # the distance that a row has by the step in which it ran
-
-
-class _Lead(NamedTuple):
-    distance: float
-    row: Row
-    why: str = ""  # ties its function to the one before, and has `{}` for its name
+_OTHER = 2.0  # the distance of another program, thread or call that bears on the wrong step
+_EVENT_LAG = 0.005  # s by which an event may be noted later than the program has got it
+_IDLE_AFTER = 0.3  # s of a step, after which a silent program only waits
 
 
 def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> list[Excerpt]:
@@ -51,32 +36,67 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
         return []
     span = Span(span.began, min(span.ended, time.perf_counter()))
     suspect = _suspect(failure, scene, span)
+    is_missing = False
     if scene.history.of(Call):
-        starts = _of_calls(failure, steps[number - 1], span, scene, log)
+        answers = _of_calls(failure, steps[number - 1], span, scene, log)
+        if has_timed_out and answers and answers[0].time < span.began:
+            span = Span(answers[0].time, span.ended)
+            is_missing = True
     else:
-        starts = _of_messages(failure, span, scene, log)
-        active = {row.frame.lane for row in starts if row.time > span.began}
-        if has_timed_out and not active:
-            starts = _last_rows(suspect, span, log) + starts
-        elif active and not has_timed_out:  # A silent program has not made the wrong message.
-            starts = [row for row in starts if row.frame.lane in {*active, suspect}]
-    starts.sort(key=lambda row: row.frame.lane != suspect)
-    if not starts:
+        answers = _of_messages(failure, span, scene, log)
+        active = {step.frame.lane for step in answers if step.time > span.began}
+        if active and not has_timed_out:  # A silent program has not made the wrong message.
+            answers = [step for step in answers if step.frame.lane in {*active, suspect}]
+        elif not active:  # What is missing should have come of the last input, whenever that was.
+            span = Span(_last_input(scene, span), span.ended)
+            answers = [step for step in answers if step.time > span.began]
+            answers = answers or _last_work(suspect, span, log)
+            is_missing = True
+    answers.sort(key=lambda step: step.frame.lane != suspect)
+    if not answers:
         suspect = suspect or named_program(scene, failure)
-        starts = _last_rows(suspect, span, log)
+        answers = _last_steps(suspect, span, log)
         if marked == NO_STEP and not suspect:  # Nothing ties an idle program to this failure.
-            starts = [row for row in starts if row.time > span.began]
-    if not starts:
+            answers = [step for step in answers if step.time > span.began]
+    if not answers:
         return []
+    return excerpts_of(answers[0], _causes(answers, span, spans, log, is_missing), spans, number)
 
-    def age(row: Row) -> float:
-        step = step_at(row.time, spans)
-        steps_apart = min(abs(number - step), _MAX_STEPS) if step else _MAX_STEPS
-        return _STEP * steps_apart
 
-    leads = _search(starts, span, log, age)
-    few = short_form.choose({lead.row: lead.distance for lead in leads}, log)
-    return _excerpts(leads, few, starts[0].statement.function, spans, number)
+def _causes(
+    answers: list[Step], span: Span, spans: dict[int, Span], log: LineLog, is_missing: bool
+) -> Causes:
+    """Go back from the answers, and from more steps: no data leads to a line that is missing."""
+    answer, *others = answers
+    starts = [Cause(answer, 0), *(Cause(other, _OTHER) for other in others)]
+    # If the answer is a request, the wrong thing may be what its function does after that.
+    later = (step for step in answer.frame.steps if answer.time < step.time < span.ended)
+    if answer.time > span.began and not answer.statement.while_loop:
+        starts += [Cause(step, 1) for step in later]
+    work = _work(answer.frame.lane, span, log)
+    if is_missing:
+        starts += [Cause(step, _OTHER) for step in work if step.time > span.began]
+    causes = Causes(log, starts, Focus())
+    if any(step.time < span.began and not step.is_start for step in causes.ranked()):
+        return causes
+    # Nothing that it has read is from an earlier step, so such a step may have left a write out.
+    wrong_step = step_at(span.began, spans)
+    for step in work:
+        if number := step_at(step.time, spans):
+            starts.append(Cause(step, DETOUR + min(wrong_step - number, DETOUR)))
+    return Causes(log, starts, Focus())
+
+
+def _last_input(scene: Scene, span: Span) -> float:
+    """Return the time at which a program has last got a message or a line, or else the span's."""
+    programs = {program.lane for program in scene.programs}
+    times = [
+        scene.trace._begun + event.time
+        for event in scene.trace.events()
+        if event.kind == "typed" or (event.kind == "message" and event.receiver in programs)
+    ]
+    last = max((time for time in times if time < span.ended), default=span.began)
+    return min(last - _EVENT_LAG, span.began)
 
 
 def _suspect(failure: Failed, scene: Scene, span: Span) -> str:
@@ -87,147 +107,52 @@ def _suspect(failure: Failed, scene: Scene, span: Span) -> str:
     return failure.lane or next(typed_into, "")
 
 
-def _search(starts: list[Row], span: Span, log: LineLog, age: _Age) -> list[_Lead]:
-    """Return the rows nearest to the starts, of which the first is in the wrong step's handler."""
-    first, *others = starts
-    seeds = [_Lead(0, first)]
-    seeds += [_Lead(_OTHER, row, "It also ran {}") for row in others]
-    in_handler = before(first.frame.runs, span.ended)
-    seeds += [_Lead(_OWN, row) for row in in_handler if row.time > span.began]
-    leads = _nearest(seeds, log, age)
-    if any(age(lead.row) for lead in leads):
-        return leads
-    # Nothing of an earlier step was found. The bug may be a missing write, to which no line leads,
-    # so also start from what the program ran before.
-    for row in before(log.lanes[first.frame.lane], span.began):
-        if not row.statement.is_start:
-            seeds.append(_Lead(_OTHER + age(row), row, "Before that, it ran {}"))
-    return _nearest(seeds, log, age)
+def _work(lane: str, span: Span, log: LineLog) -> list[Step]:
+    """Return a program's last step of each statement up to the end of a span, the latest first.
+
+    If it was silent in that span, it has left out what it runs again and again while it waits.
+    """
+    idle_from = span.began + _IDLE_AFTER
+
+    def is_idle(step: Step) -> bool:
+        return step.time > idle_from and log.times_run(step.statement, lane) > 1
+
+    latest = log.before(lane, span.ended)
+    return [step for step in latest if step.is_telling and not step.is_start and not is_idle(step)]
 
 
-def _excerpts(
-    leads: list[_Lead], few: list[Row], handler: Function, spans: dict[int, Span], wrong_step: int
-) -> list[Excerpt]:
-    """Return an excerpt for each frame among the leads, with the numbers of its lines."""
-    excerpts = dict[Frame, Excerpt]()
-    for lead in leads:
-        row = lead.row
-        if row.frame not in excerpts:
-            excerpts[row.frame] = _new_excerpt(lead, handler, spans, wrong_step)
-        excerpt = excerpts[row.frame]
-        excerpt.lines = sorted({*excerpt.lines, *row.statement.numbers})
-        if row in few:
-            excerpt.few = sorted({*excerpt.few, *row.statement.numbers})
-    return list(excerpts.values())
+def _last_work(suspect: str, span: Span, log: LineLog) -> list[Step]:
+    """Return where each silent program has last done more than to wait, the latest first."""
+    lanes = [suspect] if suspect in log.runs else list(log.runs)
+    last = [step for lane in lanes for step in _work(lane, span, log)[:1]]
+    return sorted(last, key=lambda step: -step.time)
 
 
-def _new_excerpt(
-    lead: _Lead, handler: Function, spans: dict[int, Span], wrong_step: int
-) -> Excerpt:
-    """Return the excerpt for the function of a lead. Only a handler's shows its `def` line."""
-    function = lead.row.statement.function
-    name = str(function) if function.file == handler.file else f"{function} in {function.file}"
-    why = lead.why.format(name)
-    step = step_at(lead.row.time, spans)
-    if why and step == wrong_step:
-        step = 0
-    head = [function.first] if not why and function.name != "<module>" else []
-    text = list(function.text)
-    return Excerpt(function.file, function.first, text, why, step, lines=head, few=list(head))
-
-
-def _nearest(seeds: list[_Lead], log: LineLog, age: _Age) -> list[_Lead]:
-    """Search back from the seeds. Of each function, keep one call, and one earlier write."""
-    ties = itertools.count()
-    seen = set[Statement]()
-    heap = sorted((seed.distance, next(ties), seed) for seed in seeds)
-    frames = dict[object, Frame]()
-    leads = list[_Lead]()
-    while heap and len(leads) < _MAX_STATEMENTS:
-        _, _, lead = heapq.heappop(heap)
-        distance, row, why = lead
-        statement = row.statement
-        is_writer = why.startswith("`") and age(row) > 0
-        if statement in seen:
-            continue
-        kept_frame = frames.setdefault((statement.function, is_writer), row.frame)
-        if kept_frame is not row.frame:
-            continue
-        seen.add(statement)
-        is_in_handler = row.frame is seeds[0].row.frame
-        if not why or (_is_informative(statement) and not (is_in_handler and age(row))):
-            leads.append(lead)
-        if why and statement.is_start:  # main() leads everywhere.
-            continue
-        for cause in _causes(row, why, log, age):
-            further = _Lead(distance + cause.distance, cause.row, cause.why or why)
-            heapq.heappush(heap, (further.distance, next(ties), further))
-    return leads
-
-
-def _is_informative(statement: Statement) -> bool:
-    """Tell whether a line of another function is worth showing; constants and plumbing are not."""
-    least_weight = 2 if statement.is_start else 1
-    return statement.weight >= least_weight and "__name__" not in statement.names
-
-
-def _causes(row: Row, why: str, log: LineLog, age: _Age) -> Iterator[_Lead]:
-    """Yield what a row depends on: in its function, its caller, its callees, or any thread."""
-    yield from _preceding(row, why, age)
-    statement = row.statement
-    is_idle_guard = why and len(row.frame.rows) == 1 and not statement.text.startswith("return")
-    callees = [*row.callees[-1:], *row.callees[:1], *log.handler_of(row)]
-    if not is_idle_guard:
-        for frame in callees:
-            yield _Lead(_HOP, frame.result(), f"{statement.function} calls {{}}")
-    unwritten = set(statement.reads)
-    for earlier in before(log.lanes[row.frame.lane], row.time):
-        if names := unwritten & earlier.statement.writes:
-            unwritten -= names
-            yield _Lead(age(earlier), earlier, f"`{min(names)}` comes from {{}}")
-
-
-def _preceding(row: Row, why: str, age: _Age) -> Iterator[_Lead]:
-    """Yield the rows that ran before a row in its frame, and the row that called its function."""
-    statement = row.statement
-    caller = row.frame.caller
-    candidates = before(row.frame.runs, row.time)
-    if caller:
-        candidates.append(caller)
-    for earlier in candidates:
-        is_caller = earlier is caller
-        is_earlier_round = not is_caller and earlier.statement.loop and age(earlier) > age(row)
-        is_recent = earlier.time > row.time - _LONG_AGO
-        # An old line, such as a loop's set-up, counts if the handler uses its names, like a socket.
-        is_used = not why and (statement.names & earlier.statement.names) - {"self"}
-        if not is_earlier_round and (is_recent or is_used):
-            link = f"{statement.function} is called by {{}}" if is_caller else ""
-            yield _Lead(_HOP, earlier, link)
-
-
-def _last_rows(suspect: str, span: Span, log: LineLog) -> list[Row]:
-    """Return the last row of each kind of thread."""
-    last: dict[Function, Row] = {}
-    lanes = [suspect] if suspect in log.lanes else list(log.lanes)
+def _last_steps(suspect: str, span: Span, log: LineLog) -> list[Step]:
+    """Return the last step of each kind of thread."""
+    last: dict[Function, tuple[bool, Step]] = {}
+    lanes = [suspect] if suspect in log.runs else list(log.runs)
     for lane in lanes:
-        for row in before(log.lanes[lane], span.ended):
-            last.setdefault(row.root.rows[0].statement.function, row)
+        for step in log.before(lane, span.ended):
+            *_, outermost = step.stack()
+            first = outermost.frame.steps[0]
+            last.setdefault(first.statement.function, (first.is_start, step))
     # A main thread beside others mostly waits for the next client.
-    return sorted(last.values(), key=lambda row: (row.root.rows[0].statement.is_start, -row.time))
+    return [step for _, step in sorted(last.values(), key=lambda pair: (pair[0], -pair[1].time))]
 
 
-def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog) -> list[Row]:
+def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog) -> list[Step]:
     """Start at both ends of the calls that show the failure, or else at a request that it names."""
     evidence = [record for record in failure.evidence if isinstance(record, Call)]
     calls = evidence[-2:] or _deciding(scene, failure, step, span)
-    seeds = list[Row]()
+    seeds = list[Step]()
     for call in reversed(calls):
         seeds += map(Frame.result, _handlers(log, call))
         seeds += log.requests(call.sender, call.method.name, call.began)
     if seeds:
         return seeds
     words = f"{failure.seen} {failure.expected} {step}"
-    sent = [call for call in scene.history.of(Call) if call.sender in log.lanes]
+    sent = [call for call in scene.history.of(Call) if call.sender in log.runs]
     named = [call for call in sent if mentions(words, call) and call.began < span.ended]
     if not named:
         return []
@@ -253,7 +178,7 @@ def _deciding(scene: Scene, failure: Failed, step: str, span: Span) -> list[Call
 def _handlers(log: LineLog, call: Call) -> list[Frame]:
     """Return the frame that has handled a call, and those to which it was passed on."""
     ended = call.answered or math.inf
-    during = [root for root in log.roots if call.began < root.rows[0].time < ended]
+    during = [root for root in log.roots if call.began < root.steps[0].time < ended]
     named = [root for root in during if log.rpc_of(root) == call.method.name]
     # Handlers of other calls may have begun meanwhile; one that outlived the reply did not send it.
     finished = [root for root in named if root.result().time < call.answered]
@@ -264,19 +189,19 @@ def _handlers(log: LineLog, call: Call) -> list[Frame]:
     return wrappers[:1]
 
 
-def _of_messages(failure: Failed, span: Span, scene: Scene, log: LineLog) -> list[Row]:
+def _of_messages(failure: Failed, span: Span, scene: Scene, log: LineLog) -> list[Step]:
     """Start where each program last sent or wrote something, or a client has printed."""
     events = (event for record in failure.evidence for event in record.events)
     ended = max((scene.trace._begun + event.time for event in events), default=span.ended)
     roles = {program.lane: program.role for program in scene.programs if not program.stopped}
     _own_words, output = split_off_output(failure.seen)
-    starts = list[Row]()
-    for lane in roles or list(log.lanes):
-        latest = before(log.lanes[lane], ended)
+    starts = list[Step]()
+    for lane in roles or list(log.runs):
+        latest = log.before(lane, ended)
         if roles.get(lane) == "client" and output:  # What it prints may be wrong.
-            prints = [row for row in latest if "print" in row.statement.names]
+            prints = [step for step in latest if "print" in step.statement.calls]
             if prints and prints[0].time > span.began:
                 starts.append(prints[0])
-        sends = [row for row in latest if any(map(_SENDS.fullmatch, row.statement.names))]
+        sends = [step for step in latest if any(map(_SENDS.fullmatch, step.statement.calls))]
         starts += sends[:1]
     return starts

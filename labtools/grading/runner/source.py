@@ -7,8 +7,8 @@ from collections.abc import Collection
 from importlib.util import decode_source
 from pathlib import Path
 
-from labtools.common.statements import Statement, describe
 from labtools.grading.common.files import sources
+from labtools.slicing.statements import Statement, describe
 
 
 class Sources:
@@ -55,7 +55,7 @@ def statements(code: bytes, file: str) -> dict[int, Statement]:
         # In `if a: b`, the head stands for the whole line.
         head = found.get(statement.numbers[0])
         if head and head.function is statement.function:
-            head.writes |= statement.writes
+            head.calls |= statement.calls
             head.names |= statement.names
         else:
             found |= dict.fromkeys(statement.numbers, statement)

@@ -17,7 +17,6 @@ from pathlib import Path
 
 import psutil
 
-from labtools.common.statements import Statement
 from labtools.grading.common.failures import Excerpt
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
@@ -26,6 +25,7 @@ from labtools.grading.harness.waits import wait
 from labtools.grading.runner.source import Sources
 from labtools.grading.sandbox import python
 from labtools.records.calls import Call
+from labtools.slicing.statements import Statement
 
 _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Python, sends none
 _HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many checks give up at 3
@@ -218,7 +218,9 @@ class Stacks:
         statements = filter(None, map(self._statement, places))
         # A recursion or a comprehension has one line in several frames.
         frames = list(dict.fromkeys(statements))
-        callers = [frame for frame in frames[1:] if frame.function.name != "<module>" or frame.loop]
+        callers = [
+            frame for frame in frames[1:] if frame.function.name != "<module>" or frame.while_loop
+        ]
         return (*frames[:1], *callers)
 
     def _statement(self, place: str) -> Statement | None:
@@ -267,8 +269,8 @@ def _in_words(stacks: Counter[_Stack], rpc: str) -> Iterator[str]:
         count = folded[stack]
         noun = f"{kind}s" if count > 1 else kind
         rows = [(f"{count} {noun}", inner)]
-        if inner.loop and inner.loop.names:
-            rows.append(("  in loop", inner.loop))
+        if inner.while_loop and inner.while_loop.names:
+            rows.append(("  in loop", inner.while_loop))
         rows += [("  from", caller) for caller in callers]
         for label, statement in rows:
             yield f"  {label:10} {_frame(statement)}"

@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 from typing import IO
 
+from labtools.slicing import usage
+
 # The modules of pyzmq, grpcio, grpcio-tools and protobuf, and what their versions import.
 OFFERED = "zmq", "grpc", "grpc_tools", "google.protobuf", "typing_extensions", "pkg_resources"
 # The only variables that programs inherit: they get no secrets and no proxy.
@@ -63,6 +65,8 @@ def add_probe(name: str, variables: dict[str, str]) -> IO[bytes]:
     """Let the programs with these variables use stacks.py or tracer.py; return its open log."""
     module = Path(variables["HOME"], "startup", f"_labs_{name}.py")
     shutil.copyfile(Path(__file__).with_name(f"{name}.py"), module)
+    if name == "tracer":
+        shutil.copyfile(usage.__file__, module.with_name("_labs_usage.py"))
     log = module.with_suffix(".log")
     variables[f"LABS_{name.upper()}"] = str(log)
     return log.open("w+b", buffering=0)

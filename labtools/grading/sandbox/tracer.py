@@ -1,16 +1,22 @@
-"""Runs inside a program, in the second run of a failed check: it logs the student's lines.
+"""Runs inside a program, in the second run of a failed check: it logs the student's statements.
 
-Each row of the log has the time, the line's number, the file, the program's lane, and the names of
-the line's frame and of the own frame that has called it. runner/line_log.py reads them.
+Each row of the log has the time, the line's number, the file, the program's lane, the names of the
+line's frame and of the own frame that has called it, and two parts in JSON: in a frame's first row
+its code and its arguments, and the statement's usage unless that is as in its last row.
+runner/line_log.py reads them.
 """
 
+import ast
 import builtins
 import functools
+import importlib
 import itertools
+import json
 import os
 import sys
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable
 from types import CodeType, FrameType, ModuleType
 from typing import Any
@@ -22,43 +28,106 @@ _MAX_ROWS = 30  # A busy loop logs each of its lines only so often in a period.
 
 def install(log: str, home: str, lane: str) -> None:
     """Trace all threads. The copies of the submission are the folders in `home`."""
-    descriptor = os.open(log, os.O_WRONLY | os.O_APPEND)
-    serials = itertools.count()
-    logged: dict[tuple[str, int], tuple[float, int]] = {}
+    tracer = _Tracer(log, home, lane)
+    builtins.__import__ = functools.partial(_import, builtins.__import__)
+    threading.settrace(tracer.on_call)
+    sys.settrace(tracer.on_call)
 
-    @functools.cache
-    def own_name(path: str) -> str:
-        is_own = path.startswith(home + os.sep) and not path.endswith(("_pb2.py", "_pb2_grpc.py"))
+
+class _Tracer:
+    def __init__(self, log: str, home: str, lane: str) -> None:
+        self._descriptor = os.open(log, os.O_WRONLY | os.O_APPEND)
+        self._home = home
+        self._lane = lane
+        self._usage = importlib.import_module("_labs_usage")  # a copy of slicing/usage.py
+        self._numbers = self._usage.Numbers(first=os.getpid() << 32)
+        self._serials = itertools.count()
+        self._own_name = functools.cache(self._name_of)
+        self._logged: dict[ast.stmt, tuple[float, int]] = {}  # since when, and how often
+        self._usages: dict[ast.stmt, object] = {}  # the last one of each
+
+    def _name_of(self, path: str) -> str:
+        """Return the name of one of the student's files, and an empty one for any other file."""
+        is_own = path.startswith(self._home + os.sep)
+        is_own &= not path.endswith(("_pb2.py", "_pb2_grpc.py"))
         is_own &= os.path.dirname(path) != os.path.dirname(__file__)
-        return "/".join(os.path.relpath(path, home).split(os.sep)[1:]) if is_own else ""
+        return "/".join(os.path.relpath(path, self._home).split(os.sep)[1:]) if is_own else ""
 
-    def on_call(frame: FrameType, event: str, argument: object) -> Any:
-        file = own_name(frame.f_code.co_filename)
-        if not file or _is_expression(frame.f_code):
+    def on_call(self, frame: FrameType, event: str, argument: object) -> Any:
+        if not self._own_name(frame.f_code.co_filename) or _is_expression(frame.f_code):
             return None
         if frame.f_trace:  # A generator or a coroutine goes on.
             return frame.f_trace
-        name = f"{os.getpid()}.{next(serials)}"
-        return functools.partial(on_line, file, name, _caller(frame))
+        return _Call(self, f"{os.getpid()}.{next(self._serials)}", _caller(frame))
 
-    def on_line(file: str, name: str, caller: str, frame: FrameType, event: str, _: object) -> Any:
-        if event == "line":
-            now = time.perf_counter()
-            number = frame.f_lineno
-            since, count = logged.get((file, number), (0, 0))
-            if now >= since + _PERIOD:
-                since = now
-                count = 0
-            if count < _MAX_ROWS:
-                logged[file, number] = since, count + 1
-                # It is written at once, since the line may never end.
-                row = f"{now}\t{number}\t{file}\t{lane}\t{name}\t{caller}\n"
-                os.write(descriptor, row.encode())
-        return frame.f_trace
+    def log(self, call: "_Call", frame: FrameType, statements: list[ast.stmt]) -> None:
+        now = time.perf_counter()
+        since, count = self._logged.get(statements[0], (0, 0))
+        if now >= since + _PERIOD:
+            since = now
+            count = 0
+        if count == _MAX_ROWS:
+            return
+        self._logged[statements[0]] = since, count + 1
+        start = "" if call.is_logged else json.dumps(self._start_of(frame))
+        call.is_logged = True
+        reader = self._usage.Reader(frame, self._numbers, self._own_name)
+        for statement in statements:
+            reader.read(statement)
+        is_new = reader.usage != self._usages.get(statements[0])
+        usage = json.dumps(reader.usage) if is_new else ""
+        file = self._own_name(frame.f_code.co_filename)
+        fields = now, frame.f_lineno, file, self._lane, call.name, call.caller, start, usage
+        # It is written at once, since the line may never end.
+        os.write(self._descriptor, ("\t".join(map(str, fields)) + "\n").encode())
+        self._usages[statements[0]] = reader.usage
 
-    builtins.__import__ = functools.partial(_import, builtins.__import__)
-    threading.settrace(on_call)
-    sys.settrace(on_call)
+    def _start_of(self, frame: FrameType) -> tuple[int, list[int]]:
+        reader = self._usage.Reader(frame, self._numbers, self._own_name)
+        return self._numbers.of(frame.f_code), reader.arguments()
+
+
+class _Call:
+    """The trace function of one frame."""
+
+    def __init__(self, tracer: _Tracer, name: str, caller: str) -> None:
+        self.name = name
+        self.caller = caller
+        self.is_logged = False
+        self._tracer = tracer
+        self._last: list[ast.stmt] | None = None
+
+    def __call__(self, frame: FrameType, event: str, argument: object) -> "_Call":
+        if event != "line":
+            return self
+        try:
+            statements = _statements_in(frame.f_code.co_filename).get(frame.f_lineno)
+            if statements and statements != self._last:  # A statement may have many lines.
+                self._last = statements
+                self._tracer.log(self, frame, statements)
+        except Exception:  # It would be raised in the student's code.
+            pass
+        # Up to Python 3.12, what `f_locals` last had is now written back. Meanwhile another thread
+        # may have changed a variable of a closure, so read them again.
+        _ = frame.f_locals
+        return self
+
+
+@functools.cache
+def _statements_in(path: str) -> dict[int, list[ast.stmt]]:
+    """Return the statements on each line of a file; of a compound one, only the head counts."""
+    with open(path, "rb") as file:
+        tree = ast.parse(file.read())
+    found = defaultdict(list)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.stmt) and not hasattr(node, "decorator_list"):
+            body = getattr(node, "body", None)
+            last = max(body[0].lineno - 1, node.lineno) if body else node.end_lineno or 0
+            if isinstance(node, ast.Match):
+                last = node.lineno
+            for number in range(node.lineno, last + 1):
+                found[number].append(node)
+    return found
 
 
 def _import(load: Callable[..., ModuleType], name: str, *more: Any, **options: Any) -> ModuleType:
@@ -81,7 +150,7 @@ def _caller(frame: FrameType) -> str:
     """Return the name of the nearest own frame that has called this one, in its thread or task."""
     outer = frame.f_back
     while outer and outer.f_globals.get("__name__") != "asyncio.events":
-        if isinstance(outer.f_trace, functools.partial):
-            return str(outer.f_trace.args[1])
+        if isinstance(outer.f_trace, _Call):
+            return outer.f_trace.name
         outer = outer.f_back
     return ""

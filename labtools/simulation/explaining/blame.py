@@ -1,95 +1,152 @@
-"""Tie a finding to the trace of its run: at which steps does the search for its causes start?"""
+"""Tie a finding to the trace of its run: where does the search for its causes start?"""
 
-import re
 from collections.abc import Iterator
+from typing import cast
 
+from labtools.rules.messages import places
+from labtools.rules.task import APPEND, VOTE
 from labtools.rules.violations import Requirement
-from labtools.simulation.cluster.servers import CRASH
-from labtools.simulation.explaining.causes import Causes, Distances
-from labtools.simulation.explaining.steps import ORDER, Step, Trace, Turn, latest_first
+from labtools.simulation.explaining.raft_variables import RaftVariables
+from labtools.simulation.explaining.steps import Message, Step, Trace, Turn
 from labtools.simulation.explaining.traced import TracedRun
-from labtools.simulation.judging.findings import OWN_TERM, Finding
-from labtools.simulation.world.hooks import FILES
+from labtools.simulation.judging.findings import Finding, Part
 from labtools.simulation.world.network import Rpc
+from labtools.slicing.causes import DETOUR, Cause, Causes, Focus, Link
+from labtools.slicing.usage import DISK, Place
 
-_EVIDENCE = 0.6  # the distance of a step that has dealt with another call of the finding
-_REQUEST = 1.2  # is added for the step that has only sent such a call
-_IN_TURN = 0.6  # is added for the other steps of such a turn, since a bug may be a missing line
+# The distances at which the search starts, beside the wrong step.
+_EVIDENCE = 2.0  # from the answer to another call of the finding
+_LAST = 1.0  # from the last save and load around a crash, and the last turn of a quiet server
 _LAST_TURNS = 3  # of a server that no longer does anything
-_LAST_TURN = 0.06  # the distance of the latest; 0 is for a step that is known to be wrong
+_COMMIT_PLACE = 4  # among the numbers of AppendEntries
+_CONFIRMED = "confirmed"  # the field of lab 6c's GetVal
+_OF_CONFIRMATION = Requirement.CONFIRM_BY_MAJORITY, Requirement.CONFIRM_AFTER_COMMIT
+_OF_SAVES = (
+    Requirement.SAVED_TERM,
+    Requirement.SAVED_VOTE,
+    Requirement.SAVED_LOG,
+    Requirement.SAVED_OWN_COPY,
+)
 
-# What programs commonly call the variables behind each rule. This only chooses what is shown.
-_ROLE = "state|role|^(is_?)?leader$"
-_VOTES = f"vote|majority|quorum|{_ROLE}"
-_LOG = "log|entr"
-_COMMIT = "commit|match|majority|quorum"
-_STORE = "commit|appl|val|store|data"
-_DISK = f"{FILES}|save|persist"
-_TOPICS = {
-    Requirement.STALE_TERM: "term|voted",
-    Requirement.HIGHER_TERM: f"term|{_ROLE}",
-    Requirement.STEP_DOWN: f"term|{_ROLE}",
-    Requirement.ONE_VOTE: "vote",
-    Requirement.MAJORITY: _VOTES,
-    Requirement.ONE_LEADER: _VOTES,
-    Requirement.COMMIT_BEFORE_TRUE: _COMMIT,
-    Requirement.SEND_ENTRIES: _LOG,
-    Requirement.COMMIT_BY_MAJORITY: _COMMIT,
-    Requirement.COMMIT_IN_OWN_TERM: _COMMIT,
-    Requirement.APPLY_COMMITTED: _STORE,
-    Requirement.READ_WRITTEN: _STORE,
-    Requirement.PREVIOUS_ENTRY: _LOG,
-    Requirement.KEEP_CONFIRMED: _LOG,
-    Requirement.KEEP_COMMITTED: _LOG,
-    Requirement.TERM_FIRST: _LOG,
-    Requirement.SAVED_TERM: OWN_TERM,
-    Requirement.SAVED_VOTE: "voted",
-    Requirement.SAVED_LOG: _LOG,
-    Requirement.SAVED_OWN_COPY: _LOG,
-    Requirement.CONFIRM_BY_MAJORITY: "confirm|majority|quorum",
-    Requirement.CONFIRM_AFTER_COMMIT: "confirm|commit",
-    Requirement.LINEARIZABLE: "values|store|session|result|sequence",
+_ABOUT = {
+    Requirement.STALE_TERM: Part.TERM | Part.VOTE,
+    Requirement.HIGHER_TERM: Part.TERM | Part.ROLE,
+    Requirement.STEP_DOWN: Part.TERM | Part.ROLE,
+    Requirement.ONE_VOTE: Part.VOTE,
+    Requirement.MAJORITY: Part.ROLE,
+    Requirement.ONE_LEADER: Part.ROLE,
+    Requirement.COMMIT_BEFORE_TRUE: Part.COMMIT | Part.LOG,
+    Requirement.COMMIT_BY_MAJORITY: Part.COMMIT,
+    Requirement.COMMIT_IN_OWN_TERM: Part.COMMIT,
+    Requirement.APPLY_COMMITTED: Part.COMMIT,
+    Requirement.READ_WRITTEN: Part.COMMIT,
+    Requirement.SEND_ENTRIES: Part.LOG,
+    Requirement.PREVIOUS_ENTRY: Part.LOG,
+    Requirement.KEEP_CONFIRMED: Part.LOG,
+    Requirement.KEEP_COMMITTED: Part.LOG,
+    Requirement.TERM_FIRST: Part.LOG,
+    Requirement.SAVED_TERM: Part.TERM,
+    Requirement.SAVED_VOTE: Part.VOTE,
+    Requirement.SAVED_LOG: Part.LOG,
+    Requirement.SAVED_OWN_COPY: Part.LOG,
+    Requirement.CONFIRM_AFTER_COMMIT: Part.COMMIT,
 }
 
 
-def causes_of(finding: Finding, run: TracedRun) -> Causes:
-    starts: Distances = {}
-    for step, distance in _starts(finding, run):
-        starts[step] = min(distance, starts.get(step, distance))
+def about(finding: Finding) -> Part:
+    """Return the parts of the guilty server's state that a finding is about."""
+    if finding.requirement in _ABOUT:
+        return finding.about | _ABOUT[finding.requirement]
+    return finding.about
+
+
+def places_of(parts: Part, known: RaftVariables, trace: Trace) -> set[Place]:
+    """Return the places of these parts, in all processes of a run."""
+    return {
+        Place(trace.numbers.of(variable.owner), variable.key)
+        for variables in trace.variables.values()
+        for part, variable in known.of(variables).items()
+        if part in parts
+    }
+
+
+def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
+    parts = about(finding)
+    # If a server should not have asked at all, then no value in its request matters.
+    senders = set(run.senders.values()) if parts & (Part.ROLE | Part.VOTE) else set()
+    starts = [
+        Cause(step, distance, Link.CALLER if step in senders else Link.START)
+        for step, distance in _starts(finding, run)
+    ]
+    variables = places_of(parts, known, run.trace)
+    if finding.requirement in _OF_SAVES:
+        starts += [Cause(step, _LAST) for step in _loads(variables, finding.lane, run.trace)[-1:]]
     # A rule may see a wrong step only later, and what has run meanwhile is no cause.
-    end = max((step for step in starts if not starts[step]), key=ORDER, default=None)
+    end = max((start.step.number for start in starts if not start.distance), default=None)
     if end and finding.call and finding.call.sender == finding.lane:
-        starts = {step: starts[step] for step in starts if step.number <= end.number}
-    topics = [finding.topic] if finding.topic else []
-    if finding.requirement:
-        topics.append(_TOPICS[finding.requirement])
-    if end and finding.activity:
-        topics += [f"^{re.escape(name)}$" for name in _inputs_of(end, run.trace)]
-    if any(fault.kind == CRASH for fault in run.faults.happened):
-        topics.append(_DISK)
-    return Causes(run.trace, starts, "|".join(topics))
+        starts = [start for start in starts if start.step.number <= end]
+    other_parts = ~parts if parts or finding.requirement else Part.NONE
+    focus = Focus(
+        variables,
+        places_of(other_parts, known, run.trace),
+        _right_fields(finding, parts),
+        is_about_time=Part.TIMERS in parts,
+    )
+    return Causes(run.trace, starts, focus)
+
+
+def _right_fields(finding: Finding, parts: Part) -> set[str]:
+    """Return the fields of the wrong message that tell of other parts of the state."""
+    call = finding.call
+    if call and call.name == "GetVal" and call.reply:
+        fields = set(call.reply.DESCRIPTOR.fields_by_name)
+        is_unconfirmed = finding.requirement in _OF_CONFIRMATION
+        return fields - {_CONFIRMED} if is_unconfirmed else fields & {_CONFIRMED}
+    if not call or call.name not in (VOTE, APPEND):
+        return set()
+    is_request = call.sender == finding.lane
+    message = call.request if is_request else call.reply
+    if not message:
+        return set()
+    numbers = [field.name for _, field in places(message)]
+    told = dict.fromkeys(message.DESCRIPTOR.fields_by_name, Part.LOG) if is_request else {}
+    told |= dict.fromkeys(numbers[:1], Part.TERM)
+    if is_request:
+        told |= dict.fromkeys(numbers[1:2], Part.VOTE)  # the sender's id
+        told |= dict.fromkeys(numbers[_COMMIT_PLACE:][:1], Part.COMMIT)
+    return {name for name, part in told.items() if part not in parts}
 
 
 def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
-    turns = [turn for turn in run.trace.turns if turn.steps]
-    if step := _last_step(finding, run.trace):
+    trace = run.trace
+    if step := _last_step(finding, trace):
         for unfinished in step.stack() if finding.place else ():
             unfinished.is_unfinished = True
         yield step, 0
         return
     for rpc, call in run.calls.of.items():
-        if call not in finding.calls:
-            continue
-        distance = 0 if call is finding.call else _EVIDENCE
-        if call.receiver in finding.lanes:
-            yield from _of_turns([turn for turn in turns if turn.serves is rpc], distance)
-        if call.sender in finding.lanes:
-            yield from _of_sender(rpc, distance, turns, run)
-        if call is finding.suspect and rpc in run.senders:
-            yield run.senders[rpc], 0
+        if call in finding.calls:
+            yield from _of_call(rpc, finding, run)
+    if step := _last_save(finding, trace):
+        yield step, _LAST
     if finding.is_quiet:
-        for age, turn in enumerate(_last_turns(finding.lane, turns, run.trace)):
-            yield from _of_turns([turn], _LAST_TURN + age * _EVIDENCE)
+        for age, turn in enumerate(_last_turns(finding.lane, trace)):
+            for step in turn.steps:
+                yield step, _LAST + age
+
+
+def _of_call(rpc: Rpc, finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
+    call = run.calls.of[rpc]
+    distance = 0 if call is finding.call else _EVIDENCE
+    if call.receiver in finding.lanes:
+        yield from _of_message(Message(rpc, is_reply=False), distance, run.trace)
+    if call.sender not in finding.lanes:
+        return
+    if step := run.senders.get(rpc):
+        is_wrong = call in (finding.call, finding.suspect)
+        yield step, 0 if is_wrong else distance + DETOUR
+    if distance:  # The reply to a wrong request comes too late to be its cause.
+        yield from _of_message(Message(rpc, is_reply=True), distance, run.trace)
 
 
 def _last_step(finding: Finding, trace: Trace) -> Step | None:
@@ -99,50 +156,55 @@ def _last_step(finding: Finding, trace: Trace) -> Step | None:
         if step.turn.activity is not finding.activity:
             continue
         statement = step.statement
-        if not place or (place.file == statement.file and place.line in statement.source.numbers):
+        if not place or (place.file == statement.function.file and place.line in statement.numbers):
             return step
     return None
 
 
-def _inputs_of(step: Step, trace: Trace) -> set[str]:
-    """Return the changing variables that a step or its locals use, or else those of a caller."""
-    for outer in step.stack():
-        inputs = outer.reads | outer.writes
-        for earlier in latest_first(outer.frame.steps, outer):
-            if earlier.statement.source.local_writes & outer.statement.source.names:
-                inputs |= earlier.reads
-        if inputs & trace.changing:
-            return inputs & trace.changing
-    return set()
+def _last_save(finding: Finding, trace: Trace) -> Step | None:
+    """Return the guilty server's last use of the disk before its last crash, if that may matter."""
+    lives = [process for process in trace.variables if process.name == finding.lane]
+    if len(lives) < 2:
+        return None
+    steps = [step for step in reversed(trace.steps) if step.process is lives[-2]]
+    if finding.requirement not in _OF_SAVES:  # Then only a save that the crash has cut off does.
+        steps = steps[:1]
+    saves = (step for step in steps if any(each.place.owner == DISK for each in step.usage.writes))
+    return next(saves, None)
 
 
-def _of_sender(
-    rpc: Rpc, distance: float, turns: list[Turn], run: TracedRun
-) -> Iterator[tuple[Step, float]]:
-    if step := run.senders.get(rpc):
-        yield step, distance + _REQUEST if distance else 0
-    if distance:  # The reply to a wrong request comes too late to be its cause.
-        yield from _of_turns([turn for turn in turns if turn.reply is rpc], distance)
+def _loads(variables: set[Place], lane: str, trace: Trace) -> list[Step]:
+    """Return the steps in which a server has given these variables their values as it started."""
+    starts = (step for step in trace.steps if step.is_start and step.frame.lane == lane)
+    return [
+        step for step in starts if any(each.variable in variables for each in step.usage.writes)
+    ]
 
 
-def _of_turns(turns: list[Turn], distance: float) -> Iterator[tuple[Step, float]]:
-    """Start where these turns of one thread have ended, and further away at all their steps."""
-    steps = [step for turn in turns for step in turn.steps]
-    if not steps:
-        return
-    *_, outermost = (step for step in steps[-1].stack() if step.turn in turns)
-    yield outermost, distance
+def _of_message(message: Message, distance: float, trace: Trace) -> Iterator[tuple[Step, float]]:
+    """Start at the answer to a request, and further away at all that has dealt with a message."""
+    steps = trace.dealing_with(message)
+    in_handler = [step for step in steps if step.turn.serves is message.rpc]
+    if in_handler:
+        *_, outermost = in_handler[-1].stack()
+        yield outermost, distance
     for step in steps:
-        yield step, distance + _IN_TURN
+        following = cast(Step | None, step.following)
+        if following and following.pause:  # What it has read may be out of date by then.
+            yield step, distance + _EVIDENCE
+        if distance:  # No data may lead here, if the bug is that the message was ignored.
+            yield step, distance + DETOUR
 
 
-def _last_turns(lane: str, turns: list[Turn], trace: Trace) -> list[Turn]:
-    """Return the last turns of a server that differ, and that use any of its changing variables."""
+def _last_turns(lane: str, trace: Trace) -> list[Turn]:
+    """Return the last turns of a server that differ, and that do more than to wait."""
     by_path: dict[frozenset, Turn] = {}
-    for turn in reversed(turns):
+    for turn in reversed(trace.turns):
         if turn.activity.process.name != lane or (turn.serves and not turn.serves.sender.main):
             continue
-        if any((step.reads | step.writes) & trace.changing for step in turn.steps):
+        telling = (step for step in turn.steps if step.is_telling)
+        accesses = (access for step in telling for access in step.usage.reads + step.usage.writes)
+        if any(access.variable in trace.changing for access in accesses):
             by_path.setdefault(frozenset(step.statement for step in turn.steps), turn)
         if len(by_path) == _LAST_TURNS:
             break

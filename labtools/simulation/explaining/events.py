@@ -1,22 +1,28 @@
 """The events of a finding: its faults, the calls that prove it, and those behind its lines."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import IntEnum, auto
 from typing import NamedTuple
 
 from labtools.records.batch import CLIENT
 from labtools.rules.messages import agrees
 from labtools.rules.task import WRITES
+from labtools.rules.violations import Requirement
 from labtools.simulation.cluster.calls import Call, brief, reply_in_words, request_in_words
 from labtools.simulation.cluster.servers import CRASH
+from labtools.simulation.explaining.blame import about, places_of
+from labtools.simulation.explaining.raft_variables import FOLLOWER, RaftVariables
 from labtools.simulation.explaining.steps import Step
-from labtools.simulation.judging.findings import Finding
+from labtools.simulation.explaining.traced import TracedRun
+from labtools.simulation.judging.findings import Finding, Part
 from labtools.simulation.judging.run import Run
 from labtools.simulation.world.chance import Fault
 from labtools.simulation.world.scheduler import LATENCY
+from labtools.slicing.usage import Access
 
 _LEADERS = 8  # the latest, that are named
 _CAUSES = 2  # the latest calls that have changed what a finding is about; they go before faults
+_STEP_DOWNS = 1  # the latest, that are listed
 _PROMPT = 0.004  # s within which a call without a fault has its reply
 
 
@@ -38,14 +44,21 @@ class Event(NamedTuple):
     weight: Weight
 
 
-def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) -> list[Event]:
+def events_of(
+    finding: Finding,
+    run: TracedRun,
+    steps: list[Step],
+    is_in_focus: Callable[[Access], bool],
+    step_downs: list[Event],
+) -> list[Event]:
     """Return the events in their order, for a screen that shows these steps.
 
     Args:
-        topical: the variables that the finding is about.
+        is_in_focus: tells the variables that the finding is about.
     """
-    setters = [step for step in steps if step.changes]
-    on_topic = dict.fromkeys(_calls_behind([step for step in steps if step.changes & topical], run))
+    setters = [step for step in steps if _changes_of(step)]
+    of_focus = [step for step in setters if any(map(is_in_focus, _changes_of(step)))]
+    on_topic = dict.fromkeys(_calls_behind(of_focus, run))
     calls = dict.fromkeys(_calls_behind(setters, run), Weight.BACKGROUND)
     calls |= dict.fromkeys(_retried_writes(finding, run), Weight.FAULT)
     calls |= dict.fromkeys(list(on_topic)[-_CAUSES:], Weight.CAUSE)
@@ -55,6 +68,7 @@ def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) 
         events.append(Event(finding.time, finding.event, Weight.WRONG))
     wrong = max(events, key=lambda event: event.weight)
 
+    events += step_downs
     for time, lane, term in run.leaders[-_LEADERS:]:
         weight = Weight.CAUSE if lane == finding.lane and not finding.is_hang else Weight.CONTEXT
         events.append(Event(time, f"{lane} leads term {term}", weight))
@@ -72,6 +86,24 @@ def events_of(finding: Finding, run: Run, steps: list[Step], topical: set[str]) 
         return event.time <= finding.time if is_proof else event.time < wrong.time
 
     return sorted(filter(is_shown, events), key=_order)
+
+
+def step_downs_of(finding: Finding, run: TracedRun, known: RaftVariables) -> list[Event]:
+    """Return the last times at which the guilty server's role has fallen back to a follower's."""
+    places = places_of(Part.ROLE, known, run.trace)
+    is_needed = Part.ROLE in about(finding) or finding.requirement is Requirement.COMMIT_BEFORE_TRUE
+    events = []
+    old_role = FOLLOWER
+    for step in run.trace.steps:
+        for access, value in step.values.items():
+            if access.place not in places or step.frame.lane != finding.lane:
+                continue
+            role = known.roles.get(value, old_role)
+            if role == FOLLOWER != old_role and not step.is_start:
+                text = f"{finding.lane} steps down as {old_role}: {access.place.key} is now {value}"
+                events.append(Event(step.time, text, Weight.CAUSE if is_needed else Weight.CONTEXT))
+            old_role = role
+    return events[-_STEP_DOWNS:]
 
 
 def _order(event: Event) -> tuple[float, bool, bool, Weight]:
@@ -99,12 +131,16 @@ def _of_call(call: Call, weight: Weight, finding: Finding) -> Iterator[Event]:
         yield Event(call.returned, late, weight)
 
 
-def _calls_behind(steps: list[Step], run: Run) -> Iterator[Call]:
+def _changes_of(step: Step) -> list[Access]:
+    writes = step.usage.writes
+    return [access for access in writes if access.variable and access.place not in step.unchanged]
+
+
+def _calls_behind(steps: list[Step], run: TracedRun) -> Iterator[Call]:
     """Yield the calls whose requests or replies these steps have dealt with."""
-    for step in steps:
-        rpc = step.turn.reply or step.turn.serves
-        if rpc in run.calls.of:
-            yield run.calls.of[rpc]
+    for message in filter(None, map(run.trace.message_of, steps)):
+        if message.rpc in run.calls.of:
+            yield run.calls.of[message.rpc]
 
 
 def _retried_writes(finding: Finding, run: Run) -> Iterator[Call]:

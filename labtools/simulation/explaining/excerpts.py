@@ -1,5 +1,6 @@
 """Steps as rows of text: the causes of a wrong step, or the two sides of a race."""
 
+import ast
 import re
 import textwrap
 from collections.abc import Callable, Iterable
@@ -7,8 +8,9 @@ from collections.abc import Callable, Iterable
 from grpc import StatusCode
 
 from labtools.simulation.explaining.races import Race
-from labtools.simulation.explaining.steps import AT_ONCE, ORDER, Step, Turn
+from labtools.simulation.explaining.steps import AT_ONCE, Step, Trace
 from labtools.simulation.judging.findings import title_of
+from labtools.slicing.trace import ORDER
 
 _COLUMN = 29  # where the second thread's lines begin
 _JOINTS = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")  # the blanks where lines were joined
@@ -40,28 +42,28 @@ def distinct(steps: Iterable[Step]) -> list[Step]:
 
 
 def files_of(steps: Iterable[Step]) -> list[str]:
-    return sorted({step.statement.file for step in steps})
+    return sorted({step.statement.function.file for step in steps})
 
 
-def listing(steps: list[Step], width: int) -> list[str]:
+def listing(steps: list[Step], trace: Trace, width: int) -> list[str]:
     """Return these steps below a title for each turn."""
     names_files = len(files_of(steps)) > 1
     names_processes = len({step.process.name for step in steps}) > 1
     rows = []
     previous = None
     for step in steps:
-        if not previous or not _goes_on(step, previous):
+        if not previous or not _goes_on(step, previous, trace):
             process = f"{step.process.name}, " if names_processes else ""
-            rows.append(f"{step.time:.3f} s, {process}{_title(step.turn)}:")
+            rows.append(f"{step.time:.3f} s, {process}{_title(step, trace)}:")
             previous = None
         rows += _rows_of(step, previous, 2, width, names_files)
         previous = step
     return rows
 
 
-def table(race: Race, steps: list[Step], width: int) -> list[str]:
+def table(race: Race, steps: list[Step], trace: Trace, width: int) -> list[str]:
     """Return these steps of a race in a column for each thread."""
-    last, _ = race.gap
+    last, resumed = race.gap
     names_files = len(files_of(steps)) > 1
     of_starter: list[str] = []
     above: list[str] = []
@@ -76,8 +78,8 @@ def table(race: Race, steps: list[Step], width: int) -> list[str]:
         previous = step
     if of_starter:
         of_starter.append("(a new thread goes on from here)")
-    left = _title(race.turn)
-    right = _title(race.other)
+    left = _title(resumed, trace)
+    right = _title(next(iter(race.meanwhile)), trace)
     titles = [f"{left:<{_COLUMN}}{right}"]
     if len(left) + 2 > _COLUMN:
         titles = [left, " " * _COLUMN + right]
@@ -90,26 +92,25 @@ def _gap_in_words(race: Race) -> str:
         return f"(paused for {resumed.pause * 1000:.0f} ms)"
     if race.turn.activity.noun == "task":
         return "(awaits)"
-    has_got_lock = resumed.has_lock and not last.has_lock
+    has_got_lock = resumed.locks and not last.locks
     return "(waits for the lock)" if has_got_lock else "(the other thread runs meanwhile)"
 
 
-def _goes_on(step: Step, previous: Step) -> bool:
+def _goes_on(step: Step, previous: Step, trace: Trace) -> bool:
     """Tell whether a step needs no title of its own."""
-    if step.turn is previous.turn:
-        return True
     if step.turn.activity is previous.turn.activity:
-        return _title(step.turn) == _title(previous.turn) and step.time < previous.time + AT_ONCE
+        is_at_once = step.turn is previous.turn or step.time < previous.time + AT_ONCE
+        return is_at_once and trace.message_of(step) == trace.message_of(previous)
     starter = step.turn.starter
-    if not starter or previous.statement.source.is_start:
+    if not starter or previous.is_start:
         return False
     return starter.turn is previous.turn and step.time < starter.time + AT_ONCE
 
 
-def _title(turn: Turn) -> str:
-    rpc = turn.reply
-    if not rpc or not rpc.outcome:
-        return title_of(turn.activity, turn.serves)
+def _title(step: Step, trace: Trace) -> str:
+    rpc, is_reply = trace.message_of(step) or (None, False)
+    if not rpc or not is_reply or not rpc.outcome:
+        return title_of(step.turn.activity, rpc)
     peer = rpc.sender.around.network.owners.get(rpc.port, f"port {rpc.port}")
     if rpc.outcome.code is StatusCode.OK:
         return f"the reply of {peer} to {rpc.method}"
@@ -121,16 +122,17 @@ def _rows_of(
 ) -> list[str]:
     """Return a step in one row, or in several if it is long."""
     statement = step.statement
-    place = f"{statement.file}:{statement.line}" if names_files else f"{statement.line:>3}"
+    line = statement.numbers[0]
+    place = f"{statement.function.file}:{line}" if names_files else f"{line:>3}"
     margin = f"{' ' * indent}{place}  "
-    code = _JOINTS.sub("", statement.source.text)
+    code = _JOINTS.sub("", statement.text)
+    name = statement.function.name
     serves = step.turn.serves
     function_above = serves.method if serves else ""
     if previous and previous.turn is step.turn:
-        function_above = previous.statement.function
-    function = (
-        f"  (in{_NO_BREAK}{statement.function})" if statement.function != function_above else ""
-    )
+        function_above = previous.statement.function.name
+    label = "the module" if name == "<module>" else name
+    function = f"  (in{_NO_BREAK}{label})" if name != function_above else ""
     outcome = f"  # {_outcome(step)}" if _outcome(step) else ""
     rows = textwrap.wrap(
         code + function,
@@ -152,14 +154,17 @@ def _outcome(step: Step) -> str:
     """Say which way a condition has gone, or which short values a step has set."""
     if step.is_unfinished:
         return ""
-    if step.statement.branch:
+    statement = step.statement
+    if statement.kind is ast.If:
         return "yes" if step.is_taken else "no"
-    text = step.statement.source.text
-    names = sorted(step.values, key=text.find)
-    if len(names) == 1:
-        value = step.values[names[0]]
-        is_obvious = text.replace('"', "'").endswith((f" = {value}", f".{value}"))
+    if len(step.values) == 1 == len(step.usage.writes):
+        (value,) = step.values.values()
+        is_obvious = statement.text.replace('"', "'").endswith((f" = {value}", f".{value}"))
         return "" if is_obvious or len(value) > _LONGEST_VALUE else f"now {value}"
-    changed = (name for name in names if name not in step.unchanged)
-    values = ", ".join(f"{name}={step.values[name]}" for name in changed)
+    changes = [
+        f"{(access.variable or access.place).key}={step.values[access]}"
+        for access in step.usage.writes
+        if access in step.values and access.place not in step.unchanged
+    ]
+    values = ", ".join(changes)
     return f"now {values}" if 0 < len(values) <= _LONGEST_VALUE else ""

@@ -13,6 +13,7 @@ from collections import defaultdict
 from typing import Any, NamedTuple
 
 from labtools.simulation.explaining.races import Race
+from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.network import Network, Packet
@@ -58,7 +59,7 @@ class Experiment(TracedRun):
     """It differs from a `Run` of its plan only in the suspected server, from its race on."""
 
     def __init__(self, *arguments: Any, suspicion: Suspicion) -> None:
-        super().__init__(*arguments)
+        super().__init__(*arguments, trace=Trace(follows_data=False))
         self._suspicion = suspicion
 
     def _applies_to(self, activity: Activity) -> bool:

@@ -5,19 +5,20 @@ after it. Whether such a race has caused a finding, only a replay can tell.
 """
 
 import itertools
-from collections.abc import Iterator
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple, cast
 
-from labtools.simulation.explaining.causes import Causes, Distances
-from labtools.simulation.explaining.steps import ORDER, Step, Trace, Turn
-from labtools.simulation.world.hooks import Statement
+from labtools.simulation.explaining.steps import Step, Trace, Turn, overlap
+from labtools.slicing.causes import Causes
+from labtools.slicing.statements import Statement
+from labtools.slicing.usage import LOCAL, RESULT, STATE, Access, Place, Usage
 
-Conflicts = dict[Step, set[str]]  # steps, each with the variables that the other thread contests
+Conflicts = dict[Step, list[Access]]  # steps, each with what the other thread contests
 
 _AROUND = 60  # steps of a turn on each side of a gap, among which conflicts are looked for
-_PER_VARIABLE = 3  # the weight of a contested variable, against 1 for the distance of its step
 _SPREAD = 5.0  # by which a conflict in a table may be further away than the nearest of its part
 _FAR = 5.0  # the distance of a step that is no cause of the finding
+_OFF_FOCUS = 6.0  # is added for a conflict about a variable that the finding is not about
 
 
 class Race(NamedTuple):
@@ -45,35 +46,24 @@ class Race(NamedTuple):
 
 def find(trace: Trace, causes: Causes) -> list[Race]:
     """Return the races that have a part in these causes, the nearest first."""
-    processes = {step.process for step in causes.distances}
-    turns = (turn for turn in reversed(trace.turns) if turn.activity.process in processes)
+    causing = {cast(Step, step).turn for step in causes.of}
+    turns = (turn for turn in reversed(trace.turns) if turn in causing)
     races = (race for turn in turns for race in _races_in(turn, trace))
     relevant = [race for race in races if _is_relevant(race, causes)]
 
     def distance_of(race: Race) -> float:
-        return sum(min(_distances(part, causes).values()) for part in race.parts)
+        return sum(min(_distances(part, race, causes).values()) for part in race.parts)
 
     return sorted(relevant, key=lambda race: (distance_of(race), not race.has_pause))
 
 
 def _is_relevant(race: Race, causes: Causes) -> bool:
-    if any(causes.distances.keys().isdisjoint(part) for part in (race.meanwhile, race.after)):
+    # The other thread's write is seldom a cause: it has come too late for this one to read it.
+    if causes.of.keys().isdisjoint([*race.before, *race.after]):
         return False
-    contested = set().union(*race.after.values()) - _kept_by_peer(race)
-    has_wrong_step = any(causes.distances.get(step) == 0 for step in race.turn.steps)
-    if race.has_pause and has_wrong_step:
-        return bool(contested)
     # Threads take turns all the time, and mostly to no effect.
-    return bool(contested & causes.topical)
-
-
-def _kept_by_peer(race: Race) -> set[str]:
-    """Return the variables of which two threads that call different peers use different parts."""
-    calls = [turn.activity.last_call for turn in (race.turn, race.other)]
-    if len({call.port for call in calls if call}) < 2:
-        return set()
-    sources = [step.statement.source for part in race.parts for step in part]
-    return set().union(*(source.item_writes | source.aliased_writes for source in sources))
+    contested = itertools.chain(*race.after.values())
+    return race.has_pause or any(map(causes.is_in_focus, contested))
 
 
 def ranked(race: Race, causes: Causes) -> list[Step]:
@@ -81,7 +71,7 @@ def ranked(race: Race, causes: Causes) -> list[Step]:
     last, resumed = race.gap
     parts = []
     for part in race.parts:
-        distances = _distances(part, causes)
+        distances = _distances(part, race, causes)
         nearest: dict[Statement, Step] = {}
         for step in sorted(part, key=distances.__getitem__):
             if distances[step] <= min(distances.values()) + _SPREAD:
@@ -91,12 +81,16 @@ def ranked(race: Race, causes: Causes) -> list[Step]:
     return list(dict.fromkeys([resumed if resumed.pause else last, *filter(None, by_turns)]))
 
 
-def _distances(conflicts: Conflicts, causes: Causes) -> Distances:
-    """A conflict about a variable that matters is near, wherever its step is."""
-    return {
-        step: causes.distances.get(step, _FAR) + _PER_VARIABLE * min(map(causes.length_of, names))
-        for step, names in conflicts.items()
-    }
+def _distances(conflicts: Conflicts, race: Race, causes: Causes) -> dict[Step, float]:
+    """Conflicts are near if they are about what the finding is, or what its causes have read."""
+    causing = (accesses for step, accesses in race.before.items() if step in causes.of)
+    stale = {access.variable for access in itertools.chain(*causing) if not access.is_time}
+    distances = {}
+    for step, accesses in conflicts.items():
+        distances[step] = min(causes.of[step].distance, _FAR) if step in causes.of else _FAR
+        if not any(access.variable in stale or causes.is_in_focus(access) for access in accesses):
+            distances[step] += _OFF_FOCUS
+    return distances
 
 
 def _races_in(turn: Turn, trace: Trace) -> Iterator[Race]:
@@ -109,8 +103,8 @@ def _races_in(turn: Turn, trace: Trace) -> Iterator[Race]:
         if resumed.number == last.number + 1:
             continue
         recent = steps[max(index - _AROUND, 0) : index]
-        before = [step for step in recent if not step.statement.source.is_start]
-        after = steps[index : index + _AROUND] + _open_loops(resumed)
+        before = [step for step in recent if not step.is_start]
+        after = steps[index : index + _AROUND]
         for others in _other_turns(trace.steps[last.number + 1 : resumed.number], turn):
             in_gap = [step for step in others if step.number < resumed.number]
             earlier = _conflicting(before, in_gap)
@@ -120,38 +114,40 @@ def _races_in(turn: Turn, trace: Trace) -> Iterator[Race]:
                 yield Race(earlier, meanwhile, later, (last, resumed))
 
 
-def _open_loops(step: Step) -> list[Step]:
-    """Return the heads of the loops around a step. They run again, but only once in a trace."""
-    heads = {}
-    for outer in step.stack():
-        for earlier in outer.frame.steps[-_AROUND:]:
-            statement = earlier.statement
-            is_around = statement.is_loop and outer.statement in statement.inner
-            if is_around and earlier.turn is step.turn and earlier.number < step.number:
-                heads[statement] = earlier
-    return sorted(heads.values(), key=ORDER)
-
-
 def _other_turns(in_gap: list[Step], turn: Turn) -> Iterator[list[Step]]:
     """Yield the steps of each turn that runs in a gap of this one, from there to this one's end."""
     span = range(in_gap[0].number, turn.steps[-1].number)
     for other in dict.fromkeys(step.turn for step in in_gap):
         is_alike = other.activity.noun == turn.activity.noun
         if is_alike and other.activity.process is turn.activity.process:
-            steps = (step for step in other.steps if step.number in span)
-            # No other thread has an object that is being created.
-            yield [step for step in steps if step.statement.function != "__init__"]
+            yield [step for step in other.steps if step.number in span]
 
 
 def _conflicting(steps: list[Step], others: list[Step]) -> Conflicts:
     """Return the steps that use what the others change, or that change what they use."""
-    used: set[str] = set()
-    changed: set[str] = set()
-    for other in others:
-        used |= other.reads | other.writes
-        changed |= other.changes
+    used = {access.place for other in others for access in shared_in(other.usage)}
+    changed = {access.place for other in others for access in _changes_of(other)}
     conflicts = {}
     for step in steps:
-        if names := step.changes & used | (step.reads | step.writes) & changed:
-            conflicts[step] = names
+        contested = [*_meeting(_changes_of(step), used), *_meeting(shared_in(step.usage), changed)]
+        if contested:
+            conflicts[step] = contested
     return conflicts
+
+
+def _meeting(accesses: Iterable[Access], places: set[Place]) -> Iterator[Access]:
+    return (access for access in accesses if any(overlap(access.place, place) for place in places))
+
+
+def shared_in(usage: Usage) -> Iterator[Access]:
+    """Yield the accesses that other threads can see. A queue or an event guards itself."""
+    return filter(_is_shared, usage.reads + usage.writes)
+
+
+def _changes_of(step: Step) -> Iterator[Access]:
+    writes = filter(_is_shared, step.usage.writes)
+    return (access for access in writes if access.place not in step.unchanged)
+
+
+def _is_shared(access: Access) -> bool:
+    return access.place.owner != LOCAL and access.place.key not in (STATE, RESULT)

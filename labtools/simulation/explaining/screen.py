@@ -5,14 +5,16 @@ import textwrap
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
+from typing import cast
 
 from labtools.common.words import counted, listed, plain
 from labtools.simulation.cluster.clients import REQUEST, SUSPENSION
 from labtools.simulation.cluster.servers import CRASH
-from labtools.simulation.explaining import excerpts, races, ranking
+from labtools.simulation.explaining import excerpts, races
 from labtools.simulation.explaining.blame import causes_of
-from labtools.simulation.explaining.events import Event, Weight, events_of
+from labtools.simulation.explaining.events import Event, Weight, events_of, step_downs_of
 from labtools.simulation.explaining.experiments import Suspicion
+from labtools.simulation.explaining.raft_variables import RaftVariables
 from labtools.simulation.explaining.steps import Step
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.faults.links import NETWORK
@@ -42,11 +44,12 @@ _NOUNS = {
 class Screen:
     """Explains the finding of a run that has ended."""
 
-    def __init__(self, run: TracedRun, finding: Finding) -> None:
-        run.trace.finish()
+    def __init__(self, run: TracedRun, finding: Finding, known: RaftVariables) -> None:
+        run.trace.finish(run.calls.of)
         self._run = run
         self._finding = finding
-        self._causes = causes_of(finding, run)
+        self._causes = causes_of(finding, run, known)
+        self._step_downs = step_downs_of(finding, run, known)
         self._verdict = _wrapped("Expected: ", finding.expected, 3)
         self._verdict += _wrapped("Seen:     ", finding.seen, 4)
         self._verdict += ["", *_paragraph(_needs(run, finding)), *_hints(run, finding)]
@@ -54,7 +57,7 @@ class Screen:
 
     def with_lines(self) -> list[str]:
         """Return the rows with the lines that have led to the wrong step."""
-        ranked = excerpts.distinct(ranking.ranked(self._causes))[:_MOST_LINES]
+        ranked = excerpts.distinct(cast(list[Step], self._causes.ranked()))[:_MOST_LINES]
         return self._rows(ranked, self._listing)
 
     def with_races(self) -> dict[Suspicion, list[str]]:
@@ -69,21 +72,25 @@ class Screen:
             suspicion = Suspicion.of(race)
             if suspicion not in screens and len(screens) < _RACES:
                 ranked = races.ranked(race, self._causes)[:_RACE_LINES]
-                screens[suspicion] = self._rows(ranked, partial(_table, race))
+                screens[suspicion] = self._rows(ranked, partial(self._table, race))
         return screens
 
     def _rows(self, ranked: list[Step], rows_of: Callable[[list[Step]], list[str]]) -> list[str]:
         room = _ROWS - len(self._verdict)
-        bare_events = events_of(self._finding, self._run, [], set())
+        bare_events = self._events([])
         needed = [event for event in bare_events if event.weight > Weight.CONTEXT]
         bare_story = _rows_of(needed, left_out=0)
         for_code = max(room - len(bare_story) - _FOR_CAUSES, room * _CODE_SHARE)
         steps = excerpts.fitting(ranked, lambda steps: len(rows_of(steps)) <= for_code)
         code = rows_of(steps) if steps else []
-        events = events_of(self._finding, self._run, steps, self._causes.topical)
+        events = self._events(steps)
         story = _story(events, room - len(code))
         copy = str(self._run.world.folder)
         return [_cut(plain(row.replace(copy, "."))) for row in story + self._verdict + code]
+
+    def _events(self, steps: list[Step]) -> list[Event]:
+        is_in_focus = self._causes.is_in_focus
+        return events_of(self._finding, self._run, steps, is_in_focus, self._step_downs)
 
     def _listing(self, steps: list[Step]) -> list[str]:
         lanes = listed(sorted({step.process.name for step in steps}))
@@ -92,24 +99,26 @@ class Screen:
         title = f"Some {lines} that {lanes} ran up to the marked step (others are left out):"
         if self._finding.is_standstill:
             title = f"A guess at the cause: some {lines} that {lanes} ran."
-        return _paragraph(title) + [f"  {row}" for row in excerpts.listing(steps, WIDTH - 2)]
+        rows = excerpts.listing(steps, self._run.trace, WIDTH - 2)
+        return _paragraph(title) + [f"  {row}" for row in rows]
 
-
-def _table(race: races.Race, steps: list[Step]) -> list[str]:
-    activity = race.turn.activity
-    runners = f"Two {activity.noun}s of {activity.process.name}"
-    files = listed(excerpts.files_of(steps))
-    return [
-        *_paragraph(f"{runners} run these lines of {files}, from the top down:"),
-        *(f"    {row}" for row in excerpts.table(race, steps, WIDTH - 4)),
-        "  This is a race: in a replay in which one runs after the other, the finding is gone.",
-        *_lone_lock(race, steps),
-    ]
+    def _table(self, race: races.Race, steps: list[Step]) -> list[str]:
+        trace = self._run.trace
+        activity = race.turn.activity
+        runners = f"Two {activity.noun}s of {activity.process.name}"
+        files = listed(excerpts.files_of(steps))
+        return [
+            *_paragraph(f"{runners} run these lines of {files}, from the top down:"),
+            *(f"    {row}" for row in excerpts.table(race, steps, trace, WIDTH - 4)),
+            "  This is a race: in a replay in which one runs after the other, the finding is gone.",
+            *_lone_lock(race, steps),
+            *_paragraph(self._run.locksets.advice(race, steps)),
+        ]
 
 
 def _lone_lock(race: races.Race, steps: list[Step]) -> list[str]:
-    left = {step.has_lock for step in steps if step.turn is race.turn}
-    right = {step.has_lock for step in steps if step.turn is race.other}
+    left = {bool(step.locks) for step in steps if step.turn is race.turn}
+    right = {bool(step.locks) for step in steps if step.turn is race.other}
     if len(left) != 1 or len(right) != 1 or left == right:
         return []
     return [f"  Only the thread on the {'left' if all(left) else 'right'} holds a lock there."]

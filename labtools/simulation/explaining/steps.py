@@ -1,26 +1,41 @@
-"""The trace of a run: each statement that has run, its caller, and what it has changed."""
+"""The trace of a simulated run. Beside what any trace has, it knows turns, locks and values."""
 
 import ast
-import bisect
 import sys
-from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from operator import attrgetter
 from types import FrameType
+from typing import NamedTuple, cast
 
-from labtools.simulation.world.hooks import FILES, Statement
+from labtools.simulation.world import hooks
 from labtools.simulation.world.network import Rpc
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.scheduler import Activity, Task, running_or_none
 from labtools.simulation.world.variables import Variables
+from labtools.slicing import trace
+from labtools.slicing.statements import Statement
+from labtools.slicing.trace import ORDER, Frame, latest_first
+from labtools.slicing.usage import (
+    LOCAL,
+    STATE,
+    WHOLE,
+    Access,
+    Numbers,
+    Place,
+    Reader,
+    Sort,
+    Usage,
+    reference_to,
+    stored_in,
+)
 
 AT_ONCE = 0.002  # s; steps that are closer have not waited for a timer
-ORDER = attrgetter("number")
-_READS_FILES = {"load", "read", "read_bytes", "read_text"}
 _BRIEF_WAITS = {"acquire", "fsync", "run_in_executor", "to_thread"}
-_MOST_MISSES = 20  # after which a name is not looked for again; it may be a field of a message
 _BRIEF_SLEEP = 0.02  # s
+_ROUTINE = 500  # runs of a statement, after which what it only reads is not noted
+_LAST_SECONDS = 2.5  # before a finding, in which all is noted; a write may wait for 2
+_NO_USAGE = Usage([], [], [], [])
 
 
 @dataclass(eq=False, repr=False, slots=True)
@@ -43,92 +58,67 @@ class Turn:
         return self.origin if self.origin and self.began < self.origin.time + AT_ONCE else None
 
 
-@dataclass(eq=False, repr=False, slots=True)
-class Frame:
-    """One call of a function. The caller of a thread's function is the step that has started it."""
-
-    caller: "Step | None"
-    steps: list["Step"] = field(default_factory=list)
-
-
-@dataclass(eq=False, repr=False, slots=True)
-class Step:
-    """One execution of a statement."""
-
-    statement: Statement
-    frame: Frame
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
+class Step(trace.Step):
     turn: Turn
-    time: float
-    has_lock: bool
-    number: int = -1  # its index in the trace, once it is no longer paused
+    locks: tuple[int, ...]  # that its thread holds
     pause: float = 0.0  # s for which its thread was paused just before it
-    is_taken: bool = False  # of an `if`: its branch has begun
     is_unfinished: bool = False  # It has raised an exception, or hangs.
-    callee: Frame | None = None  # the last function that it has called
-    values: dict[str, str] = field(default_factory=dict)  # that it has set, as far as known
-    unchanged: tuple[str, ...] = ()  # the variables that had these values before
+    values: dict[Access, str] = field(default_factory=dict)  # that it has set, as far as known
 
     @property
     def process(self) -> Process:
         return self.turn.activity.process
 
-    @property
-    def reads(self) -> set[str]:
-        source = self.statement.source
-        # `request.term` is not the variable `term`, nor is `peers.values()` the variable `values`.
-        fields = source.aliased_reads & self.process.program.message_fields
-        reads = source.reads - fields - source.calls
-        uses_files = self.statement.may_change_files or source.calls & _READS_FILES
-        return reads | {FILES} if uses_files else reads
-
-    @property
-    def writes(self) -> set[str]:
-        fields = self.statement.source.aliased_writes & self.process.program.message_fields
-        return self.statement.writes - fields.difference(self.values)
-
-    @property
-    def changes(self) -> set[str]:
-        return self.writes.difference(self.unchanged)
-
     def stack(self) -> Iterator["Step"]:
-        """Yield this step, and then its callers in the same thread or task."""
-        step: Step | None = self
-        while step and step.turn.activity is self.turn.activity:
-            yield step
-            step = step.frame.caller
+        return cast(Iterator[Step], trace.Step.stack(self))
 
 
-def latest_first(steps: list[Step], before: Step) -> Iterator[Step]:
-    """Yield those of some ordered steps that came before another."""
-    count = bisect.bisect_left(steps, before.number, key=ORDER)
-    return (steps[index] for index in reversed(range(count)))
+class Message(NamedTuple):
+    """A request or a reply that a server has got."""
+
+    rpc: Rpc
+    is_reply: bool
 
 
-class Trace:
-    """Is told of each statement twice: when a thread reaches it, and after any pause."""
+class _Write(NamedTuple):
+    """A write whose new value is not yet known."""
 
-    def __init__(self) -> None:
-        self.steps: list[Step] = []
+    step: Step
+    access: Access
+    owner: Callable[[], object]
+    old_text: str
+
+
+class Trace(trace.Trace):
+    """Is told of each statement twice: when a thread reaches it, and after any pause.
+
+    Args:
+        follows_data: without that it is faster, and knows only the turns.
+        end: the time of the finding, if that is known.
+    """
+
+    steps: list[Step]  # type: ignore[assignment]
+
+    def __init__(self, follows_data: bool = True, end: float = 0.0) -> None:
+        super().__init__()
+        self._follows_data = follows_data
+        self._end = end
         self.turns: list[Turn] = []
         self.variables: dict[Process, Variables] = {}
-        self.counts: Counter[Statement] = Counter()
-        # By the name of a process, which a restart keeps, and by that of a variable.
-        self.writers: dict[tuple[str, str], list[Step]] = defaultdict(list)
-        self.clocks: set[str] = set()  # the variables that hold times, timers and the like
-        self.changing: set[str] = set()  # those that were written after a process's start
+        self.listening: set[Process] = set()  # Until then, a server only sets itself up.
+        self.numbers = Numbers()
         self._last: dict[Activity, Step] = {}
         self._origins: dict[Activity, Step | None] = {}
         self._replies: set[tuple[Activity, Rpc]] = set()  # that have begun a turn
         # By the hash of Python's frame. To keep that alive would keep its files open.
         self._frames: dict[int, Frame] = {}
-        self._misses: Counter[tuple[Process, str]] = Counter()
-        # By variable: its last writer, and its value before that.
-        self._open_writes: dict[Process, dict[str, tuple[Step, str]]] = defaultdict(dict)
+        self._open_writes: dict[int, dict[Place, _Write]] = defaultdict(dict)  # by owner
+        self._messages: dict[int, Message] = {}  # by the numbers of their objects
 
     def follow(self, process: Process) -> None:
         """Take a process that is about to start."""
         self.variables[process] = Variables(process)
-        process.watch_all()
 
     def see_start(self, activity: Activity) -> None:
         origin = self.current_step()
@@ -140,49 +130,98 @@ class Trace:
         task = running_or_none()
         return self._innermost(sys._getframe(), task.activity) if task else None
 
-    def reach(self, task: Task, statement: Statement) -> Step:
+    def reach(self, task: Task, statement: hooks.Statement) -> Step:
         """Return the step of the running thread that is about to run this statement."""
         activity = task.activity
-        python_frame = sys._getframe()
-        while python_frame.f_back and "__statement__" not in python_frame.f_builtins:
-            python_frame = python_frame.f_back
+        python_frame = _frame_of_program()
         turn = self._turn_of(activity, task.scheduler.now)
         frame = self._frames.get(hash(python_frame))
         if statement.is_first or not frame:
             caller = self._innermost(python_frame.f_back, activity)
-            frame = Frame(caller or turn.origin)
+            code = self.numbers.of(python_frame.f_code)
+            frame = Frame(task.process.name, code, caller or turn.origin, is_root=not caller)
             self._frames[hash(python_frame)] = frame
-            if caller:
-                caller.callee = frame
-        elif frame.steps and frame.steps[-1].statement.branch is statement:
-            frame.steps[-1].is_taken = True
-        self._last[activity] = Step(statement, frame, turn, task.scheduler.now, task.locks > 0)
+            if not frame.caller and self._follows_data:
+                self.find_caller(frame, self.reader(task.process).arguments())
+
+        def step_of(source: Statement) -> Step:
+            locks = tuple(task.locks)
+            is_start = source.is_start or task.process not in self.listening
+            now = task.scheduler.now
+            return Step(source, frame, now, _NO_USAGE, is_start, turn=turn, locks=locks)
+
+        if frame.steps:
+            for head in _heads_between(frame.steps[-1].statement, statement.source):
+                self.resume(step_of(head), task.scheduler.now)
+        self._last[activity] = step_of(statement.source)
         return self._last[activity]
 
-    def add(self, step: Step, now: float) -> None:
+    def resume(self, step: Step, now: float) -> None:
         """Take a step that is no longer paused."""
         step.pause = now - step.time
         step.time = now
-        step.number = len(self.steps)
-        self.steps.append(step)
-        step.frame.steps.append(step)
+        if self._follows_data and not self._is_routine(step):
+            reader = self.reader(step.process)
+            step.usage = reader.read(step.statement.node)
+            self._note_values(step, reader)
         step.turn.steps.append(step)
-        self.counts[step.statement] += 1
-        if names := step.statement.writes:
-            self._note_writes(step, names)
+        self.add(step)
 
-    def finish(self) -> None:
-        """Read what the last write of each variable has made of it."""
-        for process, open_writes in self._open_writes.items():
-            self._close_writes(process, set(open_writes))
+    def _is_routine(self, step: Step) -> bool:
+        """A cluster that is stuck repeats itself for half a minute, and to follow that is slow."""
+        if step.statement.writes or step.time > self._end - _LAST_SECONDS:
+            return False
+        return self.times_run(step.statement, step.frame.lane) > _ROUTINE
+
+    def finish(self, rpcs: Iterable[Rpc]) -> None:
+        """Read what the last writes have set, and learn which objects these calls have carried."""
+        for writes in self._open_writes.values():
+            for write in writes.values():
+                self._close(write)
+        for rpc in rpcs:
+            for is_reply, parsed in (False, rpc.parsed_request), (True, rpc.parsed_reply):
+                if parsed is not None:
+                    self._messages[self.numbers.of(parsed)] = Message(rpc, is_reply)
+
+    def message_of(self, step: Step) -> Message | None:
+        """Return what a step deals with. Another thread may have got that, and handed it over."""
+        turn = step.turn
+        if rpc := turn.reply or turn.serves:
+            return Message(rpc, is_reply=rpc is turn.reply)
+        for outer in step.stack():
+            for earlier in cast(Iterator[Step], latest_first(outer.frame.steps, outer.number + 1)):
+                if earlier.turn is not turn:
+                    break
+                # The loop of a thread goes on to other work after a message.
+                is_over = earlier is not outer and not earlier.statement.contains(outer.statement)
+                if outer.frame.is_root and is_over:
+                    continue
+                for number in earlier.usage.objects:
+                    if number in self._messages:
+                        return self._messages[number]
+        return None
+
+    def dealing_with(self, message: Message) -> list[Step]:
+        rpc, is_reply = message
+        number = self.numbers.of(rpc.parsed_reply if is_reply else rpc.parsed_request)
+        turns = {step.turn: None for step in self.steps if number in step.usage.objects}
+        turns |= {
+            turn: None for turn in self.turns if rpc is (turn.reply if is_reply else turn.serves)
+        }
+        steps = (step for turn in turns for step in turn.steps)
+        return sorted((step for step in steps if self.message_of(step) == message), key=ORDER)
+
+    def reader(self, process: Process) -> Reader:
+        """Return one for the frame of the program that is running."""
+        return Reader(_frame_of_program(), self.numbers, process.program.is_own)
 
     def _innermost(self, python_frame: FrameType | None, activity: Activity) -> Step | None:
         while python_frame:
             frame = self._frames.get(hash(python_frame))
             if frame and frame.steps:
-                step = frame.steps[-1]
+                step = cast(Step, frame.steps[-1])
                 # A frame of a library may have the hash of one that has ended.
-                is_current = python_frame.f_lineno in step.statement.source.numbers
+                is_current = python_frame.f_lineno in step.statement.numbers
                 if is_current and step.turn.activity is activity:
                     return step
             python_frame = python_frame.f_back
@@ -222,54 +261,80 @@ class Trace:
             return None
         self._replies.add((activity, rpc))
         last = self._last.get(activity)
-        has_slept = last and last.statement.source.names & {"sleep", "wait"}
+        has_slept = last and last.statement.calls & {"sleep", "wait", "get"}
         return None if has_slept else rpc
 
     # Values
 
-    def _note_writes(self, step: Step, names: set[str]) -> None:
-        """A hook comes before its statement, so a new value is read before the next write."""
-        process = step.process
-        before = self._close_writes(process, names)
-        if not step.statement.source.is_start:
-            self.changing |= names
-        for name in names:
-            self.writers[process.name, name].append(step)
-            self._open_writes[process][name] = step, before.get(name, "")
-
-    def _close_writes(self, process: Process, names: set[str]) -> dict[str, str]:
-        """Give these variables' values to their last writers, and return them."""
-        wanted = {
-            name for name in names - self.clocks if self._misses[process, name] < _MOST_MISSES
-        }
-        values = self.variables[process].read(wanted) if wanted else {}
-        self._misses.update((process, name) for name in wanted - values.keys())
-        self.clocks |= {name for name, value in values.items() if not value.is_data}
-        texts = {name: value.text for name, value in values.items() if value.text}
-        open_writes = self._open_writes[process]
-        for name in texts.keys() & open_writes.keys():
-            writer, old_text = open_writes[name]
-            if self._is_in_callee(writer):
+    def _note_values(self, step: Step, reader: Reader) -> None:
+        """A hook comes before its statement, so a new value is read only at a later step."""
+        symbol = self.variables[step.process].symbol
+        if step.frame.steps:
+            previous = cast(Step, step.frame.steps[-1])
+            for access in previous.usage.writes:
+                value = reader.locals.get(str(access.place.key))
+                if access.place.owner == LOCAL and type(value) in (bool, int):
+                    previous.values[access] = symbol(value)
+        for access in step.usage.writes:
+            place = access.place
+            if not access.variable or access.is_time or place.key == STATE:
                 continue
-            writer.values[name] = texts[name]
-            if old_text == texts[name]:
-                writer.unchanged += (name,)
-        return texts
+            open_writes = self._open_writes[place.owner]
+            for other in [other for other in open_writes if overlap(other, place)]:
+                write = open_writes.pop(other)
+                if write.step not in step.stack():  # Otherwise it has not written anything yet.
+                    self._close(write)
+            owner = reader.written[place]
+            old_text = symbol(stored_in(owner, place.key))
+            open_writes[place] = _Write(step, access, reference_to(owner), old_text)
 
-    def _is_in_callee(self, step: Step) -> bool:
-        """Tell whether a step still waits for a function, and so has not written anything yet."""
-        last = self._last[step.turn.activity]
-        is_under_way = last.number < 0 or last is self.steps[-1]
-        return is_under_way and last is not step and step in last.stack()
+    def _close(self, write: _Write) -> None:
+        step, access, owner, old_text = write
+        if owner() is None:
+            return
+        value = stored_in(owner(), access.place.key)
+        text = self.variables[step.process].symbol(value)
+        if text and type(value) is not float:
+            step.values[access] = text
+        if text and text == old_text and access.sort is not Sort.OBJECT:
+            step.unchanged += (access.place,)
+
+
+def overlap(first: Place, second: Place) -> bool:
+    keys = {first.key, second.key}
+    return first.owner == second.owner and (len(keys) == 1 or WHOLE in keys)
+
+
+def _frame_of_program() -> FrameType:
+    """Return the frame that has called a hook."""
+    frame = sys._getframe()
+    while frame.f_back and "__statement__" not in frame.f_builtins:
+        frame = frame.f_back
+    return frame
+
+
+def _heads_between(previous: Statement, following: Statement) -> Iterator[Statement]:
+    """Yield the heads of loops that have run between two statements. They have only one hook."""
+    loop = previous.loop
+    if previous.kind is ast.While and not previous.contains(following):
+        loop = previous  # It may have waited long, without a statement in its block.
+    elif loop and previous.kind is ast.Break:
+        loop = loop.loop
+    while loop and not (loop.contains(following) and previous.start < following.start):
+        yield loop
+        if loop.contains(following):
+            return
+        loop = loop.loop
 
 
 def _is_brief(step: Step) -> bool:
     """Tell whether a step waits only for a lock, for the disk, or for a moment."""
     statement = step.statement
-    if statement.kind in (ast.With, ast.AsyncWith) or statement.source.names & _BRIEF_WAITS:
+    if statement.kind in (ast.With, ast.AsyncWith) or statement.calls & _BRIEF_WAITS:
         return True
-    if "sleep" not in statement.source.names:
+    if "sleep" not in statement.calls:
         return False
-    is_polling = any(outer.statement.source.loop for outer in step.stack())
+    # A thread that polls wants others to run meanwhile, so no lock may keep them out.
+    is_polling = any(outer.statement.loop for outer in step.stack())
     has_just_begun = step.process.around.scheduler.now < step.time + _BRIEF_SLEEP
-    return not is_polling and (has_just_begun or "sleep(0)" in statement.source.text)
+    return not is_polling and (has_just_begun or "sleep(0)" in statement.text)

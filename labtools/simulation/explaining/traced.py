@@ -1,11 +1,12 @@
 """A run that notes every statement and can tell all that happens, for the screen of a finding."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from labtools.common.words import plain
 from labtools.simulation.cluster.calls import Call, display_name, reply_in_words, request_in_words
 from labtools.simulation.cluster.clients import REQUEST
+from labtools.simulation.explaining.locksets import Locksets
 from labtools.simulation.explaining.steps import Step, Trace
 from labtools.simulation.judging.run import Run
 from labtools.simulation.world.hooks import Statement
@@ -20,33 +21,51 @@ class TracedRun(Run):
     """It goes the same way as a `Run` of its plan, only slower.
 
     Args:
+        trace: is told the steps of these `lanes` (default: of all).
         on_line: if given, gets each call, print and fault at once.
     """
 
-    def __init__(self, *arguments: Any, on_line: Callable[[str], None] | None = None) -> None:
+    def __init__(
+        self,
+        *arguments: Any,
+        trace: Trace,
+        lanes: Collection[str] | None = None,
+        on_line: Callable[[str], None] | None = None,
+    ) -> None:
         super().__init__(*arguments)
-        self.trace = Trace()
+        self.trace = trace
+        self.locksets = Locksets(trace)
         self.senders: dict[Rpc, Step] = {}  # the step that has made each call
+        self._lanes = self.cluster.lanes if lanes is None else lanes
         self._on_line = on_line
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
         super()._prepare(process, is_restart)
+        process.watch_all()
         self.trace.follow(process)
         self._tell(f"{process.name} {'restarts' if is_restart else 'starts'}")
 
     def listens(self, process: Process) -> None:
         super().listens(process)
+        self.trace.listening.add(process)
         self.trace.variables[process].find_servicers(self._methods)
 
     def started(self, activity: Activity) -> None:
         self.trace.see_start(activity)
 
+    def called(self, rpc: Rpc) -> None:
+        if step := self.trace.current_step():
+            self.senders[rpc] = step
+
     def statement(self, task: Task, statement: Statement) -> None:
-        step = self.trace.reach(task, statement)
+        step = self.trace.reach(task, statement) if task.process.name in self._lanes else None
         super().statement(task, statement)
-        if not task.process.is_dead:
-            task.process.last_statement = statement
-            self.trace.add(step, self.scheduler.now)
+        if task.process.is_dead:
+            return
+        task.process.last_statement = statement
+        self.locksets.see(task, statement.source)
+        if step:
+            self.trace.resume(step, self.scheduler.now)
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if not process.is_dead:
@@ -54,9 +73,6 @@ class TracedRun(Run):
 
     def record(self, packet: Packet) -> Call | None:
         call = super().record(packet)
-        is_new = packet.outcome is None and not packet.rpc.is_copy
-        if is_new and (step := self.trace.current_step()):
-            self.senders[packet.rpc] = step
         if call and self._on_line:
             self._print(reply_in_words(call) if packet.outcome else request_in_words(call))
         return call

@@ -4,7 +4,7 @@ from labtools.rules.messages import agrees, stated_term
 from labtools.rules.task import APPEND, VOTE
 from labtools.rules.violations import Requirement
 from labtools.simulation.cluster.calls import Call
-from labtools.simulation.judging.findings import OWN_TERM, Finding
+from labtools.simulation.judging.findings import Finding, Part
 
 
 def complete(finding: Finding, calls: list[Call]) -> None:
@@ -71,5 +71,5 @@ def _add_source_of_term(finding: Finding, request: Call, calls: list[Call]) -> b
             sources[call] = when
     if sources:
         finding.calls.append(min(sources, key=sources.__getitem__))
-        finding.topic = OWN_TERM
+        finding.about = Part.TERM
     return bool(sources)

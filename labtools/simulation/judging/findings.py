@@ -5,6 +5,7 @@ import re
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from enum import Flag, auto
 from typing import cast
 
 import grpc
@@ -18,10 +19,21 @@ from labtools.simulation.world.program import Place, Program
 from labtools.simulation.world.scheduler import Activity, Task, running_or_none
 
 CHECK_FIRST = "If the lab is not finished, go on with `labs check` first."
-OWN_TERM = "^(cur.*)?term$"  # as a topic: the variable with a server's term
 _CALL_FAILURES = grpc.RpcError, grpc.FutureTimeoutError, grpc.FutureCancelledError
 _GIVING_UP = "AbortError", "CancelledError", "TimeoutError"  # by name, as modules have their own
 _FRAMES = 4  # the innermost ones of a stack trace
+
+
+class Part(Flag):
+    """Parts of a server's state, whatever its variables are called."""
+
+    NONE = 0
+    TERM = auto()
+    VOTE = auto()
+    ROLE = auto()
+    LOG = auto()
+    COMMIT = auto()  # the commit index
+    TIMERS = auto()
 
 
 @dataclass
@@ -45,7 +57,7 @@ class Finding:
     activity: Activity | None = None  # that has raised an exception, has exited, or hangs
     place: Place | None = None  # at which it has done so
     is_quiet: bool = False  # It should have sent something.
-    topic: str = ""  # besides that of the requirement; see `Causes`
+    about: Part = Part.NONE  # besides what its requirement is about
 
     @property
     def lanes(self) -> tuple[str, str]:

@@ -7,12 +7,11 @@ from labtools.records.batch import CLIENT
 from labtools.rules.messages import agrees
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.cluster.calls import Call
-from labtools.simulation.judging.findings import Finding
+from labtools.simulation.judging.findings import Finding, Part
 
 _LATELY = 5.0  # s within which a server that still tries has sent something
 _IN_FLIGHT = 0.3  # s; what a later call leads to may be yet to come
 _SHORTEST_TIMEOUT = 0.15  # s (R7 of lab 6)
-_TIMERS = "time|deadline|state|role|^follower$"  # See `Causes`.
 
 
 class Standstill:
@@ -42,7 +41,7 @@ class Standstill:
         finding.details = self._last_requests()
         if self._is_recent(beats):
             finding.seen = f"no majority follows the heartbeats of {beats[0].sender}"
-            _show_round(finding, beats, "term")
+            _show_round(finding, beats, Part.TERM)
         elif votes:
             finding.seen += f", and no server has asked for votes since {votes[0].began:.3f} s"
             finding.calls = [vote for vote in votes if vote.answered]
@@ -75,7 +74,7 @@ class Standstill:
         finding.seen += f"; {vote.sender} asks for votes {silence * 1000:.0f} ms after the last"
         finding.seen += f" heartbeat that it got from {beat.sender}"
         finding.lane = vote.sender if silence < _SHORTEST_TIMEOUT else beat.sender
-        finding.topic = _TIMERS
+        finding.about = Part.TIMERS | Part.ROLE
         return finding
 
     def without_commit(self) -> Finding:
@@ -88,7 +87,7 @@ class Standstill:
         if not beats:
             return finding
         leader = beats[0].sender
-        _show_round(finding, beats, "commit|match|next|log")
+        _show_round(finding, beats, Part.COMMIT | Part.LOG)
         if finding.peer:
             finding.seen += f"; {finding.peer} still refuses its {beats[0].method.name}"
         else:
@@ -123,7 +122,7 @@ class Standstill:
         finding.seen += f" {self._size} votes, its own included"
         if count > self._size // 2:
             votes = [vote for vote in votes if agrees(vote.reply)]
-        _show_round(finding, votes, "vote|majority|quorum")
+        _show_round(finding, votes, Part.VOTE)
 
     def _last_round(self, name: str) -> list[Call]:
         """Return what the last server to call this RPC has last sent to each peer in that term."""
@@ -144,13 +143,13 @@ class Standstill:
         return any(call.began > self._now - _LATELY for call in calls)
 
 
-def _show_round(finding: Finding, calls: list[Call], topic: str) -> None:
+def _show_round(finding: Finding, calls: list[Call], about: Part) -> None:
     """Show requests of one server. If some are refused, either side may be wrong."""
     refused = [call for call in calls if call.delivered and call.done and not agrees(call.reply)]
     finding.calls = refused or [call for call in calls if call.delivered] or calls
     finding.lane = calls[0].sender
     finding.peer = refused[0].receiver if refused else ""
-    finding.topic = topic
+    finding.about = about
     if refused and refused[0].error:  # It may never have woken from a suspension.
         _show_quiet(finding, finding.peer)
 
@@ -158,4 +157,4 @@ def _show_round(finding: Finding, calls: list[Call], topic: str) -> None:
 def _show_quiet(finding: Finding, lane: str) -> None:
     finding.lane = lane
     finding.is_quiet = True
-    finding.topic = _TIMERS
+    finding.about = Part.TIMERS | Part.ROLE

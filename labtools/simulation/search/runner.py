@@ -8,13 +8,15 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.calls import methods_of
 from labtools.simulation.cluster.lab import USUAL_SIZE, Habits, Lab
 from labtools.simulation.explaining.experiments import Experiment, OneAtATime, Suspicion
+from labtools.simulation.explaining.raft_variables import MIX, SEED, RaftVariables, Survey
 from labtools.simulation.explaining.screen import Screen
+from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.judging.rehearsal import Rehearsal
@@ -42,6 +44,7 @@ class Result:
     mask: int = 0  # the same faults; see `Faults`
     last_pauses: list[str] = field(default_factory=list)  # of the guilty server: their sites
     lane: str = ""  # of the guilty server
+    suspects: tuple[str, ...] = ()  # that server, and in a standstill perhaps another
     is_hang: bool = False
     is_standstill: bool = False
     remarks: list[str] = field(default_factory=list)  # on what the run could not judge
@@ -60,6 +63,7 @@ class Runner:
         self._watchdog = watchdog
         self._descriptors = Descriptors()  # of the last run
         self._changed: set[Path] = set()  # copies that a run has written into
+        self._known: RaftVariables | None = None
         self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
         self._tasks = {name: lab.task(name) for name in lab.names}
         self._methods = methods_of(lab.methods, self._tasks[lab.names[0]])
@@ -86,16 +90,30 @@ class Runner:
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""
-        kind = partial(TracedRun, on_line=self._print if is_verbose else None)
+        known = self._raft_variables(plan.habits)
+        untraced = self.play(plan)  # It tells whose lines are needed, and to trace all is slow.
+        on_line = self._print if is_verbose else None
+
+        def kind(*arguments: Any) -> TracedRun:
+            trace = Trace(end=untraced.seconds)
+            return TracedRun(*arguments, trace=trace, lanes=untraced.suspects, on_line=on_line)
+
         with debugger.allowed(self._watchdog) if is_repeat else contextlib.nullcontext():
-            result, rows_by_race = self._explain(kind, plan)
+            result, rows_by_race = self._explain(kind, plan, known)
         for suspicion, rows in rows_by_race.items():
             if self._proves(suspicion, result):
                 return replace(result, rows=rows)
         return result
 
+    def _raft_variables(self, habits: Habits) -> RaftVariables:
+        """Find them at the first need. No other run may be open then."""
+        if not self._known:
+            with self._played(Survey, Plan(SEED, MIX, habits)) as survey:
+                self._known = survey.result()
+        return self._known
+
     def _explain(
-        self, kind: Callable[..., TracedRun], plan: Plan
+        self, kind: Callable[..., TracedRun], plan: Plan, known: RaftVariables
     ) -> tuple[Result, dict[Suspicion, list[str]]]:
         """Return a result, and the rows that it is to have instead if a race is proven.
 
@@ -106,7 +124,7 @@ class Runner:
             if not run.finding:
                 return result, {}
             self._watchdog.rest()
-            screen = Screen(run, run.finding)
+            screen = Screen(run, run.finding, known)
             result.rows = screen.with_lines()
             return result, screen.with_races()
 
@@ -165,6 +183,7 @@ def _result_of(run: Run, plan: Plan) -> Result:
     if run.finding:
         result.rule = run.finding.rule
         result.lane = run.finding.lane
+        result.suspects = run.finding.lanes
         result.last_pauses = run.pauses.last_sites(run.finding.lane)
         result.is_hang = run.finding.is_hang
         result.is_standstill = run.finding.is_standstill

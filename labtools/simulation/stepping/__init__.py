@@ -8,7 +8,7 @@ In the worker:
 
     flights.py     the messages in flight, and the user's faults of the network
     story.py       what has happened in a step, as sentences and as rows of the diagram
-    states.py      role, term, vote and log, from the starter's variables or else from the calls
+    states.py      role, term, vote and log, from the program's variables or else from the calls
     indexes.py     a leader's next and match indexes, in the same two ways
     verdicts.py    the findings, with the rows that show them
     run.py         a run that goes step by step

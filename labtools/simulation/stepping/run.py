@@ -13,6 +13,7 @@ from labtools.rules.raft_entries import Append
 from labtools.rules.violations import Violation
 from labtools.simulation.cluster.calls import Call, Method
 from labtools.simulation.cluster.clients import REQUEST
+from labtools.simulation.explaining.raft_variables import RaftVariables
 from labtools.simulation.judging import hangs
 from labtools.simulation.judging.findings import Finding
 from labtools.simulation.judging.run import SLICE, Plan, Run
@@ -47,11 +48,12 @@ class SteppedRun(Run):
         methods: dict[str, Method],
         plan: Plan,
         keep_alive: Callable[[], None],
+        known: RaftVariables,
     ) -> None:
         super().__init__(program, folder, task, methods, plan)
         self.has_seed = bool(plan.mix.seconds)
         self.inferred = Servers(plan.mix.size, lambda: self.scheduler.now)
-        self.states = States(self.cluster.lanes, self.inferred)
+        self.states = States(self.cluster.lanes, self.inferred, known)
         self.story = story.Story(self.scheduler, [CLIENT, *self.cluster.lanes], task.lab != "6")
         self.flights = Flights(self.world.network, self, is_paced=not self.has_seed)
         self.verdicts = Verdicts(self.story, self.faults, self.scheduler)

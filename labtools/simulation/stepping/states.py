@@ -1,35 +1,60 @@
 """Each server's role, term, vote and log.
 
-Work that is built on our starter has them in variables whose names and forms we know. For any other
-program they are inferred from the calls, as on the page of a real cluster.
+They are read from the variables that agree with the program's messages. If there are none, they are
+inferred from the calls, as on the page of a real cluster.
 """
 
+from collections import deque
+from collections.abc import Iterator
 from typing import Any
 
 from google.protobuf.message import Message
 
 from labtools.launcher.live.raft_state import Servers
 from labtools.launcher.live.views import LogsView, LogView, ServerView, entry_box, side_by_side
+from labtools.simulation.explaining.raft_variables import (
+    CANDIDATE,
+    FOLLOWER,
+    LEADER,
+    RaftVariables,
+    fields_of,
+)
+from labtools.simulation.judging.findings import Part
 from labtools.simulation.stepping.frames import IndexesView
 from labtools.simulation.stepping.indexes import InferredIndexes, read_indexes
 from labtools.simulation.world.modules.clocks import UPTIME
 from labtools.simulation.world.process import Process
-from labtools.simulation.world.variables import Variables, attributes_of
+from labtools.simulation.world.variables import Variables
+from labtools.slicing.usage import attributes_of
 
 SUSPENDED = "suspended"
-_ROLES = "follower", "candidate", "leader"
 _SHOWN = 8  # the last entries of a log
 _LONGEST_TIMER = 1000.0  # s; a deadline that is further away is not of `time.monotonic`
 _CAPTION = "Logs, by index. Solid: the server has committed the entry. Dashed: not yet."
+# Work on our starter may not yet send the messages by which these would be found.
+_STARTER = RaftVariables(
+    names={
+        Part.TERM: "current_term",
+        Part.VOTE: "voted_for",
+        Part.ROLE: "state",
+        Part.LOG: "log",
+        Part.COMMIT: "commit_index",
+    },
+    roles={repr(role): role for role in (FOLLOWER, CANDIDATE, LEADER)},
+    offsets={Part.LOG: 1},
+    term_in_entry="term",
+)
 
 
 class States:
-    def __init__(self, lanes: list[str], inferred: Servers) -> None:
+    def __init__(self, lanes: list[str], inferred: Servers, known: RaftVariables) -> None:
         self.variables: dict[str, Variables] = {}  # of each lane's latest process
         self.inferred_indexes = InferredIndexes()
         self._processes: dict[str, Process] = {}
         self._lanes = lanes
         self._inferred = inferred
+        agrees_with_starter = known.names.items() <= _STARTER.names.items()
+        self._known = known.completed_by(_STARTER) if agrees_with_starter else known
 
     def add(self, process: Process) -> None:
         self._processes[process.name] = process
@@ -38,45 +63,47 @@ class States:
 
     @property
     def is_read(self) -> bool:
-        return any(map(self._starter_of, self.variables))
+        return any(map(self.role_of, self.variables))
 
-    def _starter_of(self, lane: str) -> dict[str, Any]:
-        """Return the attributes of a server's object, if they are those of the starter."""
-        if lane not in self.variables:
-            return {}
-        for servicer in self.variables[lane].servicers:
-            attributes = attributes_of(servicer)
-            has_role = type(attributes.get("state")) is str and attributes["state"] in _ROLES
-            has_term = type(attributes.get("current_term")) is int
-            vote_type = type(attributes.get("voted_for"))
-            has_vote = "voted_for" in attributes and vote_type in (int, type(None))
-            if has_role and has_term and has_vote:
-                return attributes
-        return {}
+    def _parts_of(self, lane: str) -> dict[Part, Any]:
+        variables = self._known.of(self.variables[lane]) if lane in self.variables else {}
+        return {part: variable.value for part, variable in variables.items()}
+
+    def _extras_of(self, lane: str) -> dict[str, Any]:
+        """Return the attributes of the starter's server. No message shows its timers or indexes."""
+        is_starter = self._known.names == _STARTER.names and lane in self.variables
+        servicers = self.variables[lane].servicers if is_starter else []
+        return attributes_of(servicers[0]) if servicers else {}
 
     def role_of(self, lane: str) -> str:
-        """Return what its variables say, if anything."""
-        return self._starter_of(lane).get("state", "")
+        """Return what its variables say, if they tell both its role and its term."""
+        parts = self._parts_of(lane)
+        if Part.ROLE not in parts or type(parts.get(Part.TERM)) is not int:
+            return ""
+        return self._known.roles.get(self.variables[lane].symbol(parts[Part.ROLE]), "")
 
     def view(self, lane: str) -> ServerView:
-        attributes = self._starter_of(lane)
-        if not attributes:
-            return self._inferred.view(lane)._replace(age=0.0)
-        role = attributes["state"]
-        term = attributes["current_term"]
-        voted_for = attributes["voted_for"]
-        has_voted = voted_for is not None and voted_for >= 0
-        votes = attributes.get("votes")
-        wakes = self._time_of(lane, attributes.get("suspended_until"))
+        role = self.role_of(lane)
+        inferred = self._inferred.view(lane)
+        if not role:
+            return inferred._replace(age=0.0)
+        parts = self._parts_of(lane)
+        extras = self._extras_of(lane)
+        term = parts[Part.TERM]
+        vote = inferred.vote if inferred.term == term else ""
+        if Part.VOTE in parts:
+            voted_for = parts[Part.VOTE]
+            vote = f"server {voted_for}" if type(voted_for) is int and voted_for >= 0 else ""
+        wakes = self._time_of(lane, extras.get("suspended_until"))
         is_suspended = wakes is not None and wakes > self._processes[lane].around.scheduler.now
-        has_timer = role != "leader" and not is_suspended
+        has_timer = role != LEADER and not is_suspended
         return ServerView(
             role,
             term,
-            vote=f"server {voted_for}" if has_voted else "",
-            votes=self._votes_of(lane, term, votes) if role == "candidate" else (),
+            vote=vote,
+            votes=self._votes_of(lane, term, extras.get("votes")) if role == CANDIDATE else (),
             why=SUSPENDED if is_suspended else "",
-            times_out=self._time_of(lane, attributes.get("deadline")) if has_timer else None,
+            times_out=self._time_of(lane, extras.get("deadline")) if has_timer else None,
         )
 
     def _votes_of(self, lane: str, term: int, votes: Any) -> tuple[str, ...]:
@@ -92,7 +119,7 @@ class States:
         return monotonic - UPTIME - process.clock_lead
 
     def logs(self) -> LogsView | None:
-        logs = {lane: _log_in(self._starter_of(lane)) for lane in self._lanes}
+        logs = {lane: self._log_of(lane) for lane in self._lanes}
         if not any(logs.values()):
             return self._inferred.logs(_SHOWN)
         rows = {lane: log or LogView({}, 0) for lane, log in logs.items()}
@@ -105,31 +132,37 @@ class States:
         if not leaders:
             return None
         leader = max(leaders, key=lambda lane: servers[lane].term)
-        attributes = self._starter_of(leader)
-        peers = read_indexes(attributes, leader, self._lanes)
-        if peers and _log_in(attributes):  # Another form of log may count from 0.
+        peers = read_indexes(self._extras_of(leader), leader, self._lanes)
+        if peers and self._known.offsets[Part.LOG]:  # A log without a placeholder may count from 0.
             return IndexesView(leader, peers, is_read=True)
         peers = self.inferred_indexes.of(leader, servers[leader].term)
         return IndexesView(leader, peers, is_read=False) if peers else None
 
+    def _log_of(self, lane: str) -> LogView | None:
+        parts = self._parts_of(lane)
+        log: Any = parts.get(Part.LOG)
+        commit = parts.get(Part.COMMIT)
+        if type(log) not in (list, deque) or type(commit) is not int:
+            return None
+        commit -= self._known.offsets.get(Part.COMMIT, 0)
+        entries = list(log)
+        if self._known.offsets[Part.LOG]:
+            placeholder = fields_of(entries.pop(0)) if entries else {}
+            if placeholder.get(self._known.term_in_entry) not in (None, 0, -1):
+                return None  # It is an entry after all.
+        boxes = {}
+        for index, entry in list(enumerate(entries, 1))[-_SHOWN:]:
+            term = fields_of(entry).get(self._known.term_in_entry)
+            if type(term) is not int:
+                return None
+            boxes[index] = entry_box(term, " ".join(list(_texts_in(entry))[:2]), index <= commit)
+        return LogView(boxes, commit)
 
-def _log_in(attributes: dict[str, Any]) -> LogView | None:
-    """Read the starter's log, whose first item is a placeholder of term 0."""
-    log = attributes.get("log")
-    commit = attributes.get("commit_index")
-    if type(log) is not list or not log or type(commit) is not int:
-        return None
-    first = max(1, len(log) - _SHOWN)
-    if not all(map(_is_entry, [log[0], *log[first:]])) or log[0].term:
-        return None
-    boxes = {
-        index: entry_box(entry.term, f"{entry.key} {entry.value}".strip(), index <= commit)
-        for index, entry in enumerate(log[first:], first)
-    }
-    return LogView(boxes, commit)
 
-
-def _is_entry(item: Any) -> bool:
-    if not issubclass(type(item), Message):
-        return False
-    return all(name in item.DESCRIPTOR.fields_by_name for name in ("term", "key", "value"))
+def _texts_in(entry: object) -> Iterator[str]:
+    """Yield the texts of an entry in their order. The first two are likely its key and value."""
+    for value in fields_of(entry).values():
+        if isinstance(value, str) and value:
+            yield value
+        elif isinstance(value, Message | tuple | list | dict):
+            yield from _texts_in(value)

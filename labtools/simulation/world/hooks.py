@@ -8,22 +8,17 @@ the same when its author adds prints to understand it.
 """
 
 import ast
-import functools
 import re
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
-from labtools.common import statements as sources
+from labtools.slicing import statements as sources
+from labtools.slicing.usage import FILE_CHANGES
 
-FILES = "its files"  # All files of a process count as one variable, which has this name.
 _PRINTS = re.compile(
     r"print|breakpoint|(pprint\.)?pp(rint)?|\w+\.set_trace|traceback\.print_\w+"
     r"|sys\.std(out|err)\.\w+|[\w.]+\.(debug|info|warn(ing)?|error|critical|exception)"
 )
-_FILE_WORDS = {
-    *("dump", "flush", "fsync", "open", "rename", "replace", "truncate", "unlink"),
-    *("write", "write_bytes", "write_text"),
-}
 _DECLARATIONS = ast.Import, ast.ImportFrom, ast.Global, ast.Nonlocal, ast.Pass
 _DEFINITIONS = ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef
 _BLOCKS = "body", "orelse", "finalbody", "handlers", "cases"
@@ -37,11 +32,8 @@ class Statement:
 
     number: int  # its index among those of the program
     key: str  # It stays the same when prints are added, and when variables are renamed.
-    kind: type[ast.stmt]
     source: sources.Statement
     is_first: bool  # Each call of its function begins with it.
-    inner: list["Statement"] = field(default_factory=list)  # in its blocks, at any depth
-    branch: "Statement | None" = None  # of an `if`: what comes next if its condition is true
 
     @property
     def file(self) -> str:
@@ -56,29 +48,14 @@ class Statement:
         name = self.source.function.name
         return "the module" if name == "<module>" else name
 
-    @functools.cached_property
-    def writes(self) -> set[str]:
-        """The variables that it may change, with FILES, and without locks."""
-        if self.is_locking:
-            return set()
-        return self.source.writes | {FILES} if self.may_change_files else self.source.writes
-
     @property
     def direct_writes(self) -> set[str]:
         """The variables that it changes, and that are certainly not local."""
         return self.source.writes - self.source.aliased_writes
 
     @property
-    def is_loop(self) -> bool:
-        return self.kind in _ROUNDS
-
-    @property
-    def is_locking(self) -> bool:
-        return bool(self.source.names & {"acquire", "release"})
-
-    @property
     def may_change_files(self) -> bool:
-        return not _FILE_WORDS.isdisjoint(self.source.names)
+        return not FILE_CHANGES.isdisjoint(self.source.names)
 
 
 def add_hooks(tree: ast.Module, lines: list[str], file: str, statements: list[Statement]) -> None:
@@ -96,7 +73,6 @@ class _Hooks:
         self._statements = statements
         self._counts: Counter[str] = Counter()
         self._begun: set[sources.Function] = set()  # that have a hook
-        self._hooked: dict[ast.stmt, Statement] = {}
 
     def block(self, nodes: list[ast.stmt], scope: list[str]) -> list[ast.stmt]:
         """Return these statements with their hooks.
@@ -130,13 +106,9 @@ class _Hooks:
 
     def _hook(self, node: ast.stmt, scope: list[str]) -> ast.stmt:
         """Return the hook for a statement, and put hooks into its blocks."""
-        statement = self._add(node, scope)
-        number = statement.number
+        number = self._add(node, scope).number
         self._descend(node, scope)
-        statement.inner = self._statements[number + 1 :]
-        if isinstance(node, ast.If):
-            statement.branch = next(filter(None, map(self._hooked.get, node.body)), None)
-        elif isinstance(node, ast.While | ast.For):
+        if isinstance(node, ast.While | ast.For):
             node.body.insert(0, _at(node, f"__loop__({_ROUNDS[type(node)]})"))
         return _at(node, f"if __watched__[{number}]: __statement__({number})")
 
@@ -147,13 +119,11 @@ class _Hooks:
         statement = Statement(
             number=len(self._statements),
             key=f"{key} {self._counts[key]}",
-            kind=type(node),
             source=source,
             is_first=source.function not in self._begun,
         )
         self._begun.add(source.function)
         self._statements.append(statement)
-        self._hooked[node] = statement
         return statement
 
 

@@ -37,6 +37,8 @@ class Rpc:
     is_copy: bool = False  # The network has made it, so no thread waits for its reply.
     on_end: list[Callable[[], object]] = field(default_factory=list)
     outcome: Outcome | None = None  # as the sender sees it
+    parsed_request: object = None  # the very objects that the programs have got
+    parsed_reply: object = None
     handler: Obstacle | None = None  # while the receiver has the call
     deadline: Alarm | None = None
     waiters: Waiters = field(default_factory=Waiters)

@@ -15,7 +15,7 @@ from typing import Any, NoReturn
 
 from labtools.simulation.world.disk import Descriptors, Disk
 from labtools.simulation.world.hooks import Statement
-from labtools.simulation.world.network import Network
+from labtools.simulation.world.network import Network, Rpc
 from labtools.simulation.world.program import Place, Program
 from labtools.simulation.world.replacing import replaced
 from labtools.simulation.world.scheduler import (
@@ -45,6 +45,9 @@ class Observer:
 
     def started(self, activity: Activity) -> None:
         """A thread, or a task of asyncio, has been created."""
+
+    def called(self, rpc: Rpc) -> None:
+        """The running thread or task makes a call. With asyncio, that sets out only later."""
 
     def printed(self, process: "Process", line: str, is_error: bool) -> None:
         """A process has printed a line, to stdout or to stderr."""
@@ -218,7 +221,9 @@ class Process:
 
     def refuse(self, action: str) -> NoReturn:
         """End the run, because the running thread does what is not supported."""
-        self.end_run(f"{action}. Without that line, the rest can be simulated.")
+        self.end_run(
+            f"{action}. The simulation stops at the first such line, so there may be more."
+        )
 
     def end_run(self, action: str) -> NoReturn:
         """End the run without a verdict, and name the line at which the running thread is."""

@@ -1,7 +1,6 @@
 """The Python files of a folder, compiled once for all runs."""
 
 import ast
-import functools
 import importlib.util
 import re
 import traceback
@@ -81,19 +80,16 @@ class Program:
         """Return a line of the source, without its indentation and its comment."""
         return self._lines[place.file][place.line - 1].partition("  # ")[0].strip()
 
-    @functools.cached_property
-    def message_fields(self) -> set[str]:
-        """The names of the fields of all its messages. It must have run, and imported them."""
-        files = (module.DESCRIPTOR for module in self.messages.values())
-        kinds = (kind for file in files for kind in file.message_types_by_name.values())
-        return {field.name for kind in kinds for field in kind.fields}
-
     def sources(self) -> list[str]:
         """Return the text of each file that was not generated."""
         return ["\n".join(lines) for lines in self._lines.values()]
 
+    def is_own(self, path: str) -> bool:
+        """Tell whether its author has written the file that a code object names."""
+        return path in self._own
+
     def owns(self, frame: FrameType) -> bool:
-        return frame.f_code.co_filename in self._own
+        return self.is_own(frame.f_code.co_filename)
 
     def stack(self, frame: FrameType | None) -> list[Place]:
         """Return the program's own lines on a stack, the innermost last."""
@@ -107,7 +103,7 @@ class Program:
         """Tell whether an exception comes from a `raise` that the program's author has written."""
         innermost = self.own_places(deque(traceback.walk_tb(error.__traceback__), maxlen=1))
         lines = {(place.file, place.line) for place in innermost}
-        raises = (statement for statement in self.statements if statement.kind is ast.Raise)
+        raises = (statement for statement in self.statements if statement.source.kind is ast.Raise)
         return any((statement.file, statement.line) in lines for statement in raises)
 
     def own_places(self, frames: Iterable[tuple[FrameType, int]]) -> list[Place]:

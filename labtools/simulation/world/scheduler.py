@@ -186,7 +186,7 @@ class Task:
         self.loop: Any = None  # the event loop of asyncio that it runs
         self.serves: Any = None
         self.last_call: Any = None
-        self.locks = 0  # that it holds
+        self.locks: list[int] = []  # the numbers of those that it holds
         self.has_locked = False  # It has taken a lock since it last waited.
         self.printing = 0  # the statements that only print, and that it is inside of
         self.locals: dict[int, tuple[object, dict[str, Any]]] = {}  # by id: each threading.local

@@ -8,7 +8,7 @@ import dataclasses
 import datetime
 import enum
 import re
-from collections import Counter, defaultdict, deque
+from collections import Counter, deque
 from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
@@ -16,6 +16,7 @@ from google.protobuf.message import Message
 
 from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.process import Process
+from labtools.slicing.usage import attributes_of
 
 _DEPTH = 3  # of objects within objects, and of containers within containers
 _MOST_WRITES = 12  # to a name between two updates, that are told apart; later ones get no line
@@ -26,9 +27,12 @@ _MEASURES = {float, datetime.datetime, datetime.timedelta}
 _CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
 
 
-class Value(NamedTuple):
-    text: str
-    is_data: bool  # It is neither a time nor an object such as a timer or a lock.
+class Variable(NamedTuple):
+    name: str  # with those of the objects that lead to it, as in "node.term"
+    owner: object
+    key: str
+    value: Any
+    is_holder: bool  # Its value only holds other variables.
 
 
 class Change(NamedTuple):
@@ -68,15 +72,6 @@ class Variables:
                 if servicer is not None and not is_known:
                     self.servicers.append(servicer)
 
-    def read(self, last_names: Collection[str]) -> dict[str, Value]:
-        """Return the present values of these variables, unless two have the same last name."""
-        found = defaultdict(list)
-        for name, value in self._all():
-            if (last_name := _last_part(name)) in last_names:
-                text = self._describe(value, _DEPTH)
-                found[last_name].append(Value(text, bool(text) and type(value) not in _MEASURES))
-        return {name: values[0] for name, values in found.items() if len(values) == 1}
-
     def see(self, statement: Statement) -> None:
         """Take a statement that the process is about to run."""
         for name in statement.source.writes | statement.source.aliased_writes:
@@ -90,10 +85,8 @@ class Variables:
 
     def _note_values_of(self, last_name: str) -> None:
         """Note what has become of the variables with this name, before one changes again."""
-        for name, value in self._all():
-            if _last_part(name) != last_name:
-                continue
-            if text := self._describe(value, _DEPTH):
+        for name, _, key, value, is_holder in self.all():
+            if key == last_name and not is_holder and (text := self.describe(value)):
                 self._note(name, text)
 
     def _note(self, name: str, text: str) -> None:
@@ -105,8 +98,8 @@ class Variables:
     def update(self) -> list[Change]:
         """Read the variables anew, and return their changes since the last time."""
         texts = {}
-        for name, value in self._all():
-            if text := self._describe(value, _DEPTH):
+        for name, _, _, value, is_holder in self.all():
+            if not is_holder and (text := self.describe(value)):
                 texts[name] = text
                 self._note(name, text)
         if texts != self.texts:  # Otherwise its users can share the old one.
@@ -130,33 +123,36 @@ class Variables:
 
     # Names
 
-    def _all(self) -> Iterator[tuple[str, object]]:
-        seen: set[int] = set()
+    def all(self) -> Iterator[Variable]:
+        seen = set(map(id, self.servicers))
         taken: set[str] = set()
-        roots = [(type(servicer).__name__, attributes_of(servicer)) for servicer in self.servicers]
-        seen.update(map(id, self.servicers))
+        roots = [
+            (type(servicer).__name__, servicer, attributes_of(servicer))
+            for servicer in self.servicers
+        ]
         for name, module in self._process.own_modules.items():
             if "_pb2" not in name:
-                roots.append((name, vars(module)))
-        for root, members in roots:
-            for name, value in self._members("", members, seen, _DEPTH):
-                yield f"{root}.{name}" if name in taken else name, value
-                taken.add(name)
+                roots.append((name, vars(module), vars(module)))
+        for root, owner, members in roots:
+            for variable in self._members("", owner, members, seen, _DEPTH):
+                name = variable.name
+                yield variable._replace(name=f"{root}.{name}") if name in taken else variable
+                if not variable.is_holder:
+                    taken.add(name)
 
     def _members(
-        self, prefix: str, members: dict[str, Any], seen: set[int], depth: int
-    ) -> Iterator[tuple[str, object]]:
-        for name, value in members.items():
-            is_unassigned = name.isupper() and name not in self._assigned
+        self, prefix: str, owner: object, members: dict[str, Any], seen: set[int], depth: int
+    ) -> Iterator[Variable]:
+        for key, value in members.items():
+            is_unassigned = key.isupper() and key not in self._assigned
             is_constant = is_unassigned and type(value) in (*_PLAIN, float, list)
-            if is_constant or _INTERNAL.fullmatch(name):
+            if is_constant or _INTERNAL.fullmatch(key):
                 continue
             inner = self._namespace(value) if depth else None
-            if inner is None:
-                yield prefix + name, value
-            elif id(value) not in seen:
+            yield Variable(prefix + key, owner, key, value, is_holder=inner is not None)
+            if inner is not None and id(value) not in seen:
                 seen.add(id(value))
-                yield from self._members(f"{prefix}{name}.", inner, seen, depth - 1)
+                yield from self._members(f"{prefix}{key}.", value, inner, seen, depth - 1)
 
     def _namespace(self, value: Any) -> dict[str, Any] | None:
         """Return the members of a value that only holds other variables."""
@@ -178,7 +174,15 @@ class Variables:
 
     # Values
 
-    def _describe(self, value: Any, depth: int) -> str:
+    def symbol(self, value: Any) -> str:
+        """Like `describe`, but one of the program's own objects is known only by its class."""
+        kind = type(value)
+        is_object = self._process.defines(kind) and not issubclass(
+            kind, (enum.Enum, *_CONTAINERS, dict)
+        )
+        return f"<{kind.__name__}>" if is_object else self.describe(value)
+
+    def describe(self, value: Any, depth: int = _DEPTH) -> str:
         """Return a value as text; an empty one if it is no data, as a lock or a stub is not."""
         kind = type(value)
         if kind in _PLAIN or kind in _MEASURES:
@@ -208,7 +212,7 @@ class Variables:
     def _record(self, fields: dict[str, Any], depth: int) -> str:
         if not depth:
             return "(...)"
-        texts = {name: self._describe(value, depth - 1) for name, value in fields.items()}
+        texts = {name: self.describe(value, depth - 1) for name, value in fields.items()}
         parts = (f"{name}={text}" for name, text in texts.items() if text)
         return f"({' '.join(parts)})"
 
@@ -220,7 +224,7 @@ class Variables:
         return f"{{{', '.join(parts)}}}"
 
     def _item(self, value: object, depth: int) -> str:
-        return self._describe(value, depth - 1) or f"<{type(value).__name__}>"
+        return self.describe(value, depth - 1) or f"<{type(value).__name__}>"
 
     def _container(self, container: Any, items: Any, depth: int) -> str:
         form = _CONTAINERS[container]
@@ -250,18 +254,3 @@ def _fields_of(message: Any) -> dict[str, Any]:
     """Return the fields that are set. If none is, return the first, as in `term=0`."""
     fields = [field for field, _ in message.ListFields()] or list(message.DESCRIPTOR.fields)[:1]
     return {field.name: getattr(message, field.name) for field in fields}
-
-
-def attributes_of(thing: object) -> dict[str, Any]:
-    """Return the attributes that an object has stored. No property or `__getattr__` is run."""
-    try:
-        return object.__getattribute__(thing, "__dict__")
-    except AttributeError:
-        pass
-    attributes = {}
-    for name in getattr(type(thing), "__slots__", ()):
-        try:
-            attributes[name] = object.__getattribute__(thing, name)
-        except AttributeError:  # The slot is not set yet.
-            continue
-    return attributes

@@ -134,6 +134,7 @@ class _Method:
             raise ValueError("Cannot invoke RPC on closed channel!")
         self._channel._in_flight[call] = None
         task.activity.last_call = rpc
+        task.process.around.observer.called(rpc)
         task.process.around.network.send(rpc)
         return call
 
@@ -193,6 +194,7 @@ class Call(grpc.RpcError, grpc.Call, grpc.Future):
         if self._reply is None:
             try:
                 self._reply = self._deserialize(outcome.data) if self._deserialize else outcome.data
+                self._rpc.parsed_reply = self._reply
             except Exception:
                 self._rpc.outcome = Outcome(
                     StatusCode.INTERNAL, "Exception deserializing response!"

@@ -103,6 +103,7 @@ class Server(Identified):
             request = deserialize(rpc.data) if deserialize else rpc.data
         except Exception:
             return context._failure(StatusCode.INTERNAL, "Exception deserializing request!")
+        rpc.parsed_request = request
         reply = handler.unary_unary(request, context)
         serialize = handler.response_serializer
         try:

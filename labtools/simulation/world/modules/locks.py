@@ -7,7 +7,7 @@ from threading import TIMEOUT_MAX, BrokenBarrierError
 from typing import Any, NoReturn, TypeVar
 
 from labtools.simulation.world.modules.overlays import Identified, stands_for
-from labtools.simulation.world.scheduler import Task, Waiters, running
+from labtools.simulation.world.scheduler import Task, Waiters, running, running_or_none
 
 _Result = TypeVar("_Result")
 
@@ -26,6 +26,9 @@ class _Mutex(Identified):
     is_certain = True
 
     def __init__(self) -> None:
+        # All processes of a program create their first locks in the same order.
+        creator = running_or_none()
+        self._number = creator.process.next_number("lock") if creator else 0
         self._owner: Task | None = None
         self.taken = 0.0
         self._depth = 0
@@ -38,7 +41,7 @@ class _Mutex(Identified):
             return False
         self.taken = task.scheduler.now
         self._depth = 1
-        task.locks += 1
+        task.locks.append(self._number)
         task.has_locked |= not task.printing  # The lock of a logger must not change a run.
         return True
 
@@ -68,7 +71,7 @@ class Lock(_Mutex):
         if self._owner is None:
             raise RuntimeError("release unlocked lock")
         self.is_certain = False
-        self._owner.locks -= 1
+        self._owner.locks.remove(self._number)
         self._owner = self._waiters.wake_one()
 
     __exit__ = release
@@ -94,7 +97,7 @@ class RLock(_Mutex):
             raise RuntimeError("cannot release un-acquired lock")
         self._depth -= 1
         if not self._depth:
-            task.locks -= 1
+            task.locks.remove(self._number)
             self._owner = self._waiters.wake_one()
 
     __enter__ = acquire

@@ -132,6 +132,7 @@ class UnaryUnaryMultiCallable:
         rpc.metadata = tuple(metadata or ())
         rpc.waits_for_ready = bool(wait_for_ready)
         running().activity.last_call = rpc
+        rpc.sender.around.observer.called(rpc)
         call = UnaryUnaryCall(rpc, channel, self._deserialize)
         # As in gRPC, the request is read and sent only in the next turn of the loop.
         channel._loop.call_soon(call._send, partial(_converted, self._serialize, request))
@@ -185,6 +186,7 @@ class UnaryUnaryCall(Identified):
         del self._channel._in_flight[self]
         if outcome.code is StatusCode.OK:
             self._reply = _converted(self._deserialize, outcome.data)
+            self._rpc.parsed_reply = self._reply
         for waiter in self._waiters:
             if not waiter.done():
                 waiter.set_result(None)

@@ -109,6 +109,7 @@ class Server(Identified):
                 self._process.refuse(f"has the streaming RPC {rpc.method}")
             deserialize = method.request_deserializer
             request = deserialize(rpc.data) if deserialize else rpc.data
+            rpc.parsed_request = request
             if inspect.iscoroutinefunction(method.unary_unary):
                 reply = await method.unary_unary(request, context)
                 context._reply(reply, method.response_serializer)

@@ -1,0 +1,84 @@
+"""Sort the steps behind a failure by their functions, and mark the few that fit on one screen."""
+
+from labtools.grading.common.failures import Excerpt
+from labtools.grading.harness.steps import Span, step_at
+from labtools.slicing.causes import Cause, Causes, Link
+from labtools.slicing.statements import Function, Statement
+from labtools.slicing.trace import Frame, Step
+
+_MAX_STATEMENTS = 40  # in all
+# What one screen has room for.
+_MAX_HEIGHT = 17  # lines, and titles of functions
+_MAX_FUNCTIONS = 5
+
+
+def excerpts_of(
+    answer: Step, causes: Causes, spans: dict[int, Span], wrong_step: int
+) -> list[Excerpt]:
+    """Return an excerpt for each call of a function, first for that which has made the answer."""
+    best: dict[Statement, Step] = {}
+    for step in answer, *causes.ranked():
+        best.setdefault(step.statement, step)
+        result = step.frame.result()
+        if result in causes.of and result.statement.gives_result:  # even if it only passes on
+            best.setdefault(result.statement, result)
+    steps = list(best.values())[:_MAX_STATEMENTS]
+    few = _fitting(steps)
+    excerpts: dict[Frame, Excerpt] = {}
+    nearest_first = sorted(steps[1:], key=lambda step: causes.of[step].distance)
+    for step in answer, *nearest_first:
+        if step.frame not in excerpts:
+            number = step_at(step.time, spans)
+            excerpts[step.frame] = _new_excerpt(causes.of[step], answer, number, wrong_step)
+        excerpt = excerpts[step.frame]
+        excerpt.lines = sorted({*excerpt.lines, *step.statement.numbers})
+        if step in few:
+            excerpt.few = sorted({*excerpt.few, *step.statement.numbers})
+    return list(excerpts.values())
+
+
+def _fitting(steps: list[Step]) -> list[Step]:
+    chosen = steps[:1]
+    for step in steps[1:]:
+        more = [*chosen, step]
+        lines = sum(len(each.statement.numbers) for each in more)
+        functions = len({each.frame for each in more})
+        if lines + functions <= _MAX_HEIGHT and functions <= _MAX_FUNCTIONS:
+            chosen = more
+    return chosen
+
+
+def _new_excerpt(cause: Cause, answer: Step, number: int, wrong_step: int) -> Excerpt:
+    """Return the excerpt for a function that has run in a step. Only the first shows its `def`."""
+    function = cause.step.statement.function
+    text = list(function.text)
+    if cause.step is answer:
+        head = [] if function.name == "<module>" else [function.first]
+        return Excerpt(function.file, function.first, text, "", number, head, list(head))
+    name = _name_of(function, answer.statement.function.file)
+    why = _reason(cause, name, is_earlier=cause.step.time < answer.time and number != wrong_step)
+    return Excerpt(function.file, function.first, text, why, 0 if number == wrong_step else number)
+
+
+def _name_of(function: Function, known_file: str) -> str:
+    return str(function) if function.file == known_file else f"{function} in {function.file}"
+
+
+def _reason(cause: Cause, name: str, is_earlier: bool) -> str:
+    """Say how the search has come into the function of a step."""
+    while cause.effect and cause.effect.step.frame is cause.step.frame:
+        cause = cause.effect
+    frame = cause.step.frame
+    if not cause.effect and frame.caller and not frame.is_root:
+        return f"{frame.caller.statement.function} calls {name}"
+    if not cause.effect:
+        return f"Before that, it ran {name}" if is_earlier else f"It also ran {name}"
+    user = cause.effect.step.statement.function
+    if cause.link is Link.RESULT:
+        return f"{user} calls {name}"
+    if cause.link is not Link.WRITER:
+        verb = "started" if cause.effect.step.frame.is_root else "called"
+        return f"{user} is {verb} by {name}"
+    if cause.variable:
+        return f"`{cause.variable.key}` comes from {name}"
+    return f"What {user} reads comes from {name}"

@@ -1,0 +1,69 @@
+"""After a proven race, find the other lines that may have the same mistake.
+
+As in Eraser (Savage et al., 1997), a variable's lock is the one that most of its users hold. A line
+that lacks it is only a suspect: no run has shown that it does harm.
+"""
+
+import itertools
+from collections import Counter, defaultdict
+from typing import NamedTuple
+
+from labtools.simulation.explaining.races import Race, shared_in
+from labtools.simulation.explaining.steps import Step, Trace
+from labtools.simulation.world.scheduler import Task
+from labtools.slicing.statements import Statement
+
+
+class _Use(NamedTuple):
+    statement: Statement
+    locks: tuple[int, ...]
+
+
+class Locksets:
+    """Notes which variables each statement uses, and with which locks, in all servers of a run."""
+
+    def __init__(self, trace: Trace) -> None:
+        self._trace = trace
+        self._variables: dict[_Use, set[str | int]] = {}  # by their last names
+
+    def see(self, task: Task, statement: Statement) -> None:
+        """Take a statement that a thread is about to run."""
+        use = _Use(statement, tuple(task.locks))
+        is_start = statement.is_start or task.process not in self._trace.listening
+        if use not in self._variables and not is_start:
+            accesses = shared_in(self._trace.reader(task.process).read(statement.node))
+            self._variables[use] = {access.variable.key for access in accesses if access.variable}
+
+    def advice(self, race: Race, shown: list[Step]) -> str:
+        """Return what the locks tell of a race, whose table has these steps."""
+        if race.turn.activity.noun != "thread":
+            return ""
+        if not any(use.locks for use in self._variables):
+            return "No line of this run holds a Lock or an RLock. Guard all shared state with one."
+        contested = itertools.chain(*race.before.values(), *race.after.values())
+        names = dict.fromkeys(access.variable.key for access in contested if access.variable)
+        in_table = {_Use(step.statement, step.locks) for step in shown}
+        suspects = {name: self._unguarded(name) - in_table for name in names}
+        variables = " or ".join(f"`{name}`" for name, uses in suspects.items() if uses)
+        if not variables:
+            return ""
+        places = _in_words({use.statement for uses in suspects.values() for use in uses})
+        return f"Suspects, which use {variables} without the lock that other lines hold: {places}."
+
+    def _unguarded(self, name: str | int) -> set[_Use]:
+        uses = [use for use, names in self._variables.items() if name in names]
+        locks = Counter(lock for use in uses for lock in use.locks)
+        if not locks:
+            return set()
+        ((lock, _),) = locks.most_common(1)
+        return {use for use in uses if lock not in use.locks}
+
+
+def _in_words(statements: set[Statement]) -> str:
+    lines = defaultdict(list)
+    for statement in sorted(statements, key=lambda each: (each.function.file, each.start)):
+        lines[statement.function].append(str(statement.numbers[0]))
+    return "; ".join(
+        f"{function.file}:{', '.join(dict.fromkeys(numbers))} in {function.name}"
+        for function, numbers in lines.items()
+    )
