@@ -13,7 +13,7 @@ import heapq
 import itertools
 import math
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -28,6 +28,7 @@ _CARRIED = 3  # steps, whose objects tell which of many hand-overs is the right 
 _TIE = 0.05  # for a step that is not counted, so that the nearer one of two comes first
 # The weights. docs/performance.md tells how they fare on bugs that they were not tuned on.
 DETOUR = 3.0  # is added where the search leaves the way of the wrong value
+EVIDENCE = 2.0  # the distance of a step that bears on the wrong one, but does not lead to it
 _COMPUTES = 1.0  # A step that has an operator or a condition is likelier to be wrong.
 _RARE = 0.5  # So is one that has run less often: by this much for each factor of ten.
 
@@ -65,14 +66,17 @@ class Causes:
 
     Args:
         starts: the wrong step at the distance 0, and others that bear on it.
+        context: steps that may have left something undone. No data leads to a missing line.
     """
 
-    def __init__(self, trace: Trace, starts: list[Cause], focus: Focus) -> None:
+    def __init__(
+        self, trace: Trace, starts: list[Cause], focus: Focus, context: Iterable[Step] = ()
+    ) -> None:
         self.of: dict[Step, Cause] = {}
         self._trace = trace
         self._focus = focus
         self._depends: dict[Step, bool] = {}
-        self._search(starts)
+        self._search([*starts, *self._starts_among(context)])
 
     def ranked(self) -> list[Step]:
         """Return the steps that are worth showing, the best first."""
@@ -88,6 +92,12 @@ class Causes:
         if step.statement.computes:
             rank -= _COMPUTES
         return rank
+
+    def _starts_among(self, context: Iterable[Step]) -> list[Cause]:
+        """The more there are, the less likely each is to be the one."""
+        steps = [step for step in context if step.is_telling and not self._is_idle(step)]
+        statements = {step.statement for step in steps}
+        return [Cause(step, EVIDENCE + math.log2(len(statements))) for step in steps]
 
     def _search(self, starts: list[Cause]) -> None:
         ties = itertools.count()
@@ -114,7 +124,7 @@ class Causes:
     ) -> Cause:
         is_counted = step.is_telling and link is not Link.CALLER
         length = 1.0 if is_counted else _TIE
-        if step.statement.is_condition and not self._depends_on_state(step):
+        if (link is Link.EARLIER or step.statement.is_condition) and self._is_idle(step):
             detour += DETOUR
         if self._sets_only_right_fields(step):
             detour += DETOUR
@@ -234,6 +244,11 @@ class Causes:
         writes = (write for write in step.usage.writes if write.place.owner != LOCAL)
         fields |= {str(write.place.key) for write in writes if not write.variable}
         return bool(fields) and fields.issubset(self._focus.right_fields)
+
+    def _is_idle(self, step: Step) -> bool:
+        """Tell whether a step only deals with the clock, or with what is beside the point."""
+        variables = (write for write in step.usage.writes if write.place.owner != LOCAL)
+        return all(map(self._is_aside, variables)) and not self._depends_on_state(step)
 
     def _depends_on_state(self, step: Step) -> bool:
         """Tell whether a step uses more than constants, the clock, and what is beside the point."""

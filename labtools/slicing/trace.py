@@ -1,5 +1,6 @@
 """The statements that programs have run, each with its caller and with the places that it uses."""
 
+import ast
 import bisect
 import heapq
 import itertools
@@ -75,6 +76,8 @@ class Step:
             return True
         if passed or statement.is_block:
             return False
+        if statement.kind is ast.Assign and not (statement.calls or self.usage.objects):
+            return True  # It chooses among plain values, as in `result = is_free`.
         places = (access.place for access in writes)
         changes_data = any(place.owner != LOCAL and place.key != STATE for place in places)
         return statement.picks_values or (changes_data and not waits)

@@ -78,7 +78,6 @@ What server.py ran for step 4:
   ...
    13      return store_pb2.Text(text=values["<k>"])
 `values` comes from Put(), in step 3:
-    5  print("got", request.text)
     6  values.setdefault("<k>", request.text)
 """
 CODE = Excerpt("a.py", 1, ["secret"], step=1, lines=[1], few=[1])

@@ -215,7 +215,7 @@ def test_a_starter_is_told_that_no_server_asks_for_votes(tmp_path):
     [
         pytest.param(
             "    import socket; socket.socket().accept()\n",
-            r"server.py:\d+ uses socket.accept. The simulation stops at the first such line",
+            r"server.py:\d+ uses socket.accept. The simulation stops at the first such line.*",
             marks=pytest.mark.ci,
         ),
         ("    raft.begin()\n", r"the server does not start: AttributeError: .* at server.py:\d+"),

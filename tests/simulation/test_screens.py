@@ -76,7 +76,7 @@ def test_a_leader_without_a_majority_is_shown_the_late_vote_that_it_has_counted(
         rf"{guilty} gets the reply that (.{{8}}) sent at (\S+)", screen
     ).groups()
     assert re.search(rf"{sent} s {voter} answers RequestVote of {guilty}: \S+ result=True", screen)
-    assert re.search(r"the reply of server \d to RequestVote: .* self.votes.add\(voter\)", screen)
+    assert re.search(r"the reply of server \d to RequestVote: .* if reply.term: .* # yes", screen)
 
 
 @next_stage

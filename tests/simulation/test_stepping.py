@@ -165,11 +165,11 @@ def test_a_write_that_no_leader_has_committed_may_be_lost(step, tmp_path):
 
 @slow
 @pytest.mark.ci
-def test_another_program_s_state_is_inferred_and_its_variables_are_listed(step, tmp_path):
+def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(step, tmp_path):
     run = step(renamed(planted(tmp_path, CASES["l6b-figure-8"])))
-    assert run.text("state").startswith("inferred from the calls")
+    assert run.text("state").startswith("from your variables")
     run.time_out(0)
-    assert "server 0 candidate 1 server 0 server 0 asks for votes" in run.text("state")
+    assert "server 0 candidate 1 server 0 server 0" in run.text("state")
     assert re.search(r"server 0 epoch 0 → 1 election.py:\d+ self.epoch", run.text("changes"))
     run.perform(FIGURE_8[1:])
     assert "R4 of lab 6b is broken" in run.text("findings")

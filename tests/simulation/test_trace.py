@@ -104,6 +104,7 @@ answer()
     steps = sorted(causes_of_last(trace), key=ORDER)
     assert [row.strip() for row in excerpts.listing(steps, trace, 100)] == [
         "0.000 s, the main thread:",
+        "13  observe(5)  (in the module)",
         "4  if new > 3: term = new  (in observe)  # yes",
         "4  if new > 3: term = new  # now 5",
         "9  if term < 0:  (in answer)  # no",
@@ -254,9 +255,8 @@ answer()
 
 @pytest.mark.parametrize("way", HAND_OVERS)
 def test_a_value_is_followed_to_where_it_was_made(tmp_path, way):
-    best = texts_of(causes_of_last(traced(WORK + HAND_OVERS[way], tmp_path)))[:4]
-    assert "box.value = 6 * 7" in best
-    assert "box.value = 6 + 7" not in best
+    best = texts_of(causes_of_last(traced(WORK + HAND_OVERS[way], tmp_path)))
+    assert next(text for text in best if text.startswith("box.value =")) == "box.value = 6 * 7"
     assert not any(
         word in text for text in best for word in ("inbox.put", ".result(", "asyncio.run")
     )

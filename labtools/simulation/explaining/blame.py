@@ -11,12 +11,10 @@ from labtools.simulation.explaining.steps import Message, Step, Trace, Turn
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.judging.findings import Finding, Part
 from labtools.simulation.world.network import Rpc
-from labtools.slicing.causes import DETOUR, Cause, Causes, Focus, Link
+from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus, Link
 from labtools.slicing.usage import DISK, Place
 
-# The distances at which the search starts, beside the wrong step.
-_EVIDENCE = 2.0  # from the answer to another call of the finding
-_LAST = 1.0  # from the last save and load around a crash, and the last turn of a quiet server
+_AROUND_CRASH = 1.0  # the distance of the last save before a crash, and of the load after it
 _LAST_TURNS = 3  # of a server that no longer does anything
 _COMMIT_PLACE = 4  # among the numbers of AppendEntries
 _CONFIRMED = "confirmed"  # the field of lab 6c's GetVal
@@ -80,11 +78,15 @@ def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
     ]
     variables = places_of(parts, known, run.trace)
     if finding.requirement in _OF_SAVES:
-        starts += [Cause(step, _LAST) for step in _loads(variables, finding.lane, run.trace)[-1:]]
+        starts += [
+            Cause(step, _AROUND_CRASH) for step in _loads(variables, finding.lane, run.trace)[-1:]
+        ]
     # A rule may see a wrong step only later, and what has run meanwhile is no cause.
+    context = list(_context(finding, run))
     end = max((start.step.number for start in starts if not start.distance), default=None)
     if end and finding.call and finding.call.sender == finding.lane:
         starts = [start for start in starts if start.step.number <= end]
+        context = [step for step in context if step.number <= end]
     other_parts = ~parts if parts or finding.requirement else Part.NONE
     focus = Focus(
         variables,
@@ -92,7 +94,7 @@ def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
         _right_fields(finding, parts),
         is_about_time=Part.TIMERS in parts,
     )
-    return Causes(run.trace, starts, focus)
+    return Causes(run.trace, starts, focus, context)
 
 
 def _right_fields(finding: Finding, parts: Part) -> set[str]:
@@ -128,25 +130,30 @@ def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
         if call in finding.calls:
             yield from _of_call(rpc, finding, run)
     if step := _last_save(finding, trace):
-        yield step, _LAST
+        yield step, _AROUND_CRASH
+
+
+def _context(finding: Finding, run: TracedRun) -> Iterator[Step]:
+    """Yield what the server has done about the other messages of a finding, or has last done."""
+    for rpc, call in run.calls.of.items():
+        if call in finding.calls and call is not finding.call and not finding.activity:
+            yield from run.trace.dealing_with(Message(rpc, is_reply=False))
+            yield from run.trace.dealing_with(Message(rpc, is_reply=True))
     if finding.is_quiet:
-        for age, turn in enumerate(_last_turns(finding.lane, trace)):
-            for step in turn.steps:
-                yield step, _LAST + age
+        for turn in _last_turns(finding.lane, run.trace):
+            yield from turn.steps
 
 
 def _of_call(rpc: Rpc, finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
     call = run.calls.of[rpc]
-    distance = 0 if call is finding.call else _EVIDENCE
+    distance = 0 if call is finding.call else EVIDENCE
     if call.receiver in finding.lanes:
-        yield from _of_message(Message(rpc, is_reply=False), distance, run.trace)
+        yield from _of_handler(rpc, distance, run.trace)
     if call.sender not in finding.lanes:
         return
     if step := run.senders.get(rpc):
         is_wrong = call in (finding.call, finding.suspect)
         yield step, 0 if is_wrong else distance + DETOUR
-    if distance:  # The reply to a wrong request comes too late to be its cause.
-        yield from _of_message(Message(rpc, is_reply=True), distance, run.trace)
 
 
 def _last_step(finding: Finding, trace: Trace) -> Step | None:
@@ -181,19 +188,17 @@ def _loads(variables: set[Place], lane: str, trace: Trace) -> list[Step]:
     ]
 
 
-def _of_message(message: Message, distance: float, trace: Trace) -> Iterator[tuple[Step, float]]:
-    """Start at the answer to a request, and further away at all that has dealt with a message."""
-    steps = trace.dealing_with(message)
-    in_handler = [step for step in steps if step.turn.serves is message.rpc]
+def _of_handler(rpc: Rpc, distance: float, trace: Trace) -> Iterator[tuple[Step, float]]:
+    """Start at the answer to a request."""
+    steps = trace.dealing_with(Message(rpc, is_reply=False))
+    in_handler = [step for step in steps if step.turn.serves is rpc]
     if in_handler:
         *_, outermost = in_handler[-1].stack()
         yield outermost, distance
     for step in steps:
         following = cast(Step | None, step.following)
         if following and following.pause:  # What it has read may be out of date by then.
-            yield step, distance + _EVIDENCE
-        if distance:  # No data may lead here, if the bug is that the message was ignored.
-            yield step, distance + DETOUR
+            yield step, distance + EVIDENCE
 
 
 def _last_turns(lane: str, trace: Trace) -> list[Turn]:

@@ -18,6 +18,7 @@ Conflicts = dict[Step, list[Access]]  # steps, each with what the other thread c
 _AROUND = 60  # steps of a turn on each side of a gap, among which conflicts are looked for
 _SPREAD = 5.0  # by which a conflict in a table may be further away than the nearest of its part
 _FAR = 5.0  # the distance of a step that is no cause of the finding
+_WRITE = 1.0  # that of a change which has come too late to be a cause, and is half of the race
 _OFF_FOCUS = 6.0  # is added for a conflict about a variable that the finding is not about
 
 
@@ -52,9 +53,22 @@ def find(trace: Trace, causes: Causes) -> list[Race]:
     relevant = [race for race in races if _is_relevant(race, causes)]
 
     def distance_of(race: Race) -> float:
-        return sum(min(_distances(part, race, causes).values()) for part in race.parts)
+        """That of the nearest cause which has read what the other thread has then changed."""
+        return min((causes.of[step].distance for step in _stale_reads(race, causes)), default=_FAR)
 
     return sorted(relevant, key=lambda race: (distance_of(race), not race.has_pause))
+
+
+def _stale_reads(race: Race, causes: Causes) -> Conflicts:
+    _, resumed = race.gap
+    in_gap = (step for step in race.meanwhile if step.number < resumed.number)
+    changed = {access.place for step in in_gap for access in _changes_of(step)}
+    stale = {}
+    for step in race.before.keys() & causes.of.keys():
+        accesses = _meeting(shared_in(step.usage), changed)
+        if reads := [access for access in accesses if not access.is_time]:
+            stale[step] = reads
+    return stale
 
 
 def _is_relevant(race: Race, causes: Causes) -> bool:
@@ -73,7 +87,8 @@ def ranked(race: Race, causes: Causes) -> list[Step]:
     for part in race.parts:
         distances = _distances(part, race, causes)
         nearest: dict[Statement, Step] = {}
-        for step in sorted(part, key=distances.__getitem__):
+        from_gap = list(part) if part is race.after else list(reversed(part))
+        for step in sorted(from_gap, key=distances.__getitem__):
             if distances[step] <= min(distances.values()) + _SPREAD:
                 nearest.setdefault(step.statement, step)
         parts.append(nearest.values())
@@ -82,14 +97,19 @@ def ranked(race: Race, causes: Causes) -> list[Step]:
 
 
 def _distances(conflicts: Conflicts, race: Race, causes: Causes) -> dict[Step, float]:
-    """Conflicts are near if they are about what the finding is, or what its causes have read."""
-    causing = (accesses for step, accesses in race.before.items() if step in causes.of)
-    stale = {access.variable for access in itertools.chain(*causing) if not access.is_time}
+    """Conflicts are near if they are about what the finding is, or about what was out of date."""
+    stale = {access.variable for access in itertools.chain(*_stale_reads(race, causes).values())}
+
+    def matters(access: Access) -> bool:
+        return access.variable in stale or causes.is_in_focus(access)
+
     distances = {}
     for step, accesses in conflicts.items():
         distances[step] = min(causes.of[step].distance, _FAR) if step in causes.of else _FAR
-        if not any(access.variable in stale or causes.is_in_focus(access) for access in accesses):
+        if not any(map(matters, accesses)):
             distances[step] += _OFF_FOCUS
+        elif step not in race.before and any(map(matters, _changes_of(step))):
+            distances[step] = min(distances[step], _WRITE)
     return distances
 
 
