@@ -149,9 +149,7 @@ class Causes:
             yield self._before(cause, earlier, Link.EARLIER, length)
         caller = step.frame.caller
         if caller and not caller.is_start:
-            # Which function is called may be a value too, as in `handler(event)`.
-            is_named = any(read.place == (step.frame.code, RESULT) for read in caller.usage.reads)
-            yield self._before(cause, caller, Link.CALLER if is_named else Link.ARGUMENT, detour)
+            yield self._before(cause, caller, Link.CALLER, detour)
 
     def _needs_controls(self, cause: Cause) -> bool:
         """Conditions matter where a value is made, as in `return False`, and not in a copy.

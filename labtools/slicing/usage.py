@@ -396,7 +396,7 @@ class Reader:
                 holder, value = _attribute(owner, str(key))
                 is_stored = type(node.ctx) is ast.Store
                 places.append(self._variable(owner if is_stored else holder, key, value))
-            elif isinstance(key, str) and type(getattr(node, "slice", None)) is ast.Constant:
+            elif str(key).isidentifier() and type(getattr(node, "slice", None)) is ast.Constant:
                 places.append(self._variable(owner, key, stored_in(owner, key)))  # `state["term"]`
             else:
                 places.append((owner, key, stored_in(owner, key), variable))

@@ -10,12 +10,12 @@ import time
 from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
 from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import Span
+from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.runner.excerpts import excerpts_of
 from labtools.grading.runner.line_log import LineLog
 from labtools.records.calls import Call
-from labtools.slicing.causes import EVIDENCE, Cause, Causes, Focus
+from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus
 from labtools.slicing.statements import Function
 from labtools.slicing.trace import Frame, Step
 
@@ -59,10 +59,12 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
             answers = [step for step in answers if step.time > span.began]
     if not answers:
         return []
-    return excerpts_of(answers[0], _causes(answers, span, log, is_missing), spans, number)
+    return excerpts_of(answers[0], _causes(answers, span, spans, log, is_missing), spans, number)
 
 
-def _causes(answers: list[Step], span: Span, log: LineLog, is_missing: bool) -> Causes:
+def _causes(
+    answers: list[Step], span: Span, spans: dict[int, Span], log: LineLog, is_missing: bool
+) -> Causes:
     """Go back from the answers, and from more steps: no data leads to a line that is missing."""
     answer, *others = answers
     starts = [Cause(answer, 0), *(Cause(other, EVIDENCE) for other in others)]
@@ -71,13 +73,18 @@ def _causes(answers: list[Step], span: Span, log: LineLog, is_missing: bool) -> 
     if answer.time > span.began and not answer.statement.while_loop:
         starts += [Cause(step, 1) for step in later]
     work = _work(answer.frame.lane, span, log)
+    in_step = [step for step in work if step.time > span.began]
     if is_missing:
-        starts += [Cause(step, EVIDENCE) for step in work if step.time > span.began]
-    causes = Causes(log, starts, Focus())
+        starts += [Cause(step, EVIDENCE) for step in in_step]
+    causes = Causes(log, starts, Focus(), in_step)
     if any(step.time < span.began and not step.is_start for step in causes.ranked()):
         return causes
     # Nothing that it has read is from an earlier step, so such a step may have left a write out.
-    return Causes(log, starts, Focus(), [step for step in work if step.time < span.began])
+    wrong_step = step_at(span.began, spans)
+    for step in work:
+        if step.time < span.began and (number := step_at(step.time, spans)):
+            starts.append(Cause(step, DETOUR + min(wrong_step - number, DETOUR)))
+    return Causes(log, starts, Focus(), in_step)
 
 
 def _last_input(scene: Scene, span: Span) -> float:

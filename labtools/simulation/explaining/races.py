@@ -83,9 +83,14 @@ def _is_relevant(race: Race, causes: Causes) -> bool:
 def ranked(race: Race, causes: Causes) -> list[Step]:
     """Return the step at the gap of a race, and then the nearest of each part, by turns."""
     last, resumed = race.gap
+    causing = (step for step in race.after if step in causes.of)
+    wrong_lines = {step.statement for step in causing if not causes.of[step].distance}
     parts = []
     for part in race.parts:
         distances = _distances(part, race, causes)
+        if part is race.meanwhile:  # It is plainest to see that both threads run the wrong line.
+            twins = (step for step in part if step.statement in wrong_lines)
+            distances |= dict.fromkeys(twins, 0.0)
         nearest: dict[Statement, Step] = {}
         from_gap = list(part) if part is race.after else list(reversed(part))
         for step in sorted(from_gap, key=distances.__getitem__):

@@ -51,7 +51,7 @@ class Screen:
         self._causes = causes_of(finding, run, known)
         self._step_downs = step_downs_of(finding, run, known)
         self._verdict = _wrapped("Expected: ", finding.expected, 3)
-        self._verdict += _wrapped("Seen:     ", finding.seen, 4)
+        self._verdict += _wrapped("Seen:     ", self._without_copy(finding.seen), 4)
         self._verdict += ["", *_paragraph(_needs(run, finding)), *_hints(run, finding)]
         self._verdict += _details(finding)[:_DETAILS]
 
@@ -85,8 +85,11 @@ class Screen:
         code = rows_of(steps) if steps else []
         events = self._events(steps)
         story = _story(events, room - len(code))
-        copy = str(self._run.world.folder)
-        return [_cut(plain(row.replace(copy, "."))) for row in story + self._verdict + code]
+        return [_cut(plain(self._without_copy(row))) for row in story + self._verdict + code]
+
+    def _without_copy(self, text: str) -> str:
+        """The folder in which the program runs has a new name each time."""
+        return text.replace(str(self._run.world.folder), ".")
 
     def _events(self, steps: list[Step]) -> list[Event]:
         is_in_focus = self._causes.is_in_focus

@@ -137,12 +137,8 @@ class Trace(trace.Trace):
         turn = self._turn_of(activity, task.scheduler.now)
         frame = self._frames.get(hash(python_frame))
         if statement.is_first or not frame:
-            caller = self._innermost(python_frame.f_back, activity)
-            code = self.numbers.of(python_frame.f_code)
-            frame = Frame(task.process.name, code, caller or turn.origin, is_root=not caller)
+            frame = self._new_frame(python_frame, turn)
             self._frames[hash(python_frame)] = frame
-            if not frame.caller and self._follows_data:
-                self.find_caller(frame, self.reader(task.process).arguments())
 
         def step_of(source: Statement) -> Step:
             locks = tuple(task.locks)
@@ -155,6 +151,19 @@ class Trace(trace.Trace):
                 self.resume(step_of(head), task.scheduler.now)
         self._last[activity] = step_of(statement.source)
         return self._last[activity]
+
+    def _new_frame(self, python_frame: FrameType, turn: Turn) -> Frame:
+        process = turn.activity.process
+        caller = self._innermost(python_frame.f_back, turn.activity)
+        frame = Frame(process.name, self.numbers.of(python_frame.f_code), caller, not caller)
+        if not caller and self._follows_data:
+            self.find_caller(frame, self.reader(process).arguments())
+        # It is known exactly who has started a thread. But that thread may run another's callback.
+        if not caller and turn.origin:
+            starter = turn.origin.statement.function
+            if not frame.caller or frame.caller.statement.function is starter:
+                frame.caller = turn.origin
+        return frame
 
     def resume(self, step: Step, now: float) -> None:
         """Take a step that is no longer paused."""
