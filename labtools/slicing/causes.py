@@ -115,6 +115,8 @@ class Causes:
             self.of.setdefault(step, cause)
             if step.is_start and not self._depends_on_state(step):  # main() leads everywhere.
                 continue
+            if cause.variable in self._focus.other_places:  # How that came about is another story.
+                continue
             inputs = self._inputs(cause) if needs_inputs else ()
             for earlier in itertools.chain(inputs, self._controls(cause)):
                 heapq.heappush(heap, (earlier.distance, next(ties), earlier))
