@@ -1,8 +1,9 @@
-"""How good the finding for each bug of the table is: python -m tests.benchmarks.findings
+"""How good the finding for each known bug is: python -m tests.benchmarks.findings
 
 Each bug is searched from seed 1, on two cores. A row has the faults that shrinking has left, the
-seconds from the failing run to the screen, and whether that screen shows a line that the bug has
-changed. An argument chooses the bugs with that text in their row.
+seconds from the failing run to the screen, whether that screen shows a line that the bug has
+changed, and whether it stays the same when all variables get meaningless names. Words choose the
+tables or the bugs with that text, such as "held out".
 """
 
 import difflib
@@ -17,19 +18,20 @@ from labtools.simulation.search.search import CannotSimulate
 from labtools.simulation.search.shrinking import simplify
 from labtools.simulation.search.stopwatch import Stopwatch
 from tests.benchmarks.processes import folder
-from tests.benchmarks.search import CORES
-from tests.simulation.bugs import Bug, all_bugs
-from tests.simulation.planted import searching
+from tests.benchmarks.search import CORES, TABLES
+from tests.simulation.bugs import Bug
+from tests.simulation.planted import keeps_its_screen, searching
 
 MOST_FAULTS = 6
 MOST_SECONDS = 10
-COLUMNS = "{:>6} {:>8} {:>5}  {}"
+COLUMNS = "{:>6} {:>8} {:>5} {:>8}  {}"
 
 
 class Quality(NamedTuple):
     faults: int
     seconds: float
     shows_bug: bool
+    ignores_names: bool
 
 
 def code_of(path: Path) -> dict[int, str]:
@@ -72,11 +74,13 @@ def quality_of(bug: Bug, spare: Path) -> Quality | None:
         shown = search.show(simplify(search, found).plan)
         seconds = stopwatch.read() - began
     right = bug.plant_original(spare / "original")
-    return Quality(len(shown.faults), seconds, shows_any(shown.rows, changed_lines(right, wrong)))
+    shows_bug = shows_any(shown.rows, changed_lines(right, wrong))
+    ignores_names = keeps_its_screen(shown, wrong, spare / "second")
+    return Quality(len(shown.faults), seconds, shows_bug, ignores_names)
 
 
 def print_table(bugs: list[Bug]) -> list[Quality]:
-    print(COLUMNS.format("faults", "seconds", "line", "lab, source and bug"))
+    print(COLUMNS.format("faults", "seconds", "line", "renamed", "lab, source and bug"))
     qualities = []
     for bug in bugs:
         try:
@@ -84,26 +88,37 @@ def print_table(bugs: list[Bug]) -> list[Quality]:
                 quality = quality_of(bug, spare)
         except CannotSimulate:
             quality = None
-        figures = "-", "missed", "-"
+        figures = "-", "missed", "-", "-"
         if quality:
             qualities.append(quality)
             line = "yes" if quality.shows_bug else "no"
-            figures = str(quality.faults), f"{quality.seconds:.1f}", line
+            renamed = "same" if quality.ignores_names else "DIFFERS"
+            figures = str(quality.faults), f"{quality.seconds:.1f}", line, renamed
         print(COLUMNS.format(*figures, bug), flush=True)
     return qualities
 
 
-def main(text: str = "") -> None:
-    bugs = [bug for bug in all_bugs() if text in str(bug)]
-    if not bugs:
-        sys.exit(f"No bug has {text!r} in its row.")
-    qualities = print_table(bugs)
+def print_summary(title: str, qualities: list[Quality]) -> None:
     fast = [quality for quality in qualities if quality.seconds <= MOST_SECONDS]
     simple = sum(quality.faults <= MOST_FAULTS for quality in fast)
     shown = sum(quality.shows_bug for quality in qualities)
-    print(f"Of {len(qualities)} findings:")
+    same = sum(quality.ignores_names for quality in qualities)
+    print(f"{title}: of {len(qualities)} findings,")
     print(f"{simple} have at most {MOST_FAULTS} faults within {MOST_SECONDS} s (goal: 90 %)")
     print(f"{shown} show a changed line, or one next to a deleted line")
+    print(f"{same} keep their rule, table and lines when the variables are renamed (goal: all)")
+
+
+def main(text: str = "") -> None:
+    chosen = {
+        title: [bug for bug in read_bugs() if text in title or text in str(bug)]
+        for title, read_bugs in TABLES.items()
+    }
+    if not any(chosen.values()):
+        sys.exit(f"No table and no bug has {text!r} in its title.")
+    for title, bugs in chosen.items():
+        if bugs:
+            print_summary(title, print_table(bugs))
 
 
 if __name__ == "__main__":

@@ -386,3 +386,36 @@ def test_the_marked_step_and_the_lines_belong_to_what_was_seen(
     screen = "\n".join(out.splitlines()[-40:])
     assert re.search(rf"> ?\d+\. {marked}\n( +\|.*\n)* +Expected: .*\n +Seen: ", screen)
     assert wrong in screen and "def GetVal" not in screen
+
+
+def test_the_condition_that_has_decided_comes_before_lines_that_set_defaults(
+    folders, tmp_path, unhurried, monkeypatch
+):
+    defaults = "".join(f"        unused_{number} = {number}\n" for number in range(20))
+    body = (
+        f'        text = "new"\n{defaults}'
+        "        if len(values) == 1:\n"
+        '            text = "old"\n'
+        f'{defaults}        fields = {{"text": text}}\n'
+        "        return store_pb2.Text(**fields)\n"
+    )
+    put(tmp_path, {"work/server.py": re.sub("(?s) +breakpoint.*?(?=def main)", body, THREADS)})
+    monkeypatch.setenv("LINES", "40")
+    screen = "\n".join(unhurried(*folders, "-x").splitlines()[-40:])
+    for line in "if len(values) == 1:", 'text = "old"', "return store_pb2.Text(**fields)":
+        assert line in screen
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_a_file_that_is_missing_shows_the_step_that_should_have_saved_it(unhurried, tmp_path):
+    work = planted(
+        tmp_path,
+        1,
+        "server.py",
+        "Path(name).write_bytes(session.data)",
+        "session.lost = True",
+    )
+    out = unhurried(1, work, "--only", "file_is_saved")
+    wrong_step = int(re.search(r"> ?(\d+)\. look for", out)[1])
+    assert f"ran for step {wrong_step - 1}:" in out and "session.lost = True" in out

@@ -4,6 +4,7 @@ import ast
 import contextlib
 import functools
 import json
+import re
 import shlex
 import shutil
 import subprocess
@@ -17,6 +18,7 @@ from labtools.simulation.search.search import Search
 from labtools.simulation.search.workers import Workers
 from tests.support.edits import change, copy_to_edit
 from tests.support.releases import plain_of
+from tests.support.renaming import rename_variables
 
 
 def read_cases(name):
@@ -93,3 +95,16 @@ def searching(folder, spare, workers=1):
     lab = prepare(folder, spare)
     with Workers(workers, spare, functools.partial(Runner, lab)) as started:
         yield Search(started, lab)
+
+
+def keeps_its_screen(shown, folder, spare):
+    """Rename a program's variables, and tell whether its finding differs in those names alone."""
+    new_names = rename_variables(folder)
+    with searching(folder, spare) as search:
+        again = search.show(shown.plan)
+    old_words, new_words = (re.split(r"(\w+)", "\n".join(result.rows)) for result in (shown, again))
+    if again.rule != shown.rule or len(old_words) != len(new_words):
+        return False
+    return all(
+        new in (old, new_names.get(old)) for old, new in zip(old_words, new_words, strict=True)
+    )

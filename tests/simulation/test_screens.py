@@ -11,10 +11,21 @@ from labtools.simulation.commands import cli
 from labtools.simulation.faults.pauses import PAUSE
 from labtools.simulation.search.shrinking import simplify
 from labtools.simulation.world.chance import Seed
-from tests.simulation.planted import edited, options_in, searching, simulate, story
+from tests.designs.catalog import bugs_of
+from tests.simulation.planted import (
+    edited,
+    keeps_its_screen,
+    options_in,
+    planted,
+    read_cases,
+    searching,
+    simulate,
+    story,
+)
 from tests.simulation.test_search import BUGS, finding_in
 from tests.support.marks import next_stage
 
+CAUSES = read_cases("cause_cases.json")
 RACE = "Two threads of"
 CHECK_FIRST = "go on with `labs check` first"
 LATE_VOTE = "server.py", "if request.term == self.current_term:", "if reply.term:"
@@ -43,6 +54,12 @@ UNLOCKED_SAVE = (
     "server.py",
     "            self.save()\n            return receipt",
     "        self.save()\n        return receipt",
+)
+NO_LOCK = "server.py", "threading.RLock()", "__import__('contextlib').nullcontext()"
+UNLOCKED_VOTE = (
+    "server.py",
+    "-> pb.RequestVoteReply:\n        with self.lock:",
+    "-> pb.RequestVoteReply:\n        if True:",
 )
 FORWARDING = "return leader.SetVal(request, COMMIT_TIMEOUT + 1) if leader else pb.SetValReply()"
 
@@ -257,3 +274,67 @@ def test_a_finding_in_work_with_an_open_gap_points_to_labs_check(tmp_path, gap):
 def test_a_starter_points_to_labs_check(tmp_path):
     write_missing(starter(6), tmp_path / "lab")
     assert CHECK_FIRST in finding_in(tmp_path / "lab", tmp_path / "spare")
+
+
+def first_race_in(folder, spare):
+    with searching(folder, spare) as search:
+        plans = (search.plan(Seed(number)) for number in range(1, 600))
+        results = (search.show(plan) for plan in plans if search.play(plan).rule)
+        return next(result for result in results if RACE in "".join(result.rows))
+
+
+@next_stage
+def test_a_race_lists_the_other_lines_without_the_lock_and_ignores_names(tmp_path):
+    folder = edited(tmp_path, 6, UNLOCKED_VOTE)
+    shown = first_race_in(folder, tmp_path / "spare")
+    _, _, suspects = " ".join(" ".join(shown.rows).split()).partition("Suspects, which use")
+    assert re.search(r"without the lock that other lines hold: server.py:\d+", suspects)
+    assert "in RequestVote" in suspects or "in observe" in suspects
+    assert "in AppendEntries" not in suspects and "in start_election" not in suspects
+    assert keeps_its_screen(shown, folder, tmp_path / "second")
+
+
+@next_stage
+def test_a_race_in_a_program_without_any_lock_says_just_that(tmp_path):
+    shown = first_race_in(edited(tmp_path, 6, NO_LOCK), tmp_path / "spare")
+    assert "No line of this run holds a Lock" in shown.rows[-1]
+    assert "Suspects" not in "".join(shown.rows)
+
+
+@next_stage
+def test_a_deposed_leader_that_still_beats_is_shown_to_have_stepped_down(tmp_path):
+    screen = finding_in(
+        planted(tmp_path, CAUSES["l6-deposed-stands-and-still-beats"]), tmp_path / "spare"
+    )
+    guilty = re.search(r"Seen: (server \d) leads", screen)[1]
+    assert f"{guilty} steps down as leader: state is now 'follower'" in screen
+
+
+@next_stage
+def test_a_write_that_polls_and_trusts_its_index_is_no_race(tmp_path):
+    screen = finding_in(
+        planted(tmp_path, CAUSES["l6b-polls-and-trusts-the-index"]), tmp_path / "spare"
+    )
+    assert RACE not in screen
+    assert re.search(r"return self.commit_index >= index (?!and)", screen)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("design", "name", "line"),
+    [
+        ("actor6c", "refusal-clears-vote", "self.vote = None"),
+        pytest.param(
+            "aio6c", "vote-counted-twice", "while (self.role, self.term)", marks=pytest.mark.ci
+        ),
+    ],
+)
+def test_a_cause_is_followed_across_queues_and_tasks_under_any_names(tmp_path, design, name, line):
+    (bug,) = (bug for bug in bugs_of(design) if bug.name == name)
+    folder = bug.plant(tmp_path)
+    with searching(folder, tmp_path / "spare") as search:
+        shown = search.show(search.find(1, lambda: True).plan)
+    screen = "\n".join(shown.rows)
+    assert line in screen
+    assert not re.search(r"inbox.put|future.result|asyncio.run", screen)
+    assert keeps_its_screen(shown, folder, tmp_path / "second")

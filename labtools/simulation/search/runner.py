@@ -90,7 +90,7 @@ class Runner:
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""
-        known = self._raft_variables(plan.habits)
+        known = self.raft_variables(plan.habits)
         untraced = self.play(plan)  # It tells whose lines are needed, and to trace all is slow.
         on_line = self._print if is_verbose else None
 
@@ -105,7 +105,7 @@ class Runner:
                 return replace(result, rows=rows)
         return result
 
-    def _raft_variables(self, habits: Habits) -> RaftVariables:
+    def raft_variables(self, habits: Habits) -> RaftVariables:
         """Find them at the first need. No other run may be open then."""
         if not self._known:
             with self._played(Survey, Plan(SEED, MIX, habits)) as survey:

@@ -98,7 +98,7 @@ class Stepper(Runner):
 
     @contextlib.contextmanager
     def _running(self, plan: Plan) -> Iterator[None]:
-        known = self._raft_variables(plan.habits)
+        known = self.raft_variables(plan.habits)
         kind = partial(SteppedRun, keep_alive=self._watchdog.feed, known=known)
         with self._prepared(kind, plan) as run, run.world.entered():
             self._run = run
