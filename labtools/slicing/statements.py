@@ -86,6 +86,12 @@ class Statement:
             return isinstance(self.node.test, ast.Constant)
         return isinstance(self.node, ast.With | ast.AsyncWith | ast.Try)
 
+    @property
+    def is_bare_call(self) -> bool:
+        """Whether it only calls a function, and passes nothing to it."""
+        call = self.node.value if isinstance(self.node, ast.Expr) else None
+        return isinstance(call, ast.Call) and not call.args and not call.keywords
+
     @functools.cached_property
     def computes(self) -> bool:
         """Whether it has an operator or a condition."""

@@ -10,7 +10,8 @@ _FRAMES_BESIDE_CODE = 4  # the same, if the text also shows code
 _WIDTH = 200  # characters of a line
 UNTRACED = {
     "no time": "Your lines are not shown: there was no time to trace this failure.",
-    "not repeated": "Your lines are not shown: the failure did not come again in a traced run.",
+    "not repeated": "Your lines are not shown: the failure did not come again in a traced run."
+    " So it may come from timing, and not from the rule above. Repeat it before you edit anything.",
     "running": "Running it again, to trace your lines ...",
 }
 

@@ -19,9 +19,13 @@ def excerpts_of(
     best: dict[Statement, Step] = {}
     for step in answer, *causes.ranked():
         best.setdefault(step.statement, step)
+        # These compute nothing, but without them a function's lines are hard to place.
         result = step.frame.result()
-        if result in causes.of and result.statement.gives_result:  # even if it only passes on
+        if result in causes.of and result.statement.gives_result:
             best.setdefault(result.statement, result)
+        caller = step.frame.caller
+        if caller and caller in causes.of and caller.statement.is_bare_call:
+            best.setdefault(caller.statement, caller)
     steps = list(best.values())[:_MAX_STATEMENTS]
     few = _fitting(steps)
     excerpts: dict[Frame, Excerpt] = {}

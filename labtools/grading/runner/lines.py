@@ -21,6 +21,7 @@ from labtools.slicing.trace import Frame, Step
 
 _SENDS = re.compile(r"send.*|write.*")
 _EVENT_LAG = 0.005  # s by which an event may be noted later than the program has got it
+_NEAREST = 10  # causes, which are about as many as a screen shows
 _IDLE_AFTER = 0.3  # s of a step, after which a silent program only waits
 
 
@@ -77,13 +78,14 @@ def _causes(
     if is_missing:
         starts += [Cause(step, EVIDENCE) for step in in_step]
     causes = Causes(log, starts, Focus(), in_step)
-    if any(step.time < span.began and not step.is_start for step in causes.ranked()):
-        return causes
-    # Nothing that it has read is from an earlier step, so such a step may have left a write out.
+    # Each step since the one that the answer's data is from may have left a write out.
     wrong_step = step_at(span.began, spans)
+    sources = (step for step in causes.ranked()[:_NEAREST] if step.time < span.began)
+    last_source = max((step_at(step.time, spans) for step in sources), default=0)
     for step in work:
-        if step.time < span.began and (number := step_at(step.time, spans)):
-            starts.append(Cause(step, DETOUR + min(wrong_step - number, DETOUR)))
+        number = step_at(step.time, spans)
+        if last_source < number < wrong_step:
+            starts.append(Cause(step, EVIDENCE + min(wrong_step - number, DETOUR)))
     return Causes(log, starts, Focus(), in_step)
 
 

@@ -14,7 +14,7 @@ from labtools.simulation.world.network import Rpc
 from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus, Link
 from labtools.slicing.usage import DISK, Place
 
-_AROUND_CRASH = 1.0  # the distance of the last save before a crash, and of the load after it
+_OMISSION = 1.0  # the distance of steps among which one is known to be missing, as a save may be
 _LAST_TURNS = 3  # of a server that no longer does anything
 _COMMIT_PLACE = 4  # among the numbers of AppendEntries
 _CONFIRMED = "confirmed"  # the field of lab 6c's GetVal
@@ -79,7 +79,7 @@ def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
     variables = places_of(parts, known, run.trace)
     if finding.requirement in _OF_SAVES:
         starts += [
-            Cause(step, _AROUND_CRASH) for step in _loads(variables, finding.lane, run.trace)[-1:]
+            Cause(step, _OMISSION) for step in _loads(variables, finding.lane, run.trace)[-1:]
         ]
     # A rule may see a wrong step only later, and what has run meanwhile is no cause.
     context = list(_context(finding, run))
@@ -130,7 +130,7 @@ def _starts(finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
         if call in finding.calls:
             yield from _of_call(rpc, finding, run)
     if step := _last_save(finding, trace):
-        yield step, _AROUND_CRASH
+        yield step, _OMISSION
 
 
 def _context(finding: Finding, run: TracedRun) -> Iterator[Step]:
@@ -147,6 +147,12 @@ def _context(finding: Finding, run: TracedRun) -> Iterator[Step]:
 def _of_call(rpc: Rpc, finding: Finding, run: TracedRun) -> Iterator[tuple[Step, float]]:
     call = run.calls.of[rpc]
     distance = 0 if call is finding.call else EVIDENCE
+    if distance and finding.requirement is Requirement.HIGHER_TERM:
+        # The server has ignored this call's term, so the wrong step is one that is missing here.
+        for is_reply in False, True:
+            yield from (
+                (step, _OMISSION) for step in run.trace.dealing_with(Message(rpc, is_reply))
+            )
     if call.receiver in finding.lanes:
         yield from _of_handler(rpc, distance, run.trace)
     if call.sender not in finding.lanes:
