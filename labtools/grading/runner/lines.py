@@ -74,6 +74,8 @@ def _causes(
     if answer.time > span.began and not answer.statement.while_loop:
         starts += [Cause(step, 1) for step in later]
     work = _work(answer.frame.lane, span, log)
+    if not is_missing:  # A server's other threads run in every step, whatever the check does.
+        work = [step for step in work if _is_in_handler(step, log)] or work
     in_step = [step for step in work if step.time > span.began]
     if is_missing:
         starts += [Cause(step, EVIDENCE) for step in in_step]
@@ -87,6 +89,11 @@ def _causes(
         if last_source < number < wrong_step:
             starts.append(Cause(step, EVIDENCE + min(wrong_step - number, DETOUR)))
     return Causes(log, starts, Focus(), in_step)
+
+
+def _is_in_handler(step: Step, log: LineLog) -> bool:
+    *_, outermost = step.stack()
+    return bool(log.rpc_of(outermost.frame))
 
 
 def _last_input(scene: Scene, span: Span) -> float:
