@@ -61,6 +61,11 @@ UNLOCKED_VOTE = (
     "-> pb.RequestVoteReply:\n        with self.lock:",
     "-> pb.RequestVoteReply:\n        if True:",
 )
+UNLOCKED_GET_LEADER = (
+    "server.py",
+    "-> pb.GetLeaderReply:\n        with self.lock:",
+    "-> pb.GetLeaderReply:\n        if True:",
+)
 FORWARDING = "return leader.SetVal(request, COMMIT_TIMEOUT + 1) if leader else pb.SetValReply()"
 
 
@@ -285,11 +290,11 @@ def first_race_in(folder, spare):
 
 @next_stage
 def test_a_race_lists_the_other_lines_without_the_lock_and_ignores_names(tmp_path):
-    folder = edited(tmp_path, 6, UNLOCKED_VOTE)
+    folder = edited(tmp_path, 6, UNLOCKED_VOTE, UNLOCKED_GET_LEADER)
     shown = first_race_in(folder, tmp_path / "spare")
     _, _, suspects = " ".join(" ".join(shown.rows).split()).partition("Suspects, which use")
     assert re.search(r"without the lock that other lines hold: server.py:\d+", suspects)
-    assert "in RequestVote" in suspects or "in observe" in suspects
+    assert "in GetLeader" in suspects
     assert "in AppendEntries" not in suspects and "in start_election" not in suspects
     assert keeps_its_screen(shown, folder, tmp_path / "second")
 
@@ -297,7 +302,7 @@ def test_a_race_lists_the_other_lines_without_the_lock_and_ignores_names(tmp_pat
 @next_stage
 def test_a_race_in_a_program_without_any_lock_says_just_that(tmp_path):
     shown = first_race_in(edited(tmp_path, 6, NO_LOCK), tmp_path / "spare")
-    assert "No line of this run holds a Lock" in shown.rows[-1]
+    assert "No line that has run holds a Lock" in shown.rows[-1]
     assert "Suspects" not in "".join(shown.rows)
 
 

@@ -9,9 +9,10 @@ from collections import Counter, defaultdict
 from typing import NamedTuple
 
 from labtools.simulation.explaining.races import Race, shared_in
-from labtools.simulation.explaining.steps import Step, Trace
+from labtools.simulation.explaining.steps import Step, reader_of
 from labtools.simulation.world.scheduler import Task
 from labtools.slicing.statements import Statement
+from labtools.slicing.usage import Numbers
 
 
 class _Use(NamedTuple):
@@ -22,24 +23,27 @@ class _Use(NamedTuple):
 class Locksets:
     """Notes which variables each statement uses, and with which locks, in all servers of a run."""
 
-    def __init__(self, trace: Trace) -> None:
-        self._trace = trace
+    def __init__(self) -> None:
         self._variables: dict[_Use, set[str | int]] = {}  # by their last names
 
     def see(self, task: Task, statement: Statement) -> None:
-        """Take a statement that a thread is about to run."""
+        """Take a statement that a thread of a listening server is about to run."""
         use = _Use(statement, tuple(task.locks))
-        is_start = statement.is_start or task.process not in self._trace.listening
-        if use not in self._variables and not is_start:
-            accesses = shared_in(self._trace.reader(task.process).read(statement.node))
-            self._variables[use] = {access.variable.key for access in accesses if access.variable}
+        if use not in self._variables and not statement.is_start:
+            usage = reader_of(task.process, Numbers()).read(statement.node)
+            variables = (access.variable for access in shared_in(usage))
+            self._variables[use] = {variable.key for variable in variables if variable}
+
+    def add(self, other: "Locksets") -> None:
+        """Take what another run of the same program has noted."""
+        self._variables |= other._variables
 
     def advice(self, race: Race, shown: list[Step]) -> str:
         """Return what the locks tell of a race, whose table has these steps."""
         if race.turn.activity.noun != "thread":
             return ""
         if not any(use.locks for use in self._variables):
-            return "No line of this run holds a Lock or an RLock. Guard all shared state with one."
+            return "No line that has run holds a Lock or an RLock. Guard all shared state with one."
         contested = itertools.chain(*race.before.values(), *race.after.values())
         names = dict.fromkeys(access.variable.key for access in contested if access.variable)
         in_table = {_Use(step.statement, step.locks) for step in shown}

@@ -16,12 +16,15 @@ from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft_entries import Append
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.cluster.calls import Call
+from labtools.simulation.explaining.locksets import Locksets
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.judging.findings import Finding, Part
 from labtools.simulation.judging.run import Run
 from labtools.simulation.world.chance import Seed
+from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.network import Packet
 from labtools.simulation.world.process import Process
+from labtools.simulation.world.scheduler import Task
 from labtools.simulation.world.variables import Variable, Variables
 from labtools.slicing.usage import attributes_of
 
@@ -97,10 +100,15 @@ class _Agreement:
 
 
 class Survey(Run):
-    """A run that compares the variables of each server with what it sends."""
+    """A run that compares the variables of each server with what it sends.
+
+    It also notes the `locksets`, since a failing run is short, and may reach few lines.
+    """
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
+        self.locksets = Locksets()
+        self._listening: set[Process] = set()
         self._variables: dict[str, Variables] = {}
         self._agreements: dict[Part, _Agreement] = defaultdict(_Agreement)
         self._last_terms: dict[str, _Agreement] = defaultdict(_Agreement)  # by possible log
@@ -175,6 +183,12 @@ class Survey(Run):
     def listens(self, process: Process) -> None:
         super().listens(process)
         self._variables[process.name].find_servicers(self._methods)
+        self._listening.add(process)
+        process.watch_all()
+
+    def statement(self, task: Task, statement: Statement) -> None:
+        if task.process in self._listening:
+            self.locksets.see(task, statement.source)
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
         super()._prepare(process, is_restart)

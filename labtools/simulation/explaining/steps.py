@@ -157,7 +157,7 @@ class Trace(trace.Trace):
         caller = self._innermost(python_frame.f_back, turn.activity)
         frame = Frame(process.name, self.numbers.of(python_frame.f_code), caller, not caller)
         if not caller and self._follows_data:
-            self.find_caller(frame, self.reader(process).arguments())
+            self.find_caller(frame, reader_of(process, self.numbers).arguments())
         # It is known exactly who has started a thread. But that thread may run another's callback.
         if not caller and turn.origin:
             starter = turn.origin.statement.function
@@ -170,7 +170,7 @@ class Trace(trace.Trace):
         step.pause = now - step.time
         step.time = now
         if self._follows_data and not self._is_routine(step):
-            reader = self.reader(step.process)
+            reader = reader_of(step.process, self.numbers)
             step.usage = reader.read(step.statement.node)
             self._note_values(step, reader)
         step.turn.steps.append(step)
@@ -219,10 +219,6 @@ class Trace(trace.Trace):
         }
         steps = (step for turn in turns for step in turn.steps)
         return sorted((step for step in steps if self.message_of(step) == message), key=ORDER)
-
-    def reader(self, process: Process) -> Reader:
-        """Return one for the frame of the program that is running."""
-        return Reader(_frame_of_program(), self.numbers, process.program.is_own)
 
     def _innermost(self, python_frame: FrameType | None, activity: Activity) -> Step | None:
         while python_frame:
@@ -312,6 +308,11 @@ class Trace(trace.Trace):
 def overlap(first: Place, second: Place) -> bool:
     keys = {first.key, second.key}
     return first.owner == second.owner and (len(keys) == 1 or WHOLE in keys)
+
+
+def reader_of(process: Process, numbers: Numbers) -> Reader:
+    """Return a reader for the frame that has called a hook."""
+    return Reader(_frame_of_program(), numbers, process.program.is_own)
 
 
 def _frame_of_program() -> FrameType:

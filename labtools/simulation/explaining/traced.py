@@ -34,7 +34,7 @@ class TracedRun(Run):
     ) -> None:
         super().__init__(*arguments)
         self.trace = trace
-        self.locksets = Locksets(trace)
+        self.locksets = Locksets()
         self.senders: dict[Rpc, Step] = {}  # the step that has made each call
         self._lanes = self.cluster.lanes if lanes is None else lanes
         self._on_line = on_line
@@ -63,7 +63,8 @@ class TracedRun(Run):
         if task.process.is_dead:
             return
         task.process.last_statement = statement
-        self.locksets.see(task, statement.source)
+        if task.process in self.trace.listening:
+            self.locksets.see(task, statement.source)
         if step:
             self.trace.resume(step, self.scheduler.now)
 
