@@ -25,6 +25,7 @@ _MOST_STEPS = 300  # of a slice
 _MOST_RUNS = 8  # of one statement in it, so that a loop cannot fill it
 _WRITERS = 3  # of one place, that are followed
 _CARRIED = 3  # steps, whose objects tell which of many hand-overs is the right one
+_DEEPEST = 30  # local variables and results, through which a value is told from a constant
 _TIE = 0.05  # for a step that is not counted, so that the nearer one of two comes first
 # The weights. docs/performance.md tells how they fare on bugs that they were not tuned on.
 DETOUR = 3.0  # is added where the search leaves the way of the wrong value
@@ -250,14 +251,16 @@ class Causes:
         variables = (write for write in step.usage.writes if write.place.owner != LOCAL)
         return all(map(self._is_aside, variables)) and not self._depends_on_state(step)
 
-    def _depends_on_state(self, step: Step) -> bool:
+    def _depends_on_state(self, step: Step, depth: int = 0) -> bool:
         """Tell whether a step uses more than constants, the clock, and what is beside the point."""
+        if depth == _DEEPEST:  # What has come such a long way is no constant.
+            return True
         if step not in self._depends:
             self._depends[step] = False  # in case of a circle
-            self._depends[step] = any(self._state_in_inputs(step))
+            self._depends[step] = any(self._state_in_inputs(step, depth + 1))
         return self._depends[step]
 
-    def _state_in_inputs(self, step: Step) -> Iterator[bool]:
+    def _state_in_inputs(self, step: Step, depth: int) -> Iterator[bool]:
         written = {access.place for access in step.usage.writes}
         for access in step.usage.reads:
             place = access.place
@@ -268,12 +271,13 @@ class Causes:
                 is_variable = access.variable in self._trace.changing and not access.is_reference
                 yield is_variable or not access.variable
             elif source := self._source_of_local(access, step):
-                yield self._depends_on_state(source[0])
+                writer, _ = source
+                yield self._depends_on_state(writer, depth)
         for frame in step.callees:
             result = frame.result()
             if result.statement.gives_result:
                 guards = (each for each in result.way() if each.statement.decides(result.statement))
-                yield any(map(self._depends_on_state, [result, *guards]))
+                yield any(self._depends_on_state(each, depth) for each in [result, *guards])
 
 
 def _one_of_each_statement(steps: list[Step]) -> list[Step]:

@@ -297,3 +297,17 @@ answer(Nosy(one=Nosy()))
 count = len(calls)
 """
     assert values_of(traced(source, tmp_path).steps[-1]) == ["0"]
+
+
+def test_a_value_that_has_gone_round_a_long_loop_is_still_explained(tmp_path):
+    source = """
+def answer():
+    total = 0
+    for _ in range(2000):
+        previous = total
+        total = previous + 1
+    if total > 5:
+        return total + 1
+answer()
+"""
+    assert "total = previous + 1" in texts_of(causes_of_last(traced(source, tmp_path)))

@@ -29,6 +29,7 @@ _FOR_CAUSES = 4  # rows that are kept for the calls that the lines deal with, an
 _MOST_LINES = 24  # the best of the causes; the others are not shown even if there is room
 _RACES = 3  # the likeliest, that are put to the test
 _RACE_LINES = 12
+_SUSPECT_ROWS = 5
 _WARNINGS = 2  # the first, that are shown
 _OPEN_TODO = re.compile(r"# TODO milestone \d.*\n\s*(raise NotImplementedError|pass)\b")
 _MARGIN = len(">  0.412 s  ")
@@ -115,7 +116,7 @@ class Screen:
             *(f"    {row}" for row in excerpts.table(race, steps, trace, WIDTH - 4)),
             "  This is a race: in a replay in which one runs after the other, the finding is gone.",
             *_lone_lock(race, steps),
-            *_paragraph(self._run.locksets.advice(race, steps)),
+            *_paragraph(self._run.locksets.advice(race, steps), most=_SUSPECT_ROWS),
         ]
 
 
@@ -155,8 +156,16 @@ def _details(finding: Finding) -> list[str]:
     return rows
 
 
-def _paragraph(text: str) -> list[str]:
-    return textwrap.wrap(text, WIDTH, initial_indent="  ", subsequent_indent="  ")
+def _paragraph(text: str, most: int | None = None) -> list[str]:
+    indent = " " * 2
+    return textwrap.wrap(
+        text,
+        WIDTH,
+        initial_indent=indent,
+        subsequent_indent=indent,
+        max_lines=most,
+        placeholder=" ...",
+    )
 
 
 def _story(events: list[Event], room: int) -> list[str]:
