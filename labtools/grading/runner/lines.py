@@ -40,7 +40,14 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
     if scene.history.of(Call):
         answers = _of_calls(failure, steps[number - 1], span, scene, log)
         if has_timed_out and answers and answers[0].time < span.began:
-            span = Span(answers[0].time, span.ended)
+            # That call is an old one. What has changed since may be why no new one comes.
+            work = _work(answers[0].frame.lane, span, log)
+            changes = [
+                step for step in work if step.time > answers[0].time and _changes_state(step)
+            ]
+            answers = changes[:1] or answers
+            last_step = spans.get(step_at(answers[0].time, spans), span)
+            span = Span(last_step.began, span.ended)
             is_missing = True
     else:
         answers = _of_messages(failure, span, scene, log)
@@ -77,8 +84,7 @@ def _causes(
     if not is_missing:  # A server's other threads run in every step, whatever the check does.
         work = [step for step in work if _is_in_handler(step, log)] or work
     in_step = [step for step in work if step.time > span.began]
-    if is_missing:
-        starts += [Cause(step, EVIDENCE) for step in in_step]
+    starts += [Cause(step, EVIDENCE) for step in in_step if is_missing or _changes_state(step)]
     causes = Causes(log, starts, Focus(), in_step)
     # Each step since the one that the answer's data is from may have left a write out.
     wrong_step = step_at(span.began, spans)
@@ -89,6 +95,10 @@ def _causes(
         if last_source < number < wrong_step:
             starts.append(Cause(step, EVIDENCE + min(wrong_step - number, DETOUR)))
     return Causes(log, starts, Focus(), in_step)
+
+
+def _changes_state(step: Step) -> bool:
+    return any(access.variable for access in step.usage.writes)
 
 
 def _is_in_handler(step: Step, log: LineLog) -> bool:
@@ -119,12 +129,13 @@ def _suspect(failure: Failed, scene: Scene, span: Span) -> str:
 def _work(lane: str, span: Span, log: LineLog) -> list[Step]:
     """Return a program's last step of each statement up to the end of a span, the latest first.
 
-    If it was silent in that span, it has left out what it runs again and again while it waits.
+    What it runs again and again while it waits is left out.
     """
     idle_from = span.began + _IDLE_AFTER
 
     def is_idle(step: Step) -> bool:
-        return step.time > idle_from and log.times_run(step.statement, lane) > 1
+        is_repeated = step.time > idle_from and log.times_run(step.statement, lane) > 1
+        return is_repeated and not _is_in_handler(step, log)
 
     latest = log.before(lane, span.ended)
     return [step for step in latest if step.is_telling and not step.is_start and not is_idle(step)]

@@ -55,7 +55,7 @@ def _add_candidacy(finding: Finding, calls: list[Call]) -> None:
     if _add_source_of_term(finding, first, answered):
         finding.suspect = first
         finding.calls.append(first)
-        finding.seen += "; it asked only after it had heard of that term, so perhaps as a follower"
+        finding.seen += "; it asked only after it had heard of that term"
 
 
 def _add_source_of_term(finding: Finding, request: Call, calls: list[Call]) -> bool:
