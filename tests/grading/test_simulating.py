@@ -17,6 +17,7 @@ from labtools.grading.reports.simulations import verdict
 from labtools.grading.runner import simulating
 from labtools.grading.runner.machine import Machine
 from labtools.grading.sandbox.plain import Sandbox
+from labtools.simulation.search.shrinking import GIVEN_UP
 from tests.grading.scripted import running, scores, write_rubric
 from tests.simulation.planted import CASES, edited, planted, simulate, with_asyncio
 from tests.support.marks import NEXT_STAGE
@@ -55,7 +56,8 @@ def test_the_report_on_a_race_has_a_command_that_repeats_its_screen(tmp_path):
     assert "ann, lab 6: broken rule: A server votes once in a term" in done.stderr
     assert scores(out) == {"ann": 10}
     entry = json.loads((out / "ann/results.json").read_bytes())["tests"][-1]
-    _heading, *screen, _invitation, command = entry["output"].splitlines()
+    output = entry["output"].replace(f"{GIVEN_UP}\n\n", "")  # A repeat does not shrink.
+    _heading, *screen, _invitation, command = output.splitlines()
     again = simulate(*shlex.split(command)[2:], cwd=folder)
     assert again.stdout.splitlines()[1:-2] == screen
 

@@ -29,6 +29,8 @@ def read_cases(name):
 
 CASES = read_cases("cases.json")
 UNTIL_FOUND = "--seconds", "250"
+# Shrinking keeps any finding, so with a limit in seconds the load may decide which rule is shown.
+REPEATABLY = "--runs", "400"
 ASYNCIO_SERVERS = {
     lab: Path(__file__).with_name("asyncio_servers") / file
     for lab, file in {"6": "election.py", "6b": "replication.py", "6c": "storage.py"}.items()

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from tests.simulation.planted import (
+    REPEATABLY,
     UNTIL_FOUND,
     add_prints,
     options_in,
@@ -32,7 +33,7 @@ def before(line, new):
 
 def test_a_check_before_an_await_is_found_and_shown_and_repeats_with_prints(tmp_path):
     folder = with_asyncio(tmp_path, "6", before(VOTE, "        await asyncio.sleep(0)"))
-    found = simulate(folder, *UNTIL_FOUND)
+    found = simulate(folder, *REPEATABLY)
     assert found.stdout.startswith("FAIL  A server votes once in a term (R4 of lab 6), after ")
     table = r"Two tasks of .*self.voted_for in .*await asyncio.sleep\(0\)[^\n]*\n +\(awaits\)\n"
     assert re.search(rf"{table}(.*\d+  self.voted_for = candidate ){{2}}", found.stdout, re.S)

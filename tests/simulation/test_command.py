@@ -11,6 +11,7 @@ from labtools.grading.common.files import digest
 from labtools.simulation.commands.options import parse_args
 from tests.simulation.planted import (
     CASES,
+    REPEATABLY,
     UNTIL_FOUND,
     add_prints,
     edited,
@@ -53,7 +54,7 @@ def without_lines(rows):
 def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_path):
     folder = edited(tmp_path, 6, TWO_LOCKS)
     before = digest(folder)
-    found = simulate(folder, *UNTIL_FOUND)
+    found = simulate(folder, *REPEATABLY)
     assert found.returncode == 1
     assert found.stdout.startswith("FAIL  A server votes once in a term (R4 of lab 6), after ")
     assert len(re.findall(r"129  self.voted_for = candidate", found.stdout)) == 2
