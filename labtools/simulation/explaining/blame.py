@@ -76,6 +76,8 @@ def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
         Cause(step, distance, Link.CALLER if step in senders else Link.START)
         for step, distance in _starts(finding, run)
     ]
+    if Part.TERM in finding.about:  # It has got that term from another server, and that matters.
+        starts += [start._replace(link=Link.START) for start in starts if start.link is Link.CALLER]
     variables = places_of(parts, known, run.trace)
     if finding.requirement in _OF_SAVES:
         starts += [
