@@ -87,6 +87,12 @@ class Step:
         """The number of the first step that certainly comes after all of this one."""
         return next((step.following.number for step in self.stack() if step.following), math.inf)
 
+    @property
+    def outermost(self) -> "Step":
+        """The last of its `stack`: in the function with which its thread or task has begun."""
+        *_, outermost = self.stack()
+        return outermost
+
     def stack(self) -> Iterator["Step"]:
         """Yield this step, and then its callers in the same thread or task."""
         step: Step | None = self

@@ -18,7 +18,7 @@ from labtools.simulation.search.search import CannotSimulate
 from labtools.simulation.search.shrinking import simplify
 from labtools.simulation.search.stopwatch import Stopwatch
 from tests.benchmarks.processes import folder
-from tests.benchmarks.search import CORES, TABLES
+from tests.benchmarks.search import CORES, tables_with
 from tests.simulation.bugs import Bug
 from tests.simulation.planted import keeps_its_screen, searching
 
@@ -110,15 +110,8 @@ def print_summary(title: str, qualities: list[Quality]) -> None:
 
 
 def main(text: str = "") -> None:
-    chosen = {
-        title: [bug for bug in read_bugs() if text in title or text in str(bug)]
-        for title, read_bugs in TABLES.items()
-    }
-    if not any(chosen.values()):
-        sys.exit(f"No table and no bug has {text!r} in its title.")
-    for title, bugs in chosen.items():
-        if bugs:
-            print_summary(title, print_table(bugs))
+    for title, bugs in tables_with(text).items():
+        print_summary(title, print_table(bugs))
 
 
 if __name__ == "__main__":

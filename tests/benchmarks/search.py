@@ -82,21 +82,23 @@ def share_within(seconds: float, efforts: list[Effort]) -> float:
     return 100 * sum(effort.seconds <= seconds for effort in efforts) / len(efforts)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("words", nargs="*")
-    parser.add_argument("--quick", action="store_true", help="search only from seed 1")
-    args = parser.parse_args()
-    text = " ".join(args.words)
+def tables_with(text: str) -> dict[str, list[Bug]]:
+    """Return the bugs with this text in their title or their table's; exit if there are none."""
     chosen = {
         title: [bug for bug in read_bugs() if text in title or text in str(bug)]
         for title, read_bugs in TABLES.items()
     }
     if not any(chosen.values()):
         sys.exit(f"No table and no bug has {text!r} in its title.")
-    for title, bugs in chosen.items():
-        if not bugs:
-            continue
+    return {title: bugs for title, bugs in chosen.items() if bugs}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("words", nargs="*")
+    parser.add_argument("--quick", action="store_true", help="search only from seed 1")
+    args = parser.parse_args()
+    for title, bugs in tables_with(" ".join(args.words)).items():
         efforts = print_table(bugs, STARTS[:1] if args.quick else STARTS)
         for seconds in GOALS:
             share = share_within(seconds, efforts)

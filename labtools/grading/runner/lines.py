@@ -102,8 +102,7 @@ def _changes_state(step: Step) -> bool:
 
 
 def _is_in_handler(step: Step, log: LineLog) -> bool:
-    *_, outermost = step.stack()
-    return bool(log.rpc_of(outermost.frame))
+    return bool(log.rpc_of(step.outermost.frame))
 
 
 def _last_input(scene: Scene, span: Span) -> float:
@@ -154,8 +153,7 @@ def _last_steps(suspect: str, span: Span, log: LineLog) -> list[Step]:
     lanes = [suspect] if suspect in log.runs else list(log.runs)
     for lane in lanes:
         for step in log.before(lane, span.ended):
-            *_, outermost = step.stack()
-            first = outermost.frame.steps[0]
+            first = step.outermost.frame.steps[0]
             last.setdefault(first.statement.function, (first.is_start, step))
     # A main thread beside others mostly waits for the next client.
     return [step for _, step in sorted(last.values(), key=lambda pair: (pair[0], -pair[1].time))]

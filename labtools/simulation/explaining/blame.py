@@ -201,8 +201,7 @@ def _of_handler(rpc: Rpc, distance: float, trace: Trace) -> Iterator[tuple[Step,
     steps = trace.dealing_with(Message(rpc, is_reply=False))
     in_handler = [step for step in steps if step.turn.serves is rpc]
     if in_handler:
-        *_, outermost = in_handler[-1].stack()
-        yield outermost, distance
+        yield cast(Step, in_handler[-1].outermost), distance
     for step in steps:
         following = cast(Step | None, step.following)
         if following and following.pause:  # What it has read may be out of date by then.
