@@ -13,14 +13,15 @@ import heapq
 import itertools
 import math
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from labtools.slicing.statements import Statement
-from labtools.slicing.trace import RECENT, Step, Trace, closest_first, frame_of
+from labtools.slicing.trace import ORDER, RECENT, Step, Trace, closest_first, frame_of
 from labtools.slicing.usage import DISK, LOCAL, RESULT, STATE, WHOLE, Access, Place
 
+_Step = TypeVar("_Step", bound=Step)
 _MOST_STEPS = 300  # of a slice
 _MOST_RUNS = 8  # of one statement in it, so that a loop cannot fill it
 _WRITERS = 3  # of one place, that are followed
@@ -278,6 +279,16 @@ class Causes:
             if result.statement.gives_result:
                 guards = (each for each in result.way() if each.statement.decides(result.statement))
                 yield any(self._depends_on_state(each, depth) for each in [result, *guards])
+
+
+def fitting(ranked: Iterable[_Step], fits: Callable[[list[_Step]], bool]) -> list[_Step]:
+    """Return as many of the best steps as fit, in the order of time."""
+    chosen: list[_Step] = []
+    for step in ranked:
+        more = sorted([*chosen, step], key=ORDER)
+        if not chosen or fits(more):
+            chosen = more
+    return chosen
 
 
 def _one_of_each_statement(steps: list[Step]) -> list[Step]:

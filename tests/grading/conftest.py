@@ -5,11 +5,13 @@ import contextlib
 import pytest
 
 from labtools.author import Scene
-from labtools.grading.commands import cli
+from labtools.grading.commands import check_lab, cli
 from labtools.grading.common.jobs import Job
 from labtools.grading.harness.protos import Services
 from labtools.grading.sandbox.plain import Sandbox
 from labtools.grading.term import similarity
+from tests.grading.failing import CHECKS, PROTO, THREADS
+from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, lab1, write_rubric
 from tests.tools.twice import only_this_test_knows_its_labs
 
@@ -59,3 +61,24 @@ def services(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("proto")
     (folder / "lab.proto").write_text(request.module.PROTO, "utf-8")
     return Services(folder)
+
+
+@pytest.fixture
+def folders(tmp_path, monkeypatch):
+    """Return the folder of a teacher's lab, and that of a submission which fails its check."""
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    put(tmp_path, {"lab/checks.py": CHECKS, "work/store.proto": PROTO, "work/server.py": THREADS})
+    return [str(tmp_path / "lab"), str(tmp_path / "work")]
+
+
+@pytest.fixture
+def unhurried(monkeypatch, capsys):
+    """Return the output of `labs check`, whose traced run gets all the time that it needs."""
+    monkeypatch.setattr(check_lab, "_LAST_TIME", 600.0)
+    monkeypatch.setenv("COLUMNS", "300")
+
+    def check(*words):
+        assert check_lab.main([*map(str, words)]) == 1
+        return capsys.readouterr().out
+
+    return check

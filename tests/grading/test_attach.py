@@ -11,11 +11,9 @@ import pytest
 
 from labtools.catalog import ROOT, plain_folder
 from labtools.grading.commands import check_lab
-from tests.grading import test_own_lines
+from tests.grading.failing import THREADS, failed, planted
 from tests.grading.samples import put
-from tests.grading.test_own_lines import THREADS, failed, planted
 
-folders = test_own_lines.folders
 pytestmark = pytest.mark.usefixtures("folders")  # It keeps the check's directory out of ~/.cache.
 
 

@@ -11,12 +11,8 @@ from labtools.grading.common.failures import Failure
 from labtools.grading.harness import blame
 from labtools.grading.reports import words
 from labtools.grading.runner import judge
-from tests.grading import test_own_lines
+from tests.grading.failing import THREADS, planted
 from tests.grading.samples import lab, put, result
-from tests.grading.test_own_lines import THREADS, planted
-
-folders = test_own_lines.folders
-unhurried = test_own_lines.unhurried
 
 
 def call_of(rpc, sender="grader"):

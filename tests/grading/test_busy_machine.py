@@ -17,13 +17,9 @@ from labtools.grading.engine import grade
 from labtools.grading.harness import delays
 from labtools.grading.runner import budget
 from labtools.grading.runner.machine import Machine
-from tests.grading import test_own_lines
 from tests.grading.samples import put, write_reports
 from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 from tests.grading.test_tries import graded, row
-
-folders = test_own_lines.folders
-unhurried = test_own_lines.unhurried
 
 
 def failed(kind, seen="none", error="", **fields):

@@ -2,13 +2,9 @@
 
 import pytest
 
-from tests.grading import test_own_lines
+from tests.grading.failing import planted
 from tests.grading.samples import put
-from tests.grading.test_own_lines import planted
 from tests.support.marks import one_row_now
-
-folders = test_own_lines.folders
-unhurried = test_own_lines.unhurried
 
 CHECKS = """
 from labtools.author import *

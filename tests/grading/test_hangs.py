@@ -15,16 +15,13 @@ from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.reports import console
-from tests.grading import test_own_lines
+from tests.grading.failing import ASYNCIO, planted
 from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
-from tests.grading.test_own_lines import ASYNCIO, planted
 from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
 
-folders = test_own_lines.folders
-unhurried = test_own_lines.unhurried
 with_signals = pytest.mark.skipif(sys.platform == "win32", reason="Windows gives no stacks")
 
 TABLE = """

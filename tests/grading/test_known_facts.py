@@ -4,11 +4,8 @@ import pytest
 
 from labtools.author import Call, fill
 from labtools.grading.checks.lab05.answers import Result, given_id, quoted
-from tests.grading import test_own_lines
-from tests.grading.test_own_lines import planted
+from tests.grading.failing import planted
 from tests.support.edits import change_once
-
-unhurried = test_own_lines.unhurried
 
 PROTO = """syntax = "proto3";
 message Text { string text = 1; }

@@ -12,9 +12,9 @@ from labtools.grading import reports
 from labtools.grading.commands.progress import Lines
 from labtools.grading.common.failures import Excerpt, Failure
 from labtools.grading.reports import console
+from tests.grading.failing import planted
 from tests.grading.samples import lab, result
 from tests.grading.scripted import ScriptedMachine
-from tests.grading.test_own_lines import planted
 
 WAITING = lab(result("acks", "unjudged"), result("saves", "unjudged"))
 LATE = result("saves", "failed", milestone=2, failure=Failure("timeout", stacks=["a stack"]))

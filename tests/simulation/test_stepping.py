@@ -8,6 +8,7 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.grading.common.files import digest
 from labtools.simulation.commands.options import parse_args
+from tests.designs.catalog import Program
 from tests.simulation.planted import (
     CASES,
     UNTIL_FOUND,
@@ -25,6 +26,16 @@ RESTING = ["follower 0"] * 3
 POLLING = """        while True:
             time.sleep(0.005)
             with self.lock:
+"""
+ROLE_IN_TWO_FLAGS = """    @property
+    def state(self):
+        return "leader" if self.leads else "candidate" if self.stands else "follower"
+
+    @state.setter
+    def state(self, role):
+        self.leads = role == "leader"
+        self.stands = role == "candidate"
+
 """
 OTHER_TIMERS = {
     "it sleeps until its deadline": """        while True:
@@ -174,6 +185,25 @@ def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(
     run.perform(FIGURE_8[1:])
     assert "R4 of lab 6b is broken" in run.text("findings")
     assert "journal [(term=0), (term=2 key='x' value='2')]" in run.text("variables")
+
+
+@slow
+@pytest.mark.ci
+def test_a_leader_with_the_names_of_the_paper_is_shown_to_step_down(step, tmp_path):
+    run = step(Program("paper6b").plant(tmp_path))
+    run.elect(0)
+    assert run.roles()[0] == "leader 1"
+    run.elect(1)
+    assert run.roles() == ["follower 2", "leader 2", "follower 2"]
+
+
+@slow
+def test_a_role_that_no_single_variable_holds_is_inferred_from_the_calls(step, tmp_path):
+    constructor = "    def __init__(self, my_id"
+    run = step(edited(tmp_path, 6, ("server.py", constructor, ROLE_IN_TWO_FLAGS + constructor)))
+    run.elect(0)
+    assert run.text("state").startswith("inferred from the calls")
+    assert run.roles() == ["leader 1", "follower 1", "follower 1"]
 
 
 @slow

@@ -2,7 +2,7 @@
 
 from labtools.grading.common.failures import Excerpt
 from labtools.grading.harness.steps import Span, step_at
-from labtools.slicing.causes import Cause, Causes, Link
+from labtools.slicing.causes import Cause, Causes, Link, fitting
 from labtools.slicing.statements import Function, Statement
 from labtools.slicing.trace import Frame, Step
 
@@ -27,7 +27,7 @@ def excerpts_of(
         if caller and caller in causes.of and caller.statement.is_bare_call:
             best.setdefault(caller.statement, caller)
     steps = list(best.values())[:_MAX_STATEMENTS]
-    few = _fitting(steps)
+    few = fitting(steps, _fit_one_screen)
     excerpts: dict[Frame, Excerpt] = {}
     nearest_first = sorted(steps[1:], key=lambda step: causes.of[step].distance)
     for step in answer, *nearest_first:
@@ -41,15 +41,10 @@ def excerpts_of(
     return list(excerpts.values())
 
 
-def _fitting(steps: list[Step]) -> list[Step]:
-    chosen = steps[:1]
-    for step in steps[1:]:
-        more = [*chosen, step]
-        lines = sum(len(each.statement.numbers) for each in more)
-        functions = len({each.frame for each in more})
-        if lines + functions <= _MAX_HEIGHT and functions <= _MAX_FUNCTIONS:
-            chosen = more
-    return chosen
+def _fit_one_screen(steps: list[Step]) -> bool:
+    lines = sum(len(step.statement.numbers) for step in steps)
+    functions = len({step.frame for step in steps})
+    return lines + functions <= _MAX_HEIGHT and functions <= _MAX_FUNCTIONS
 
 
 def _new_excerpt(cause: Cause, answer: Step, number: int, wrong_step: int) -> Excerpt:

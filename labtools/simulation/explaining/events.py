@@ -56,8 +56,8 @@ def events_of(
     Args:
         is_in_focus: tells the variables that the finding is about.
     """
-    setters = [step for step in steps if _changes_of(step)]
-    of_focus = [step for step in setters if any(map(is_in_focus, _changes_of(step)))]
+    setters = [step for step in steps if _changed_variables(step)]
+    of_focus = [step for step in setters if any(map(is_in_focus, _changed_variables(step)))]
     on_topic = dict.fromkeys(_calls_behind(of_focus, run))
     calls = dict.fromkeys(_calls_behind(setters, run), Weight.BACKGROUND)
     calls |= dict.fromkeys(_retried_writes(finding, run), Weight.FAULT)
@@ -131,7 +131,7 @@ def _of_call(call: Call, weight: Weight, finding: Finding) -> Iterator[Event]:
         yield Event(call.returned, late, weight)
 
 
-def _changes_of(step: Step) -> list[Access]:
+def _changed_variables(step: Step) -> list[Access]:
     writes = step.usage.writes
     return [access for access in writes if access.variable and access.place not in step.unchanged]
 

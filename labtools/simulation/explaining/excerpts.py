@@ -3,29 +3,18 @@
 import ast
 import re
 import textwrap
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from grpc import StatusCode
 
 from labtools.simulation.explaining.races import Race
 from labtools.simulation.explaining.steps import AT_ONCE, Step, Trace
 from labtools.simulation.judging.findings import title_of
-from labtools.slicing.trace import ORDER
 
 _COLUMN = 29  # where the second thread's lines begin
 _JOINTS = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")  # the blanks where lines were joined
 _NO_BREAK = "\0"  # stands for a blank at which no row ends
 _LONGEST_VALUE = 36  # characters
-
-
-def fitting(ranked: Iterable[Step], fits: Callable[[list[Step]], bool]) -> list[Step]:
-    """Return as many of the best steps as fit, in the order of time."""
-    chosen: list[Step] = []
-    for step in ranked:
-        more = sorted([*chosen, step], key=ORDER)
-        if not chosen or fits(more):
-            chosen = more
-    return chosen
 
 
 def distinct(steps: Iterable[Step]) -> list[Step]:

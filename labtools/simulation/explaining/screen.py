@@ -20,6 +20,7 @@ from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.faults.links import NETWORK
 from labtools.simulation.faults.pauses import PAUSE
 from labtools.simulation.judging.findings import CHECK_FIRST, Finding
+from labtools.slicing.causes import fitting
 
 WIDTH = 100
 _ROWS = 34  # The heading and the command take the rest of 40.
@@ -82,7 +83,7 @@ class Screen:
         needed = [event for event in bare_events if event.weight > Weight.CONTEXT]
         bare_story = _rows_of(needed, left_out=0)
         for_code = max(room - len(bare_story) - _FOR_CAUSES, room * _CODE_SHARE)
-        steps = excerpts.fitting(ranked, lambda steps: len(rows_of(steps)) <= for_code)
+        steps = fitting(ranked, lambda steps: len(rows_of(steps)) <= for_code)
         code = rows_of(steps) if steps else []
         events = self._events(steps)
         story = _story(events, room - len(code))

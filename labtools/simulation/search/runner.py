@@ -92,8 +92,8 @@ class Runner:
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""
-        known = self.raft_variables(plan.habits)
         untraced = self.play(plan)  # It tells whose lines are needed, and to trace all is slow.
+        known = self.raft_variables(plan.habits) if untraced.rule else RaftVariables()
         on_line = self._print if is_verbose else None
 
         def kind(*arguments: Any) -> TracedRun:

@@ -77,17 +77,19 @@ class States:
 
     def role_of(self, lane: str) -> str:
         """Return what its variables say, if they tell both its role and its term."""
-        parts = self._parts_of(lane)
+        return self._role_among(self._parts_of(lane), lane)
+
+    def _role_among(self, parts: dict[Part, Any], lane: str) -> str:
         if Part.ROLE not in parts or type(parts.get(Part.TERM)) is not int:
             return ""
         return self._known.roles.get(self.variables[lane].symbol(parts[Part.ROLE]), "")
 
     def view(self, lane: str) -> ServerView:
-        role = self.role_of(lane)
+        parts = self._parts_of(lane)
+        role = self._role_among(parts, lane)
         inferred = self._inferred.view(lane)
         if not role:
             return inferred._replace(age=0.0)
-        parts = self._parts_of(lane)
         extras = self._extras_of(lane)
         term = parts[Part.TERM]
         vote = inferred.vote if inferred.term == term else ""

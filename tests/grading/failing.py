@@ -1,0 +1,70 @@
+"""Programs that fail a check, and a failed outcome, for the tests of what a failure shows."""
+
+import re
+from dataclasses import replace
+
+from labtools.catalog import plain_folder
+from labtools.grading.common.failures import Failure
+from labtools.grading.common.jobs import Outcome
+from tests.support.edits import copy_to_edit
+
+CHECKS = """
+from labtools.author import *
+from labtools.grading.harness import grpc_server
+
+lab = Lab("store", programs={"server": "server.py PORT"})
+
+@check(points=1)
+def overwrites(scene):
+    pass
+
+@scenario_of(overwrites)
+def twice(scene):
+    server = scene.serve_grpc("server")
+    if scene.is_attached:
+        grpc_server.ANSWER_TIME = 1e-9  # No reply could meet this deadline.
+    for text in "old", "new":
+        server.call("Put", text)
+        if not scene.is_attached:
+            server.program.expect(f"got {text}")
+    require(server.call("Get").text == "new", "Get returns new", "old", certain=True)
+"""
+PROTO = """syntax = "proto3";
+message Text { string text = 1; }
+service Store { rpc Put(Text) returns (Text); rpc Get(Text) returns (Text); }
+"""
+ASYNCIO = """import asyncio, concurrent.futures, sys, time, grpc, store_pb2, store_pb2_grpc
+values = {}
+class Store:
+    async def Put(self, request, context):
+        print("got", request.text)
+        values.setdefault("<k>", request.text)
+        return request
+    async def Get(self, request, context):
+        breakpoint()
+        await asyncio.sleep(0.1)
+        if not values:
+            return request
+        return store_pb2.Text(text=values["<k>"])
+async def main():
+    server = grpc.aio.server(concurrent.futures.ThreadPoolExecutor())
+    store_pb2_grpc.add_StoreServicer_to_server(Store(), server)
+    server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
+    await server.start()
+    while True:
+        await asyncio.sleep(0.01)
+asyncio.run(main())
+"""
+THREADS = re.sub(r"async |await |\.aio|asyncio.run", "", ASYNCIO).replace("asyncio.", "time.")
+
+
+def failed(expected="new", steps=("Get",), **fields):
+    failure = Failure("wrong", steps=[*steps], printed=[["secret"]], untraced="no time")
+    return Outcome("failed", expected, "old", certain=True, failure=replace(failure, **fields))
+
+
+def planted(folder, lab, name, right, wrong):
+    path = copy_to_edit(plain_folder(lab), folder / "planted") / name
+    assert right in path.read_text("utf-8")
+    path.write_text(path.read_text("utf-8").replace(right, wrong), "utf-8")
+    return path.parent
