@@ -19,7 +19,7 @@ from typing import NamedTuple, TypeVar
 
 from labtools.slicing.statements import Statement
 from labtools.slicing.trace import ORDER, RECENT, Step, Trace, closest_first, frame_of
-from labtools.slicing.usage import DISK, LOCAL, RESULT, STATE, WHOLE, Access, Place
+from labtools.slicing.usage import DISK, LOCAL, RESULT, STATE, WHOLE, Access, Place, Sort
 
 _Step = TypeVar("_Step", bound=Step)
 _MOST_STEPS = 300  # of a slice
@@ -82,13 +82,14 @@ class Causes:
 
     def ranked(self) -> list[Step]:
         """Return the steps that are worth showing, the best first."""
-        return sorted((step for step in self.of if step.is_telling), key=self._rank)
+        return sorted((step for step in self.of if step.is_telling), key=self.rank)
 
     def is_in_focus(self, access: Access) -> bool:
         is_timely = access.is_time and self._focus.is_about_time
         return is_timely or access.variable in self._focus.places
 
-    def _rank(self, step: Step) -> float:
+    def rank(self, step: Step) -> float:
+        """The lower it is, the likelier a step of the slice is the faulty one."""
         runs = self._trace.times_run(step.statement, step.frame.lane)
         rank = self.of[step].distance + _RARE * math.log10(runs)
         if step.statement.computes:
@@ -177,8 +178,10 @@ class Causes:
             if access.place.key == RESULT:
                 detours[access.place.owner] = detour
             elif access.place.owner == LOCAL:
+                # A socket or a session only leads to the data, as it does in an attribute.
+                is_aside = step.is_telling and access.sort is Sort.OBJECT
                 if source := self._source_of_local(access, step):
-                    yield self._before(cause, *source, detour)
+                    yield self._before(cause, *source, detour + DETOUR * is_aside)
             elif access.place.owner == DISK:
                 yield from self._saves(cause, access, detour)
             elif step.is_telling or self._may_change(access):
@@ -262,6 +265,7 @@ class Causes:
         return self._depends[step]
 
     def _state_in_inputs(self, step: Step, depth: int) -> Iterator[bool]:
+        yield _receives(step)
         written = {access.place for access in step.usage.writes}
         for access in step.usage.reads:
             place = access.place
@@ -289,6 +293,15 @@ def fitting(ranked: Iterable[_Step], fits: Callable[[list[_Step]], bool]) -> lis
         if not chosen or fits(more):
             chosen = more
     return chosen
+
+
+def _receives(step: Step) -> bool:
+    """Tell whether a step keeps what a library's object gives it, as `data = sock.recv(8)` does."""
+    if step.statement.kind is not ast.Assign or not step.statement.calls or step.is_start:
+        return False
+    reads, writes, _, _ = step.usage
+    is_about_time = any(access.is_time for access in reads + writes)
+    return not is_about_time and any(access.place.key == STATE for access in reads)
 
 
 def _one_of_each_statement(steps: list[Step]) -> list[Step]:

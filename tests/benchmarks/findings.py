@@ -56,7 +56,7 @@ def changed_lines(right: Path, wrong: Path) -> Iterator[tuple[int, str]]:
 def shows_any(rows: list[str], lines: Iterator[tuple[int, str]]) -> bool:
     screen = "\n".join(rows)
     patterns = (
-        rf"\b{number}( in \w+:)?\s+{re.escape(text.partition('  #')[0][:20])}"
+        rf"\b{number}( in [\w<>]+:?)?\s+{re.escape(text.partition('  #')[0][:20])}"
         for number, text in lines
     )
     return any(re.search(pattern, screen) for pattern in patterns)

@@ -8,6 +8,7 @@ from labtools.grading.runner import source
 from tests.grading.failing import THREADS, planted
 from tests.grading.samples import put
 from tests.grading.scripted import python
+from tests.grading.zoo import specimens
 
 
 @pytest.mark.parametrize(
@@ -193,3 +194,29 @@ def test_a_file_that_is_missing_shows_the_step_that_should_have_saved_it(unhurri
     out = unhurried(1, work, "--only", "file_is_saved")
     wrong_step = int(re.search(r"> ?(\d+)\. look for", out)[1])
     assert f"ran for step {wrong_step - 1}:" in out and "session.lost = True" in out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "lab, bug, line",
+    [
+        (2, "squares of primes are prime", "while i * i < n:"),
+        (1, "never abandons a session", "if silence > (1.0 if session.done else 300.0):"),
+        (5, "the owner of an id is the node after it", "for i in ids if i > k"),
+        (6, "a candidate that meets the leader of its term forgets", "self.voted_for = None"),
+        pytest.param(3, "the client ends after one line", "in range(1):", marks=pytest.mark.ci),
+    ],
+    ids=[
+        "a condition on received data",
+        "a condition that skips a write",
+        "the failing call before earlier ones",
+        "the data before the call's other effects",
+        "a script without functions",
+    ],
+)
+def test_the_last_screen_has_the_faulty_line(unhurried, tmp_path, monkeypatch, lab, bug, line):
+    monkeypatch.setenv("LINES", "40")
+    (row,) = (row for row in specimens.read("bugs", [lab]) if row["bug"].startswith(bug))
+    work = specimens.plant(row, tmp_path / "work")
+    out = unhurried(lab, work, "--only", row["test"], "--seed", 1)
+    assert line in "\n".join(out.splitlines()[-40:])

@@ -17,7 +17,7 @@ def excerpts_of(
 ) -> list[Excerpt]:
     """Return an excerpt for each call of a function, first for that which has made the answer."""
     best: dict[Statement, Step] = {}
-    for step in answer, *causes.ranked():
+    for step in answer, *_ranked(answer, causes, spans):
         best.setdefault(step.statement, step)
         # These compute nothing, but without them a function's lines are hard to place.
         result = step.frame.result()
@@ -39,6 +39,18 @@ def excerpts_of(
         if step in few:
             excerpt.few = sorted({*excerpt.few, *step.statement.numbers})
     return list(excerpts.values())
+
+
+def _ranked(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:
+    """Other calls and earlier steps of the check have not failed, so they count as further away."""
+    call = answer.outermost.frame
+    number = step_at(answer.time, spans)
+
+    def rank(step: Step) -> float:
+        is_elsewhere = step.outermost.frame is not call or step_at(step.time, spans) < number
+        return causes.rank(step) + is_elsewhere
+
+    return sorted(causes.ranked(), key=rank)
 
 
 def _fit_one_screen(steps: list[Step]) -> bool:

@@ -4,6 +4,7 @@ import bisect
 import contextlib
 import json
 import operator
+import re
 from typing import IO, Any
 
 from labtools.grading.runner.source import Sources
@@ -13,6 +14,7 @@ from labtools.slicing.usage import Access, Place, Sort, Usage
 
 _MAX_LOG = 128 << 20  # bytes
 _TIME = operator.attrgetter("time")
+_TALKS = re.compile(r"send.*|recv.*|input")
 _WRAPPER = 10  # lines that a decorator may run before it calls the handler
 
 
@@ -27,6 +29,7 @@ class LineLog(Trace):
         self._file = file
         self._frames: dict[str, Frame] = {}
         self._usages: dict[tuple[str, Statement], Usage] = {}  # the last of each, by process
+        self._talking: set[str] = set()  # the processes that have begun to send or receive
 
     def read(self) -> bool:
         """Take in the new rows; tell whether the log was short enough to read them all."""
@@ -54,13 +57,19 @@ class LineLog(Trace):
         if usage:
             self._usages[process, statement] = _usage_of(*json.loads(usage))
         frame = self._frames.get(name) or self._new_frame(lane, caller, start)
-        step = Step(
-            statement, frame, float(time), self._usages[process, statement], statement.is_start
-        )
+        is_start = self._is_start(statement, process)
+        step = Step(statement, frame, float(time), self._usages[process, statement], is_start)
         if frame.is_root and not frame.steps:
             self.roots.append(frame)
         self._frames[name] = frame
         self.add(step)
+
+    def _is_start(self, statement: Statement, process: str) -> bool:
+        """A script may do all its work outside of functions. Its first message ends its start."""
+        if any(map(_TALKS.fullmatch, statement.calls)):
+            self._talking.add(process)
+        is_constructor = statement.function.name == "__init__"
+        return statement.is_start and (is_constructor or process not in self._talking)
 
     def _new_frame(self, lane: str, caller: str, start: str) -> Frame:
         code, arguments = json.loads(start or "[0, []]")

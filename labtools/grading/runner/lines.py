@@ -3,6 +3,7 @@
 labtools.slicing then goes back from there, as it does for `labs simulate`.
 """
 
+import ast
 import math
 import re
 import time
@@ -57,7 +58,9 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
         elif not active:  # What is missing should have come of the last input, whenever that was.
             span = Span(_last_input(scene, span), span.ended)
             answers = [step for step in answers if step.time > span.began]
-            answers = answers or _last_work(suspect, span, log)
+            lanes = {step.frame.lane for step in answers}
+            if not answers or (suspect in log.runs and suspect not in lanes):
+                answers += _last_work(suspect, span, log)
             is_missing = True
     answers.sort(key=lambda step: step.frame.lane != suspect)
     if not answers:
@@ -84,7 +87,9 @@ def _causes(
     if not is_missing:  # A server's other threads run in every step, whatever the check does.
         work = [step for step in work if _is_in_handler(step, log)] or work
     in_step = [step for step in work if step.time > span.began]
-    starts += [Cause(step, EVIDENCE) for step in in_step if is_missing or _changes_state(step)]
+    if is_missing:
+        starts += [Cause(step, EVIDENCE) for step in in_step]
+    starts += [Cause(step, DETOUR + 1) for step in in_step if _skips_a_write(step)]
     causes = Causes(log, starts, Focus(), in_step)
     # Each step since the one that the answer's data is from may have left a write out.
     wrong_step = step_at(span.began, spans)
@@ -99,6 +104,11 @@ def _causes(
 
 def _changes_state(step: Step) -> bool:
     return any(access.variable for access in step.usage.writes)
+
+
+def _skips_a_write(step: Step) -> bool:
+    statement = step.statement
+    return statement.kind is ast.If and not step.is_taken and bool(statement.block_writes)
 
 
 def _is_in_handler(step: Step, log: LineLog) -> bool:
@@ -118,11 +128,12 @@ def _last_input(scene: Scene, span: Span) -> float:
 
 
 def _suspect(failure: Failed, scene: Scene, span: Span) -> str:
-    """Return the lane that a failure names, or else the first one that was typed into since."""
+    """Return the lane that a failure names, that was typed into since, or whose output is wrong."""
     since = round(span.began - scene.trace._begun, 3)  # as the times of events are
     during = (event for event in scene.trace.events() if event.time >= since)
     typed_into = (event.lane for event in during if event.kind == "typed")
-    return failure.lane or next(typed_into, "")
+    quoted = (program.lane for program in scene.programs if failure.seen.startswith(program.title))
+    return failure.lane or next(typed_into, "") or next(quoted, "")
 
 
 def _work(lane: str, span: Span, log: LineLog) -> list[Step]:
