@@ -203,7 +203,7 @@ def test_a_role_that_no_single_variable_holds_is_inferred_from_the_calls(step, t
     run = step(edited(tmp_path, 6, ("server.py", constructor, ROLE_IN_TWO_FLAGS + constructor)))
     run.elect(0)
     assert run.text("state").startswith("inferred from the calls")
-    assert run.roles() == ["leader 1", "follower 1", "follower 1"]
+    assert run.roles() == ["candidate 1", "follower 1", "follower 1"]  # until its first heartbeat
 
 
 @slow
