@@ -19,7 +19,7 @@ from typing import NamedTuple, TypeVar
 
 from labtools.slicing.statements import Statement
 from labtools.slicing.trace import ORDER, RECENT, Step, Trace, closest_first, frame_of
-from labtools.slicing.usage import DISK, LOCAL, RESULT, STATE, WHOLE, Access, Place, Sort
+from labtools.slicing.usage import LOCAL, RESULT, STATE, WHOLE, Access, Place, Sort
 
 _Step = TypeVar("_Step", bound=Step)
 _MOST_STEPS = 300  # of a slice
@@ -182,8 +182,8 @@ class Causes:
                 is_aside = step.is_telling and access.sort is Sort.OBJECT
                 if source := self._source_of_local(access, step):
                     yield self._before(cause, *source, detour + DETOUR * is_aside)
-            elif access.place.owner == DISK:
-                yield from self._saves(cause, access, detour)
+            elif access.place.key == WHOLE and not access.variable:
+                yield from self._parts(cause, access, detour)
             elif step.is_telling or self._may_change(access):
                 yield from self._writers(cause, access, detour)
         horizon = cause.effect.step.end if cause.effect else math.inf
@@ -234,8 +234,8 @@ class Causes:
             return False
         return access.is_time or access.variable in self._focus.other_places
 
-    def _saves(self, cause: Cause, access: Access, detour: float) -> Iterator[Cause]:
-        """A save has many steps, and any of them may be the wrong one."""
+    def _parts(self, cause: Cause, access: Access, detour: float) -> Iterator[Cause]:
+        """A file or a new message is made in many steps, and any of them may be the wrong one."""
         recent = itertools.islice(self._trace.writers(access, cause.step), RECENT)
         for writer in _one_of_each_statement(list(recent)):
             if not writer.is_start:

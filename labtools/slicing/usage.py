@@ -85,6 +85,13 @@ class Access(NamedTuple):
         return self.place.key != WHOLE and self.sort > Sort.TUPLE
 
 
+class _Field(NamedTuple):
+    """Stands for the value of a message's field. A change inside it is a write of that field."""
+
+    message: object
+    name: str | int
+
+
 class Usage(NamedTuple):
     reads: list[Access]
     writes: list[Access]
@@ -133,7 +140,7 @@ def attributes_of(thing: object) -> dict[str, Any]:
 
 
 _TYPES = {
-    _PLAIN: (type(None), bool, int, str, bytes, enum.Enum, range, type(_UNKNOWN)),
+    _PLAIN: (type(None), bool, int, str, bytes, enum.Enum, range, type(_UNKNOWN), _Field),
     _TIME: (float, datetime.datetime, datetime.timedelta),
     _TUPLE: (tuple,),
     _COLLECTION: (list, dict, set, frozenset, collections.deque, bytearray),
@@ -332,6 +339,8 @@ class Reader:
         for receiver, variable in receivers:
             if type(receiver) in (str, bytes):  # Its `replace` is not that of a file.
                 return
+            if type(receiver) is _Field and name in CHANGING_METHODS:
+                self._write(receiver.message, receiver.name, variable)
             key = self._read_content(receiver, variable)
             # What a socket sends, or a thread waits for, does not come back out of it.
             if key and (name in CHANGING_METHODS or (is_effect and key == WHOLE)):
@@ -386,10 +395,12 @@ class Reader:
         places: list[_Slot] = []
         for owner, variable in owners:
             sort = _sort_of(type(owner))
-            if sort in (_PLAIN, _TIME) or (is_attribute and sort is _COLLECTION):
+            if type(owner) is _Field:
+                places.append((owner.message, owner.name, owner, variable))
+            elif sort in (_PLAIN, _TIME) or (is_attribute and sort is _COLLECTION):
                 continue
-            if sort is _MESSAGE:
-                places.append((owner, key, _UNKNOWN, variable))
+            elif sort is _MESSAGE:
+                places.append((owner, key, _Field(owner, key), variable))
             elif issubclass(type(owner), types.ModuleType):
                 places.append(self._variable(vars(owner), key, stored_in(vars(owner), key)))
             elif is_attribute:

@@ -262,6 +262,28 @@ def test_a_value_is_followed_to_where_it_was_made(tmp_path, way):
     )
 
 
+def test_every_line_that_has_built_a_message_is_a_cause(tmp_path):
+    lines = [
+        'message.name = "first"',
+        "message.options.deprecated = True",
+        'message.dependency.append("second")',
+        'message.message_type.add(name="third")',
+        'message.package = "last"',
+    ]
+    body = "\n    ".join(lines)
+    source = f"""
+import threading
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
+def answer():
+    message = FileDescriptorProto()
+    {body}
+    return message
+threading.Thread(target=answer).start()
+"""
+    steps = causes_of_last(traced(source, tmp_path))
+    assert set(lines) <= set(texts_of(steps[: len(lines) + 1]))
+
+
 def test_a_condition_is_shown_from_the_call_in_which_it_mattered(tmp_path):
     source = """
 def observe(new):
