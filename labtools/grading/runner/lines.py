@@ -84,22 +84,22 @@ def _causes(
     if answer.time > span.began and not answer.statement.while_loop:
         starts += [Cause(step, 1) for step in later]
     work = _work(answer.frame.lane, span, log)
-    if not is_missing:  # A server's other threads run in every step, whatever the check does.
-        work = [step for step in work if _is_in_handler(step, log)] or work
-    in_step = [step for step in work if step.time > span.began]
+    # A server's other threads run in every step, whatever the check does.
+    of_handlers = [step for step in work if _is_in_handler(step, log)]
+    caused = work if is_missing or not of_handlers else of_handlers
+    in_step = [step for step in caused if step.time > span.began]
     if is_missing:
         starts += [Cause(step, EVIDENCE) for step in in_step]
-    starts += [Cause(step, DETOUR + 1) for step in in_step if _skips_a_write(step)]
+    effects = (step for step in in_step if _changes_state(step) or _skips_a_write(step))
+    starts += [Cause(step, DETOUR + 1) for step in effects]
     causes = Causes(log, starts, Focus(), in_step)
+
     # Each step since the one that the answer's data is from may have left a write out.
-    wrong_step = step_at(span.began, spans)
     sources = (step for step in causes.ranked()[:_NEAREST] if step.time < span.began)
     last_source = max((step_at(step.time, spans) for step in sources), default=0)
-    for step in work:
-        number = step_at(step.time, spans)
-        if last_source < number < wrong_step:
-            starts.append(Cause(step, EVIDENCE + min(wrong_step - number, DETOUR)))
-    return Causes(log, starts, Focus(), in_step)
+    candidates = caused if last_source else work  # If nothing was written, any thread may be why.
+    since = [step for step in candidates if step_at(step.time, spans) > last_source]
+    return Causes(log, starts, Focus(), [*in_step, *since])
 
 
 def _changes_state(step: Step) -> bool:
