@@ -19,7 +19,7 @@ from typing import NamedTuple, TypeVar
 
 from labtools.slicing.statements import Statement
 from labtools.slicing.trace import ORDER, RECENT, Step, Trace, closest_first, frame_of
-from labtools.slicing.usage import LOCAL, RESULT, STATE, WHOLE, Access, Place, Sort
+from labtools.slicing.usage import LOCAL, RESULT, STATE, WHOLE, Access, Key, Place, Sort
 
 _Step = TypeVar("_Step", bound=Step)
 _MOST_STEPS = 300  # of a slice
@@ -311,7 +311,7 @@ def _one_of_each_statement(steps: list[Step]) -> list[Step]:
     return list(firsts.values())
 
 
-def _name_of(access: Access) -> str | int | None:
+def _name_of(access: Access) -> Key | None:
     place = access.place if access.place.owner == LOCAL else access.variable
     return place.key if place else None
 

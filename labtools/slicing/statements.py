@@ -185,7 +185,7 @@ def _statement(
     else:
         last = node.end_lineno or 0
     numbers = range(node.lineno, last + 1)
-    text = " ".join(_COMMENT.sub("", lines[number - 1]).strip() for number in numbers)
+    text = _in_one_line(lines[numbers[0] - 1 : last])
     local = function.local_names
     changed = [target for target in map(_changed, parts) if target]
     reads_its_target = isinstance(node, ast.AugAssign)
@@ -208,6 +208,15 @@ def _statement(
         aliased_writes={_state(target, ()) for target in aliased} - {""},
         loop=loop,
     )
+
+
+def _in_one_line(lines: list[str]) -> str:
+    text = ""
+    for line in lines:
+        code = _COMMENT.sub("", line).strip()
+        is_at_bracket = text.endswith(("(", "[", "{")) or code.startswith((")", "]", "}"))
+        text += code if is_at_bracket or not text else f" {code}"
+    return text
 
 
 def _end_of(node: _Node) -> Position:

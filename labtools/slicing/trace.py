@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 
 from labtools.slicing.statements import Statement
-from labtools.slicing.usage import DISK, LOCAL, RESULT, STATE, WHOLE, Access, Place, Usage
+from labtools.slicing.usage import DISK, LOCAL, RESULT, STATE, WHOLE, Access, Key, Place, Usage
 
 ORDER = attrgetter("number")
 RECENT = 24  # steps, among which the one is looked for that has handed an object over
@@ -52,11 +52,12 @@ class Step:
     following: "Step | None" = None  # in its frame
     callees: list[Frame] = field(default_factory=list)  # that it has called or started
     unchanged: tuple[Place, ...] = ()  # that it has written, and that are known to be as before
+    is_taken: bool = False  # of an `if`: its condition was true
 
-    @property
-    def is_taken(self) -> bool:
-        """Of an `if`: whether its condition was true."""
-        return self.following is not None and self.statement.leads_to(self.following.statement)
+    def go_on_with(self, statement: Statement) -> None:
+        """Take the statement that its frame has come to next."""
+        if self.statement.contains(statement):
+            self.is_taken = self.statement.leads_to(statement)
 
     @property
     def is_telling(self) -> bool:
@@ -125,7 +126,7 @@ class Trace:
         self.steps: list[Step] = []
         self.runs: dict[str, dict[Statement, list[Step]]] = defaultdict(dict)  # by lane
         self.changing: set[Place | None] = set()  # the variables that were written after the start
-        self._writers: dict[tuple[object, str | int], list[Step]] = defaultdict(list)
+        self._writers: dict[tuple[object, Key], list[Step]] = defaultdict(list)
         self._namers: dict[int, list[Step]] = defaultdict(list)  # of each function, by its code
 
     def find_caller(self, frame: Frame, arguments: Collection[int]) -> None:
@@ -142,6 +143,7 @@ class Trace:
         step.number = len(self.steps)
         if frame.steps:
             frame.steps[-1].following = step
+            frame.steps[-1].go_on_with(step.statement)
         elif frame.caller:
             frame.caller.callees.append(frame)
         frame.steps.append(step)
@@ -176,7 +178,7 @@ class Trace:
         return step.callees
 
 
-def frame_of(name: str | int, step: Step) -> Frame:
+def frame_of(name: Key, step: Step) -> Frame:
     """Return the frame that has a step's local variable. For a closure, that is an outer one."""
     function = step.statement.function
     while function.outer and name not in function.local_names:

@@ -17,6 +17,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+Key = str | int | tuple[str | int, ...]  # an attribute's name, or an item's key
 # Owners of places that are no objects.
 LOCAL = 0  # the running call of a function
 DISK = -1  # All files of a program count as one place.
@@ -38,6 +39,7 @@ FILE_CHANGES = {
 }
 _FILE_EFFECTS = {*FILE_CHANGES, "fdatasync", "execute", "executemany", "commit"}
 _FILE_READS = {"load", "read", "readline", "readlines", "read_bytes", "read_text", "execute"}
+_READ_MODES = {"r", "rb", "rt"}
 _TUPLE_FIELD = type(vars(collections.namedtuple("Pair", "first"))["first"])
 _MEMBERS = 8  # of a collection, that a comprehension is followed through
 _LONGEST_KEY = 40  # characters
@@ -65,7 +67,7 @@ _PLAIN, _TIME, _TUPLE, _COLLECTION, _MESSAGE, _NAMESPACE, _FUNCTION, _OBJECT = S
 
 class Place(NamedTuple):
     owner: int  # the number of an object
-    key: str | int
+    key: Key
 
 
 class Access(NamedTuple):
@@ -89,7 +91,7 @@ class _Field(NamedTuple):
     """Stands for the value of a message's field. A change inside it is a write of that field."""
 
     message: object
-    name: str | int
+    name: Key
 
 
 class Usage(NamedTuple):
@@ -102,26 +104,45 @@ class Usage(NamedTuple):
 class Numbers:
     """Gives each object a number of its own. An `id` would be used again after the object's end."""
 
-    def __init__(self, first: int = 1) -> None:
-        self._next = itertools.count(first)
+    def __init__(self) -> None:
+        self._next = itertools.count(1)
         self._known: dict[int, tuple[int, Callable[[], object]]] = {}
+
+    def go_on_from(self, number: int) -> None:
+        self._next = itertools.count(number)
 
     def of(self, thing: object) -> int:
         number, reference = self._known.get(id(thing), (0, None))
-        if reference and reference() is thing:
+        is_known = reference is not None and reference() is thing
+        if _holds_a_file(thing):  # It cannot be kept, so its `id` has to do.
+            is_known |= reference is _nothing
+        elif is_known:
             return number
-        number = next(self._next)
+        if not is_known:
+            number = next(self._next)
         self._known[id(thing)] = number, reference_to(thing)
         return number
 
 
 def reference_to(thing: object) -> Callable[[], object]:
-    """Return a function that gives an object back. It keeps no file or connection open."""
+    """Return a function that gives an object back, or None if that would keep a file open."""
     if _sort_of(type(thing)) is not _COLLECTION:
         with contextlib.suppress(TypeError):
             return weakref.ref(thing)
-    kept = None if hasattr(type(thing), "close") else thing
-    return lambda: kept
+    if hasattr(type(thing), "close") or _holds_a_file(thing):
+        return _nothing
+    return lambda: thing
+
+
+def _nothing() -> None:
+    return None
+
+
+def _holds_a_file(thing: object) -> bool:
+    """Tell whether it is a collection with a file or a socket, as a session may be."""
+    if type(thing) not in (dict, list, tuple):
+        return False
+    return any(hasattr(type(member), "fileno") for member in _members(thing))
 
 
 def attributes_of(thing: object) -> dict[str, Any]:
@@ -161,7 +182,7 @@ def _sort_of(kind: Any) -> Sort:
     return _SORTS[id(kind)]
 
 
-def stored_in(owner: Any, key: str | int) -> object:
+def stored_in(owner: Any, key: Key) -> object:
     """Return what a place holds. For one that cannot be read, that is `...`."""
     kind = type(owner)
     if key == WHOLE:
@@ -170,7 +191,8 @@ def stored_in(owner: Any, key: str | int) -> object:
         return dict.get(owner, key, _UNKNOWN)
     if isinstance(key, str):
         return _attribute(owner, key)[1]
-    return owner[key] if kind in (list, tuple) and key < len(owner) else _UNKNOWN
+    is_index = kind in (list, tuple) and isinstance(key, int) and key < len(owner)
+    return owner[key] if is_index else _UNKNOWN
 
 
 def _attribute(owner: Any, name: str) -> tuple[object, object]:
@@ -209,7 +231,7 @@ def _operands(node: ast.AST) -> list[ast.expr]:
 # A value that an expression may have, with the variable that it was reached through.
 _Found = tuple[Any, Place | None]
 # A place, as its owner and its key, with its value and its variable.
-_Slot = tuple[object, str | int, object, Place | None]
+_Slot = tuple[object, Key, object, Place | None]
 
 
 class Reader:
@@ -321,7 +343,7 @@ class Reader:
             receivers = []
             callees = self._path(function)
         if not any(self._own_code(callee) for callee, _ in callees):
-            self._call_library(name, receivers, is_effect=call is self._effect)
+            self._call_library(call, name, receivers)
         outer_field = self._field
         outer_waits = self._waits
         self._waits |= name == "wait_for"
@@ -334,20 +356,22 @@ class Reader:
         self._field = outer_field
         self._waits = outer_waits
 
-    def _call_library(self, name: str, receivers: list[_Found], is_effect: bool) -> None:
+    def _call_library(self, call: ast.Call, name: str, receivers: list[_Found]) -> None:
         """A call whose result is dropped is made for its effect, as in `entries.reverse()`."""
+        is_effect = call is self._effect
         for receiver, variable in receivers:
-            if type(receiver) in (str, bytes):  # Its `replace` is not that of a file.
-                return
             if type(receiver) is _Field and name in CHANGING_METHODS:
                 self._write(receiver.message, receiver.name, variable)
             key = self._read_content(receiver, variable)
             # What a socket sends, or a thread waits for, does not come back out of it.
             if key and (name in CHANGING_METHODS or (is_effect and key == WHOLE)):
                 self._write(receiver, key, variable)
-        if name in _FILE_EFFECTS and (is_effect or name not in _FILE_READS):
+        if name == "replace" and not is_effect:  # It is that of a text or a record.
+            return
+        is_read = name in _FILE_READS or (name == "open" and _opens_to_read(call))
+        if name in _FILE_EFFECTS and (is_effect or not is_read):
             self.usage.writes.append(Access(Place(DISK, WHOLE)))
-        elif name in _FILE_READS:
+        elif is_read:
             self.usage.reads.append(Access(Place(DISK, WHOLE), field=self._field))
 
     # Paths, such as `self.peers[peer].next_index`
@@ -391,7 +415,11 @@ class Reader:
 
     def _places_in(self, owners: list[_Found], node: ast.Attribute | ast.Subscript) -> list[_Slot]:
         is_attribute = isinstance(node, ast.Attribute)
-        key = node.attr if isinstance(node, ast.Attribute) else self._key(node.slice)
+        key: Key
+        if isinstance(node, ast.Attribute):
+            key = self._stored_name(node.attr)
+        else:
+            key = self._key(node.slice)
         places: list[_Slot] = []
         for owner, variable in owners:
             sort = _sort_of(type(owner))
@@ -413,10 +441,10 @@ class Reader:
                 places.append((owner, key, stored_in(owner, key), variable))
         return places
 
-    def _variable(self, owner: object, key: str | int, value: object) -> _Slot:
+    def _variable(self, owner: object, key: Key, value: object) -> _Slot:
         return owner, key, value, Place(self._numbers.of(owner), key)
 
-    def _key(self, index: ast.expr) -> str | int:
+    def _key(self, index: ast.expr) -> Key:
         """Return the key of a subscript, or WHOLE if it would have to be computed."""
         keys: list[Any] = [value for value, _ in self._path(index)]
         if isinstance(index, ast.Constant):
@@ -424,10 +452,17 @@ class Reader:
         if len(keys) != 1:
             return WHOLE
         key = keys[0]
-        is_short_text = type(key) is str and len(key) < _LONGEST_KEY
-        return key if is_short_text or (type(key) is int and key >= 0) else WHOLE
+        parts = key if type(key) is tuple else [key]  # A socket's address is a tuple.
+        return key if all(map(_is_plain_key, parts)) else WHOLE
 
-    def _write(self, owner: object, key: str | int, variable: Place | None) -> None:
+    def _stored_name(self, attribute: str) -> str:
+        """In a class, Python stores `__log` as `_Server__log`."""
+        if not attribute.startswith("__") or attribute.endswith("__"):
+            return attribute
+        names = self._frame.f_code.co_names
+        return next((name for name in names if name.endswith(attribute)), attribute)
+
+    def _write(self, owner: object, key: Key, variable: Place | None) -> None:
         place = Place(self._owner_number(owner), key)
         sort = _sort_of(type(stored_in(owner, key)))
         self.usage.writes.append(Access(place, variable, sort))
@@ -463,6 +498,20 @@ class Reader:
         is_for_work = callable(value) or hasattr(type(value), "cancel")
         if is_passed and is_for_work and type(value) is not property:
             self.usage.passed.append(number)
+
+
+def _is_plain_key(key: object) -> bool:
+    if type(key) is str:
+        return len(key) < _LONGEST_KEY
+    return type(key) is int and key >= 0
+
+
+def _opens_to_read(call: ast.Call) -> bool:
+    """The mode of `open` comes second, and that of `Path.open` first; `os.open` has flags."""
+    is_builtin = isinstance(call.func, ast.Name)
+    modes = call.args[is_builtin:]
+    modes += [keyword.value for keyword in call.keywords if keyword.arg == "mode"]
+    return all(isinstance(mode, ast.Constant) and mode.value in _READ_MODES for mode in modes)
 
 
 def _is_class_of_message(value: object) -> bool:

@@ -1,10 +1,14 @@
 """Which of the student's lines a failed check shows."""
 
 import re
+import subprocess
+import sys
 
 import pytest
 
+from labtools.catalog import ROOT
 from labtools.grading.runner import source
+from labtools.grading.runner.line_log import LineLog
 from tests.grading.failing import THREADS, planted
 from tests.grading.samples import put
 from tests.grading.scripted import python
@@ -25,6 +29,35 @@ from tests.grading.zoo import specimens
 def test_state_is_known_in_the_usual_styles(line, writes):
     code = f"def f(self, session):\n global term\n {line}".encode()
     assert source.statements(code, "a.py")[3].writes == set(writes)
+
+
+TRACING = """import runpy, sys
+from labtools.grading.sandbox import tracer
+from labtools.slicing import usage
+sys.modules["_labs_usage"] = usage
+tracer.install(sys.argv[1], sys.argv[2], "server")
+runpy.run_path(sys.argv[3])
+"""
+FORKING = """import multiprocessing
+def work():
+    pass
+work()
+for _ in range(2):
+    worker = multiprocessing.get_context("fork").Process(target=work)
+    worker.start()
+    worker.join()
+"""
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot fork")
+def test_a_forked_worker_logs_the_lines_that_its_parent_has_run_too(tmp_path):
+    put(tmp_path, {"copy/server.py": FORKING, "log": ""})
+    paths = tmp_path / "log", tmp_path, tmp_path / "copy/server.py"
+    subprocess.run([sys.executable, "-c", TRACING, *paths], cwd=ROOT, check=True)
+    with open(tmp_path / "log", "rb") as file:
+        log = LineLog(file, source.Sources(tmp_path / "copy"), set())
+        log.read()
+    assert [step.statement.text for step in log.steps].count("pass") == 3
 
 
 INDIRECT = """import queue, threading

@@ -10,6 +10,7 @@ from labtools.simulation.world.program import Program
 from labtools.simulation.world.world import World
 from labtools.slicing.causes import Cause, Causes, Focus
 from labtools.slicing.trace import ORDER
+from labtools.slicing.usage import DISK
 
 COUNTER = """
 import threading, time
@@ -135,6 +136,70 @@ save()
 text = open("state").read()
 """
     assert values_of(traced(source, tmp_path).steps[-1]) == ["'saved'"]
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+def test_a_trace_keeps_no_file_open_that_is_in_a_dictionary(tmp_path):
+    source = """
+sessions = {1: {"file": open("state", "w")}}
+sessions[1]["file"].write("saved")
+del sessions[1]
+text = open("state").read()
+"""
+    assert values_of(traced(source, tmp_path).steps[-1]) == ["'saved'"]
+
+
+def test_a_new_collection_is_shown_as_it_was_before_its_first_change(tmp_path):
+    source = "votes = {0}\nvotes.add(1)\nvotes = {0}\nvotes.add(1)"
+    steps = traced(source, tmp_path).steps
+    assert [values_of(step) for step in steps] == [["{0}"], ["{0, 1}"]] * 2
+    assert not any(step.unchanged for step in steps)
+
+
+@pytest.mark.parametrize("value", [True, False])
+def test_a_condition_whose_block_only_prints_has_its_outcome(tmp_path, value):
+    source = f"if {value}:\n    print('granted')\nelse:\n    refused = True\nended = True"
+    assert traced(source, tmp_path).steps[0].is_taken is value
+
+
+def test_a_statement_is_shown_in_one_row_with_nothing_left_out(tmp_path):
+    source = 'values = ("[ a ]", )\nmore = [\n    1,  # the first\n    2,\n]'
+    assert texts_of(traced(source, tmp_path).steps) == ['values = ("[ a ]", )', "more = [1, 2,]"]
+
+
+@pytest.mark.parametrize(
+    "line, writes",
+    [
+        ("open('script.py').close()", False),
+        ("' a'.strip().replace('a', 'b').strip()", False),
+        ("open('other', mode='a').close()", True),
+        ("pathlib.Path('other').open('wb').close()", True),
+        ("os.replace('script.py', 'other')", True),
+    ],
+)
+def test_only_a_change_of_a_file_is_a_write_to_the_disk(tmp_path, line, writes):
+    (step,) = traced(f"import os, pathlib\n{line}", tmp_path).steps
+    assert any(access.place.owner == DISK for access in step.usage.writes) == writes
+
+
+@pytest.mark.parametrize("place", ["self.sessions[address]['next']", "self.__next"])
+def test_a_write_is_found_under_an_address_or_a_private_name(tmp_path, place):
+    source = f"""
+class Server:
+    def __init__(self, address):
+        self.sessions = {{address: {{"next": 0}}}}
+        self.__next = 0
+    def store(self, address):
+        {place} += 1
+    def answer(self, address):
+        return {place}
+address = "127.0.0.1", 5555
+server = Server(address)
+server.store(address)
+server.answer(address)
+"""
+    _, writer, *_ = causes_of_last(traced(source, tmp_path))
+    assert (writer.statement.text, values_of(writer)) == (f"{place} += 1", ["1"])
 
 
 def test_a_change_between_a_read_and_a_write_is_a_race(tmp_path):

@@ -40,11 +40,19 @@ class _Tracer:
         self._home = home
         self._lane = lane
         self._usage = importlib.import_module("_labs_usage")  # a copy of slicing/usage.py
-        self._numbers = self._usage.Numbers(first=os.getpid() << 32)
+        self._numbers = self._usage.Numbers()
         self._serials = itertools.count()
         self._own_name = functools.cache(self._name_of)
         self._logged: dict[ast.stmt, tuple[float, int]] = {}  # since when, and how often
         self._usages: dict[ast.stmt, object] = {}  # the last one of each
+        self._begin_process()
+        if sys.platform != "win32":
+            os.register_at_fork(after_in_child=self._begin_process)
+
+    def _begin_process(self) -> None:
+        """All processes write into one log, whose reader keeps the usages of each apart."""
+        self._numbers.go_on_from(os.getpid() << 32)
+        self._usages.clear()
 
     def _name_of(self, path: str) -> str:
         """Return the name of one of the student's files, and an empty one for any other file."""

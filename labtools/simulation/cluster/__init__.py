@@ -1,1 +1,1 @@
-"""A student's Raft lab in that world: its servers, their calls, and clients."""
+"""A student's Raft lab in the simulated world: its servers, their calls, and clients."""

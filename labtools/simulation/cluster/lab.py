@@ -1,4 +1,4 @@
-"""What a run needs to know of a student's lab. See preparing.py."""
+"""What a run needs to know of a student's lab. See commands/preparing.py."""
 
 import os
 import re

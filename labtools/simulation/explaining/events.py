@@ -68,7 +68,7 @@ def events_of(
         events.append(Event(finding.time, finding.event, Weight.WRONG))
     wrong = max(events, key=lambda event: event.weight)
 
-    events += step_downs
+    events += [event for event in step_downs if event.time < wrong.time][-_STEP_DOWNS:]
     for time, lane, term in run.leaders[-_LEADERS:]:
         weight = Weight.CAUSE if lane == finding.lane and not finding.is_hang else Weight.CONTEXT
         events.append(Event(time, f"{lane} leads term {term}", weight))
@@ -89,7 +89,7 @@ def events_of(
 
 
 def step_downs_of(finding: Finding, run: TracedRun, known: RaftVariables) -> list[Event]:
-    """Return the last times at which the guilty server's role has fallen back to a follower's."""
+    """Return the times at which the guilty server's role has fallen back to a follower's."""
     places = places_of(Part.ROLE, known, run.trace)
     is_needed = Part.ROLE in about(finding) or finding.requirement is Requirement.COMMIT_BEFORE_TRUE
     events = []
@@ -103,7 +103,7 @@ def step_downs_of(finding: Finding, run: TracedRun, known: RaftVariables) -> lis
                 text = f"{finding.lane} steps down as {old_role}: {access.place.key} is now {value}"
                 events.append(Event(step.time, text, Weight.CAUSE if is_needed else Weight.CONTEXT))
             old_role = role
-    return events[-_STEP_DOWNS:]
+    return events
 
 
 def _order(event: Event) -> tuple[float, bool, bool, Weight]:

@@ -1,7 +1,6 @@
 """Steps as rows of text: the causes of a wrong step, or the two sides of a race."""
 
 import ast
-import re
 import textwrap
 from collections.abc import Iterable
 
@@ -12,7 +11,6 @@ from labtools.simulation.explaining.steps import AT_ONCE, Step, Trace
 from labtools.simulation.judging.findings import title_of
 
 _COLUMN = 29  # where the second thread's lines begin
-_JOINTS = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")  # the blanks where lines were joined
 _NO_BREAK = "\0"  # stands for a blank at which no row ends
 _LONGEST_VALUE = 36  # characters
 
@@ -114,7 +112,6 @@ def _rows_of(
     line = statement.numbers[0]
     place = f"{statement.function.file}:{line}" if names_files else f"{line:>3}"
     margin = f"{' ' * indent}{place}  "
-    code = _JOINTS.sub("", statement.text)
     name = statement.function.name
     serves = step.turn.serves
     function_above = serves.method if serves else ""
@@ -124,7 +121,7 @@ def _rows_of(
     function = f"  (in{_NO_BREAK}{label})" if name != function_above else ""
     outcome = f"  # {_outcome(step)}" if _outcome(step) else ""
     rows = textwrap.wrap(
-        code + function,
+        statement.text + function,
         width,
         initial_indent=margin,
         subsequent_indent=" " * (len(margin) + 4),

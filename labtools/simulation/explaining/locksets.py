@@ -6,13 +6,14 @@ that lacks it is only a suspect: no run has shown that it does harm.
 
 import itertools
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from labtools.simulation.explaining.races import Race, shared_in
 from labtools.simulation.explaining.steps import Step, reader_of
 from labtools.simulation.world.scheduler import Task
 from labtools.slicing.statements import Statement
-from labtools.slicing.usage import Numbers
+from labtools.slicing.usage import Numbers, Place
 
 
 class _Use(NamedTuple):
@@ -20,19 +21,26 @@ class _Use(NamedTuple):
     locks: tuple[int, ...]
 
 
+class _ByClass(Numbers):
+    """Makes `self.term` one variable in all servers and runs, and `entry.term` another."""
+
+    def of(self, thing: object) -> int:
+        return hash(type(thing).__name__)
+
+
 class Locksets:
     """Notes which variables each statement uses, and with which locks, in all servers of a run."""
 
     def __init__(self) -> None:
-        self._variables: dict[_Use, set[str | int]] = {}  # by their last names
+        self._variables: dict[_Use, set[Place]] = {}
 
     def see(self, task: Task, statement: Statement) -> None:
         """Take a statement that a thread of a listening server is about to run."""
         use = _Use(statement, tuple(task.locks))
         if use not in self._variables and not statement.is_start:
-            usage = reader_of(task.process, Numbers()).read(statement.node)
+            usage = reader_of(task.process, _ByClass()).read(statement.node)
             variables = (access.variable for access in shared_in(usage))
-            self._variables[use] = {variable.key for variable in variables if variable}
+            self._variables[use] = set(filter(None, variables))
 
     def add(self, other: "Locksets") -> None:
         """Take what another run of the same program has noted."""
@@ -44,18 +52,23 @@ class Locksets:
             return ""
         if not any(use.locks for use in self._variables):
             return "No line that has run holds a Lock or an RLock. Guard all shared state with one."
-        contested = itertools.chain(*race.before.values(), *race.after.values())
-        names = dict.fromkeys(access.variable.key for access in contested if access.variable)
         in_table = {_Use(step.statement, step.locks) for step in shown}
-        suspects = {name: self._unguarded(name) - in_table for name in names}
-        variables = " or ".join(f"`{name}`" for name, uses in suspects.items() if uses)
+        suspects = {place: self._unguarded(place) - in_table for place in self._contested(race)}
+        names = dict.fromkeys(f"`{place.key}`" for place, uses in suspects.items() if uses)
+        variables = " or ".join(names)
         if not variables:
             return ""
         places = _in_words({use.statement for uses in suspects.values() for use in uses})
         return f"Suspects, which use {variables} without the lock that other lines hold: {places}."
 
-    def _unguarded(self, name: str | int) -> set[_Use]:
-        uses = [use for use, names in self._variables.items() if name in names]
+    def _contested(self, race: Race) -> Iterator[Place]:
+        for step, accesses in itertools.chain(race.before.items(), race.after.items()):
+            used = self._variables.get(_Use(step.statement, step.locks), set())
+            for variable in filter(None, (access.variable for access in accesses)):
+                yield from (place for place in used if place.key == variable.key)
+
+    def _unguarded(self, variable: Place) -> set[_Use]:
+        uses = [use for use, variables in self._variables.items() if variable in variables]
         locks = Counter(lock for use in uses for lock in use.locks)
         if not locks:
             return set()

@@ -147,10 +147,13 @@ class Trace(trace.Trace):
             return Step(source, frame, now, _NO_USAGE, is_start, turn=turn, locks=locks)
 
         if frame.steps:
+            frame.steps[-1].go_on_with(statement.source)  # The thread may be killed before that.
             for head in _heads_between(frame.steps[-1].statement, statement.source):
                 self.resume(step_of(head), task.scheduler.now)
-        self._last[activity] = step_of(statement.source)
-        return self._last[activity]
+        step = step_of(statement.source)
+        step.is_taken = statement.has_silent_block  # unless the `else` block follows
+        self._last[activity] = step
+        return step
 
     def _new_frame(self, python_frame: FrameType, turn: Turn) -> Frame:
         process = turn.activity.process
@@ -284,14 +287,21 @@ class Trace(trace.Trace):
             place = access.place
             if not access.variable or access.is_time or place.key == STATE:
                 continue
-            open_writes = self._open_writes[place.owner]
-            for other in [other for other in open_writes if overlap(other, place)]:
-                write = open_writes.pop(other)
-                if write.step not in step.stack():  # Otherwise it has not written anything yet.
-                    self._close(write)
+            self._close_writes_of(place, step)
+            self._close_writes_of(
+                access.variable, step
+            )  # as by `votes = {0}` before `votes.add(1)`
             owner = reader.written[place]
             old_text = symbol(stored_in(owner, place.key))
-            open_writes[place] = _Write(step, access, reference_to(owner), old_text)
+            write = _Write(step, access, reference_to(owner), old_text)
+            self._open_writes[place.owner][place] = write
+
+    def _close_writes_of(self, place: Place, next_writer: Step) -> None:
+        open_writes = self._open_writes[place.owner]
+        for other in [other for other in open_writes if overlap(other, place)]:
+            write = open_writes.pop(other)
+            if write.step not in next_writer.stack():  # Otherwise it has not written anything yet.
+                self._close(write)
 
     def _close(self, write: _Write) -> None:
         step, access, owner, old_text = write

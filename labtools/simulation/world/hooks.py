@@ -34,6 +34,7 @@ class Statement:
     key: str  # It stays the same when prints are added, and when variables are renamed.
     source: sources.Statement
     is_first: bool  # Each call of its function begins with it.
+    has_silent_block: bool  # It is an `if` whose first block has no hook.
 
     @property
     def file(self) -> str:
@@ -121,6 +122,7 @@ class _Hooks:
             key=f"{key} {self._counts[key]}",
             source=source,
             is_first=source.function not in self._begun,
+            has_silent_block=isinstance(node, ast.If) and all(map(_is_silent, node.body)),
         )
         self._begun.add(source.function)
         self._statements.append(statement)
