@@ -237,6 +237,9 @@ def test_a_file_that_is_missing_shows_the_step_that_should_have_saved_it(unhurri
         (1, "never abandons a session", "if silence > (1.0 if session.done else 300.0):"),
         (5, "the owner of an id is the node after it", "for i in ids if i > k"),
         (6, "a candidate that meets the leader of its term forgets", "self.voted_for = None"),
+        (2, "prints the opposite", 'if answer == b"N" else'),
+        ("6b", "waits for all servers", "*self.match_index.values()])[0]"),
+        pytest.param(4, "ignores the delimiter", "request.text.split()", marks=pytest.mark.ci),
         pytest.param(3, "the client ends after one line", "in range(1):", marks=pytest.mark.ci),
     ],
     ids=[
@@ -244,6 +247,9 @@ def test_a_file_that_is_missing_shows_the_step_that_should_have_saved_it(unhurri
         "a condition that skips a write",
         "the failing call before earlier ones",
         "the data before the call's other effects",
+        "a print in an earlier round of a loop",
+        "another thread that skips the write",
+        "a line that only calls a library",
         "a script without functions",
     ],
 )

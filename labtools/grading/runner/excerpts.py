@@ -42,7 +42,10 @@ def excerpts_of(
 
 
 def _ranked(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:
-    """Other calls and earlier steps of the check have not failed, so they count as further away."""
+    """Other calls and earlier steps of the check have not failed, so they count as further away.
+
+    Of the answer's own function, even the lines that only hand a value on are worth showing.
+    """
     call = answer.outermost.frame
     number = step_at(answer.time, spans)
 
@@ -50,7 +53,10 @@ def _ranked(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:
         is_elsewhere = step.outermost.frame is not call or step_at(step.time, spans) < number
         return causes.rank(step) + is_elsewhere
 
-    return sorted(causes.ranked(), key=rank)
+    own = (step for step in causes.of if step.frame is answer.frame and not step.is_telling)
+    in_step = (step for step in own if step_at(step.time, spans) >= number)
+    plain = [step for step in in_step if not step.statement.is_block]
+    return sorted([*causes.ranked(), *plain], key=rank)
 
 
 def _fit_one_screen(steps: list[Step]) -> bool:
