@@ -1,10 +1,14 @@
 """How often `labs check` shows the faulty line: python -m tests.benchmarks.lines
 
-It runs the check that must fail for a sample of the zoo's bugs, as in a terminal of 100 by 40. A
-row tells whether the last screen, and the whole output, has a line that the bug has changed.
+It runs the check that must fail for each bug, as in a terminal of 100 by 40. A row tells whether
+the last screen, and the whole output, has a line that the bug has changed.
+
+Tune with the zoo's bugs (`--zoo`). Those of held_out_bugs.json, which a model has written in the
+same format, tell how the tool fares on new ones only as long as nobody studies their screens.
 """
 
 import argparse
+import json
 import os
 import subprocess
 import sys
@@ -18,6 +22,7 @@ from tests.benchmarks.findings import changed_lines, shows_any
 from tests.benchmarks.processes import folder
 from tests.grading.zoo import specimens
 
+HELD_OUT = Path(__file__).with_name("held_out_bugs.json")
 ROWS = 40
 STRIDE = 6  # Every sixth bug is taken, and every twelfth of the slow labs of Raft.
 AT_ONCE = 4  # checks; they mostly wait
@@ -54,10 +59,10 @@ def shown_by(tree: Path, row: dict) -> Shown:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--offset", type=int, default=3, help="of the sample; 0 was tuned on")
+    parser.add_argument("--zoo", type=int, metavar="OFFSET", help="take a sample of the zoo")
     parser.add_argument("--tree", type=Path, default=ROOT, help="another checkout of the tools")
     args = parser.parse_args()
-    rows = sample(args.offset)
+    rows = json.loads(HELD_OUT.read_bytes()) if args.zoo is None else sample(args.zoo)
     results = []
     print(COLUMNS.format("screen", "output", "lab and bug"))
     with ThreadPoolExecutor(AT_ONCE) as pool:

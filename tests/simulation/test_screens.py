@@ -7,8 +7,11 @@ import pytest
 
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
+from labtools.simulation.cluster.calls import Call
 from labtools.simulation.commands import cli
 from labtools.simulation.faults.pauses import PAUSE
+from labtools.simulation.judging import evidence
+from labtools.simulation.judging.findings import Finding
 from labtools.simulation.search.shrinking import simplify
 from labtools.simulation.world.chance import Seed
 from tests.designs.catalog import bugs_of
@@ -226,13 +229,25 @@ def test_of_two_threads_that_join_a_call_the_one_with_the_heartbeats_is_shown(tm
     )
 
 
+@pytest.mark.parametrize("leaders_reply, guilty", [("True", "server 0"), ("False", "server 1")])
+def test_a_follower_that_only_passes_a_wrong_answer_on_is_not_blamed(leaders_reply, guilty):
+    write = {"method": None, "name": "SetVal", "requests": ["x=1"]}
+    outer = Call(sender="client", receiver="server 1", replies=["True"], **write)
+    outer.delivered, outer.answered = 1.0, 4.0
+    inner = Call(sender="server 1", receiver="server 0", replies=[leaders_reply], **write)
+    inner.began, inner.returned = 2.0, 3.0
+    finding = Finding("a rule", "False", "True", lane="server 1", call=outer)
+    evidence.complete(finding, [outer, inner])
+    assert (finding.lane, finding.call.receiver) == (guilty, guilty)
+    assert finding.seen.endswith("that answer came from server 0") == (guilty == "server 0")
+
+
 @pytest.mark.slow
-def test_a_follower_that_passes_a_wrong_answer_on_is_not_blamed(tmp_path):
+def test_a_write_that_a_follower_has_passed_on_is_marked_at_the_leader(tmp_path):
     bug = BUGS["6b zoo: a leader puts a new entry right after the commit index"]
     with searching(bug.plant(tmp_path), tmp_path / "spare") as search:
-        screen = first_screen_with("that answer came from", search)
-    leader = re.search(r"that answer came from (server \d)", screen)[1]
-    assert re.search(rf"> \S+ s {leader} answers SetVal of server.* that {leader} ran", screen)
+        screen = first_screen_with("answers SetVal of server", search)
+    assert re.search(r"> \S+ s (server \d) answers SetVal of server.* that \1 ran", screen)
 
 
 @next_stage
