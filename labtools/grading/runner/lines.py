@@ -7,7 +7,6 @@ import ast
 import math
 import re
 import time
-from collections.abc import Iterator
 
 from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
 from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
@@ -101,28 +100,12 @@ def _causes(
     starts += [Cause(step, DETOUR + 1) for step in effects]
     causes = Causes(log, starts, Focus(), in_step)
 
-    nearest = causes.ranked()[:_NEAREST]
-    for reader in nearest:
-        distance = causes.of[reader].distance + DETOUR + 1
-        starts += [Cause(guard, distance) for guard in _guards_of(reader, log)]
     # Each step since the one that the answer's data is from may have left a write out.
-    sources = (step for step in nearest if step.time < span.began)
+    sources = (step for step in causes.ranked()[:_NEAREST] if step.time < span.began)
     last_source = max((step_at(step.time, spans) for step in sources), default=0)
     candidates = caused if last_source else work  # If nothing was written, any thread may be why.
     since = [step for step in candidates if step_at(step.time, spans) > last_source]
     return Causes(log, starts, Focus(), [*in_step, *since])
-
-
-def _guards_of(reader: Step, log: LineLog) -> Iterator[Step]:
-    """Yield the conditions that have skipped a write of what a step reads, since its last one."""
-    latest = log.before(reader.frame.lane, reader.time)
-    for access in reader.usage.reads:
-        if access.variable and not access.is_reference:
-            writer = next(log.writers(access, reader), None)
-            since = [step for step in latest if not writer or step.time > writer.time]
-            for step in since:
-                if access.variable.key in step.statement.block_writes and not step.is_taken:
-                    yield step
 
 
 def _changes_state(step: Step) -> bool:
