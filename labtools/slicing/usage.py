@@ -508,9 +508,9 @@ def _is_plain_key(key: object) -> bool:
 
 def _opens_to_read(call: ast.Call) -> bool:
     """The mode of `open` comes second, and that of `Path.open` first; `os.open` has flags."""
-    is_builtin = isinstance(call.func, ast.Name)
-    modes = call.args[is_builtin:]
-    modes += [keyword.value for keyword in call.keywords if keyword.arg == "mode"]
+    after_path = call.args[1:] if isinstance(call.func, ast.Name) else call.args
+    named = [keyword.value for keyword in call.keywords if keyword.arg == "mode"]
+    modes = [*after_path, *named]
     return all(isinstance(mode, ast.Constant) and mode.value in _READ_MODES for mode in modes)
 
 

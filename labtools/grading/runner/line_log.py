@@ -66,7 +66,7 @@ class LineLog(Trace):
 
     def _is_start(self, statement: Statement, process: str) -> bool:
         """A script may do all its work outside of functions. Its first message ends its start."""
-        if any(map(_TALKS.fullmatch, statement.calls)):
+        if process not in self._talking and any(map(_TALKS.fullmatch, statement.calls)):
             self._talking.add(process)
         is_constructor = statement.function.name == "__init__"
         return statement.is_start and (is_constructor or process not in self._talking)

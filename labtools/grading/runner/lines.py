@@ -42,13 +42,8 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
         answers = _of_calls(failure, steps[number - 1], span, scene, log)
         if has_timed_out and answers and answers[0].time < span.began:
             # That call is an old one. What has changed since may be why no new one comes.
-            work = _work(answers[0].frame.lane, span, log)
-            changes = [
-                step for step in work if step.time > answers[0].time and _changes_state(step)
-            ]
-            answers = changes[:1] or answers
-            last_step = spans.get(step_at(answers[0].time, spans), span)
-            span = Span(last_step.began, span.ended)
+            answers = _changes_after(answers[0], span, log)[:1] or answers
+            span = Span(_span_of(answers[0], spans, span).began, span.ended)
             is_missing = True
     else:
         answers = _of_messages(failure, span, scene, log)
@@ -84,7 +79,7 @@ def _causes(
     if answer.time > span.began and not answer.statement.while_loop:
         starts += [Cause(step, 1) for step in later]
     # Any line that this function has run may be wrong, such as a `return` or a call of a library.
-    began = min(span.began, spans.get(step_at(answer.time, spans), span).began)
+    began = min(span.began, _span_of(answer, spans, span).began)
     latest = log.before(answer.frame.lane, span.ended)
     own = (step for step in latest if step.frame is answer.frame and step.time > began)
     starts += [Cause(step, DETOUR) for step in own]
@@ -106,6 +101,16 @@ def _causes(
     candidates = caused if last_source else work  # If nothing was written, any thread may be why.
     since = [step for step in candidates if step_at(step.time, spans) > last_source]
     return Causes(log, starts, Focus(), [*in_step, *since])
+
+
+def _span_of(step: Step, spans: dict[int, Span], default: Span) -> Span:
+    return spans.get(step_at(step.time, spans), default)
+
+
+def _changes_after(earlier: Step, span: Span, log: LineLog) -> list[Step]:
+    """Return what a program has changed since one of its steps, the latest first."""
+    work = _work(earlier.frame.lane, span, log)
+    return [step for step in work if step.time > earlier.time and _changes_state(step)]
 
 
 def _changes_state(step: Step) -> bool:

@@ -288,9 +288,8 @@ class Trace(trace.Trace):
             if not access.variable or access.is_time or place.key == STATE:
                 continue
             self._close_writes_of(place, step)
-            self._close_writes_of(
-                access.variable, step
-            )  # as by `votes = {0}` before `votes.add(1)`
+            if access.variable != place:  # as when `votes.add(1)` follows `votes = {0}`
+                self._close_writes_of(access.variable, step)
             owner = reader.written[place]
             old_text = symbol(stored_in(owner, place.key))
             write = _Write(step, access, reference_to(owner), old_text)
