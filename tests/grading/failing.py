@@ -6,7 +6,7 @@ from dataclasses import replace
 from labtools.catalog import plain_folder
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Outcome
-from tests.support.edits import copy_to_edit
+from tests.support.edits import change, copy_to_edit
 
 CHECKS = """
 from labtools.author import *
@@ -65,6 +65,5 @@ def failed(expected="new", steps=("Get",), **fields):
 
 def planted(folder, lab, name, right, wrong):
     path = copy_to_edit(plain_folder(lab), folder / "planted") / name
-    assert right in path.read_text("utf-8")
-    path.write_text(path.read_text("utf-8").replace(right, wrong), "utf-8")
+    change(path, right, wrong)
     return path.parent

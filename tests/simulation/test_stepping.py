@@ -8,7 +8,6 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.grading.common.files import digest
 from labtools.simulation.commands.options import parse_args
-from tests.designs.catalog import Program
 from tests.simulation.planted import (
     CASES,
     UNTIL_FOUND,
@@ -17,7 +16,7 @@ from tests.simulation.planted import (
     planted,
     simulate,
 )
-from tests.simulation.stepped import FIGURE_8, INDEXES, renamed
+from tests.simulation.stepped import FIGURE_8, INDEXES
 from tests.support.edits import change
 from tests.support.live_page import do
 
@@ -26,16 +25,6 @@ RESTING = ["follower 0"] * 3
 POLLING = """        while True:
             time.sleep(0.005)
             with self.lock:
-"""
-ROLE_IN_TWO_FLAGS = """    @property
-    def state(self):
-        return "leader" if self.leads else "candidate" if self.stands else "follower"
-
-    @state.setter
-    def state(self, role):
-        self.leads = role == "leader"
-        self.stands = role == "candidate"
-
 """
 OTHER_TIMERS = {
     "it sleeps until its deadline": """        while True:
@@ -172,38 +161,6 @@ def test_a_write_that_no_leader_has_committed_may_be_lost(step, tmp_path):
     assert len(re.findall(rf"commit index 0 ({INDEXES} )?term 2 x 2", run.text("state"))) == 3
     run.do("go", seconds=1)
     assert not run.text("findings")
-
-
-@slow
-@pytest.mark.ci
-def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(step, tmp_path):
-    run = step(renamed(planted(tmp_path, CASES["l6b-figure-8"])))
-    assert run.text("state").startswith("from your variables")
-    run.time_out(0)
-    assert "server 0 candidate 1 server 0 server 0" in run.text("state")
-    assert re.search(r"server 0 epoch 0 → 1 election.py:\d+ self.epoch", run.text("changes"))
-    run.perform(FIGURE_8[1:])
-    assert "R4 of lab 6b is broken" in run.text("findings")
-    assert "journal [(term=0), (term=2 key='x' value='2')]" in run.text("variables")
-
-
-@slow
-@pytest.mark.ci
-def test_a_leader_with_the_names_of_the_paper_is_shown_to_step_down(step, tmp_path):
-    run = step(Program("paper6b").plant(tmp_path))
-    run.elect(0)
-    assert run.roles()[0] == "leader 1"
-    run.elect(1)
-    assert run.roles() == ["follower 2", "leader 2", "follower 2"]
-
-
-@slow
-def test_a_role_that_no_single_variable_holds_is_inferred_from_the_calls(step, tmp_path):
-    constructor = "    def __init__(self, my_id"
-    run = step(edited(tmp_path, 6, ("server.py", constructor, ROLE_IN_TWO_FLAGS + constructor)))
-    run.elect(0)
-    assert run.text("state").startswith("inferred from the calls")
-    assert run.roles() == ["candidate 1", "follower 1", "follower 1"]  # until its first heartbeat
 
 
 @slow

@@ -1,0 +1,57 @@
+"""The role, term and log on the page of `labs simulate --watch`, whatever their names."""
+
+import re
+
+import pytest
+
+from tests.designs.catalog import Program
+from tests.simulation.planted import (
+    CASES,
+    edited,
+    planted,
+)
+from tests.simulation.stepped import FIGURE_8, renamed
+
+slow = pytest.mark.slow
+ROLE_IN_TWO_FLAGS = """    @property
+    def state(self):
+        return "leader" if self.leads else "candidate" if self.stands else "follower"
+
+    @state.setter
+    def state(self, role):
+        self.leads = role == "leader"
+        self.stands = role == "candidate"
+
+"""
+
+
+@slow
+@pytest.mark.ci
+def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(step, tmp_path):
+    run = step(renamed(planted(tmp_path, CASES["l6b-figure-8"])))
+    assert run.text("state").startswith("from your variables")
+    run.time_out(0)
+    assert "server 0 candidate 1 server 0 server 0" in run.text("state")
+    assert re.search(r"server 0 epoch 0 → 1 election.py:\d+ self.epoch", run.text("changes"))
+    run.perform(FIGURE_8[1:])
+    assert "R4 of lab 6b is broken" in run.text("findings")
+    assert "journal [(term=0), (term=2 key='x' value='2')]" in run.text("variables")
+
+
+@slow
+@pytest.mark.ci
+def test_a_leader_with_the_names_of_the_paper_is_shown_to_step_down(step, tmp_path):
+    run = step(Program("paper6b").plant(tmp_path))
+    run.elect(0)
+    assert run.roles()[0] == "leader 1"
+    run.elect(1)
+    assert run.roles() == ["follower 2", "leader 2", "follower 2"]
+
+
+@slow
+def test_a_role_that_no_single_variable_holds_is_inferred_from_the_calls(step, tmp_path):
+    constructor = "    def __init__(self, my_id"
+    run = step(edited(tmp_path, 6, ("server.py", constructor, ROLE_IN_TWO_FLAGS + constructor)))
+    run.elect(0)
+    assert run.text("state").startswith("inferred from the calls")
+    assert run.roles() == ["candidate 1", "follower 1", "follower 1"]  # until its first heartbeat
