@@ -44,7 +44,7 @@ def children_with(process, word):
 
 @pytest.mark.parametrize(
     "child",
-    ["spawn_main", pytest.param("server.py", marks=pytest.mark.slow)],
+    ["workers.serve", pytest.param("server.py", marks=pytest.mark.slow)],
     ids=["worker", "real"],
 )
 def test_ctrl_c_while_a_child_starts_ends_all_without_a_stack_trace(child):
@@ -82,7 +82,7 @@ def test_a_pager_may_wait(tmp_path):
 # For three times its limit, a worker computes for a tenth of the time, as on a busy machine.
 STARVED = """
 import sys, time
-from labtools.simulation import watchdog
+from labtools.simulation.world import watchdog
 watchdog.HANG = 1.5
 watchdog.Watchdog(sys.stderr).feed()
 for _ in range(45):

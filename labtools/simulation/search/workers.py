@@ -6,21 +6,23 @@ generated messages of one program. And a program that hangs or crashes it must n
 
 import contextlib
 import gc
+import io
 import multiprocessing
 import os
 import signal
+import subprocess
 import sys
 import traceback
 import warnings
 from collections.abc import Callable, Iterator
-from multiprocessing import resource_tracker
-from multiprocessing.connection import wait
+from multiprocessing import connection as connections
 from pathlib import Path
 from typing import Any
 
 from labtools.simulation.world.watchdog import Watchdog
 
 _FILES = 10240  # open at once; macOS allows no more
+_MAIN = f"import sys; sys.path[:] = sys.argv[2:]; import {__name__} as workers; workers.serve()"
 
 
 class WorkerEnded(Exception):
@@ -44,24 +46,22 @@ class Workers:
     """
 
     def __init__(self, count: int, spare: Path, make: Callable[[Path, Watchdog], object]) -> None:
-        os.environ["PYTHONHASHSEED"] = "0"  # Only a Python that starts after this reads it.
-        context = multiprocessing.get_context("spawn")
         self.idle: list[Any] = []  # their connections
         self.busy: dict[Any, object] = {}  # the job of each
         self._abandoned: set[Any] = set()  # of those, the ones whose results are dropped
         self._folders: dict[Any, Path] = {}
         self._processes = []
         for number in range(count):
-            ours, theirs = context.Pipe()
+            ours, theirs = multiprocessing.Pipe()
             folder = spare / f"worker-{number}"
             folder.mkdir()
-            process = context.Process(target=_serve, args=(theirs, folder, make), daemon=True)
-            with _ctrl_c_blocked():
-                process.start()
-                self._processes.append(process)
-            theirs.close()
+            with theirs, _ctrl_c_blocked():
+                self._processes.append(_start(theirs.fileno()))
             self._folders[ours] = folder
             self.idle.append(ours)
+        for connection, folder in self._folders.items():
+            with contextlib.suppress(OSError):  # Its first job tells how it has ended.
+                connection.send((folder, make))
 
     def __enter__(self) -> "Workers":
         return self
@@ -69,7 +69,7 @@ class Workers:
     def __exit__(self, *exception: object) -> None:
         for process in self._processes:
             process.kill()
-            process.join()
+            process.wait()
         for connection in self._folders:
             connection.close()
 
@@ -93,7 +93,7 @@ class Workers:
     def take(self, timeout: float | None = None) -> list[Any]:
         """Wait until a job is done, but no longer than this; return the results that are there."""
         results = []
-        for connection in wait(list(self.busy), timeout):
+        for connection in connections.wait(list(self.busy), timeout):
             result = self._result_of(connection)
             if connection not in self._abandoned:
                 results.append(result)
@@ -120,13 +120,27 @@ class Workers:
         return result
 
 
+def _start(handle: int) -> subprocess.Popen[bytes]:
+    """Start a worker on its end of a pipe.
+
+    A `multiprocessing.Process` would not do in a user's test. It cannot have an environment of its
+    own, it runs the main script once more, and it leaves a helper process behind.
+    """
+    command = [sys.executable, "-c", _MAIN, str(handle), *map(str, sys.path)]
+    environment = os.environ | {"PYTHONHASHSEED": "0"}
+    if sys.platform == "win32":
+        os.set_handle_inheritable(handle, True)
+        inherited = subprocess.STARTUPINFO(lpAttributeList={"handle_list": [handle]})
+        return subprocess.Popen(command, env=environment, startupinfo=inherited)
+    return subprocess.Popen(command, env=environment, pass_fds=[handle])
+
+
 @contextlib.contextmanager
 def _ctrl_c_blocked() -> Iterator[None]:
     """A context in which Ctrl-C is put off, also for a new process until it is ready for that."""
     if sys.platform == "win32":
         yield
         return
-    resource_tracker.ensure_running()  # The start of the first process would unblock it for this.
     before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
     try:
         yield
@@ -134,27 +148,38 @@ def _ctrl_c_blocked() -> Iterator[None]:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
-def _serve(connection: Any, folder: Path, make: Callable[[Path, Watchdog], object]) -> None:
+def serve() -> None:
+    """Be a worker."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent ends its workers.
-    if sys.platform != "win32":
+    handle = int(sys.argv[1])
+    if sys.platform == "win32":
+        connection = connections.PipeConnection(handle)
+    else:
+        connection = connections.Connection(handle)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # The debugger needs it.
+    sys.stdin = io.StringIO()  # Only the debugger may read the keyboard.
     sys.breakpointhook = lambda *arguments, **options: None
     sys.unraisablehook = lambda unraisable: None  # The finalizers of killed programs fail.
     warnings.simplefilter("ignore")
     _allow_many_files()
-    with (folder / "stack.txt").open("w") as report, contextlib.suppress(EOFError, OSError):
-        watchdog = Watchdog(report)
-        state = make(folder, watchdog)
-        gc.disable()
-        gc.freeze()  # Each run ends with a collection, which need not look at all this again.
-        while True:
-            job = connection.recv()
-            try:
-                answer = job(state), ""
-            except Exception:
-                answer = None, traceback.format_exc()
-            watchdog.rest()
-            connection.send(answer)
+    with contextlib.suppress(EOFError, OSError):  # The parent has ended.
+        folder, make = connection.recv()
+        with (folder / "stack.txt").open("w") as report:
+            watchdog = Watchdog(report)
+            _do_jobs(connection, make(folder, watchdog), watchdog)
+
+
+def _do_jobs(connection: Any, state: object, watchdog: Watchdog) -> None:
+    gc.disable()
+    gc.freeze()  # Each run ends with a collection, which need not look at all this again.
+    while True:
+        job = connection.recv()
+        try:
+            answer = job(state), ""
+        except Exception:
+            answer = None, traceback.format_exc()
+        watchdog.rest()
+        connection.send(answer)
 
 
 def _allow_many_files() -> None:

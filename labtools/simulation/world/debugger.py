@@ -43,7 +43,7 @@ class _Debugger(pdb.Pdb):
 def allowed(watchdog: Watchdog) -> Iterator[None]:
     """A context in which breakpoints stop, for a worker."""
     with (
-        open(0, closefd=False) as keyboard,  # multiprocessing has replaced sys.stdin.
+        open(0, closefd=False) as keyboard,  # A worker has replaced sys.stdin.
         replaced(sys, "stdin", keyboard),
         replaced(sys, "breakpointhook", partial(_stop, watchdog)),
     ):
