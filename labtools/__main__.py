@@ -19,6 +19,10 @@ COMMANDS = {
         "labtools.simulation.commands.cli",
         "find bugs of timing in your Raft, and repeat them: labs simulate lab6",
     ),
+    "scenarios": (
+        "labtools.scenarios.cli",
+        "test your Raft in the classic scenarios: labs scenarios lab6b",
+    ),
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),
     "check": ("labtools.grading.commands.check_lab", "check your own solution: labs check 1 lab1"),
     "kit": ("labtools.course.kit", "write what a teacher gives out: labs kit course"),
@@ -41,7 +45,7 @@ def main(argv: list[str] | None = None) -> int:
     if "demo" not in commands:
         del commands["watch"]
     if name in ("-h", "--help", "help"):
-        rows = (f"  {key:9}{purpose}" for key, (_, purpose) in commands.items())
+        rows = (f"  {key:11}{purpose}" for key, (_, purpose) in commands.items())
         more = "`labs COMMAND --help` tells more, and `labs --version` names the version."
         print("usage: labs COMMAND ...", "", *rows, "", more, sep="\n")
         return 0

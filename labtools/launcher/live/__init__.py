@@ -1,6 +1,6 @@
 """The page of `labs ring --watch` and `labs cluster --watch`: see docs/students.md.
 
-labtools/simulation/stepping/ shows a simulated cluster on the same page. The two share page/,
+labtools/simulation/page/ shows a simulated cluster on a similar page. The two share page/,
 drawing.py, which fills its templates, and views.py, the data that these draw.
 
 The programs run in a copy of their folder, and their calls pass through relays. The page judges

@@ -17,7 +17,17 @@ from labtools.grading.reports import pages
 from labtools.launcher.live import web_server
 
 PARTS = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
-STEPPED_PARTS = "clock", "story", "count", "flights", "changes", "variables"
+STEPPED_PARTS = (
+    "clock",
+    "story",
+    "circle",
+    "logs",
+    "state",
+    "count",
+    "flights",
+    "changes",
+    "variables",
+)
 _FOLDER = Path(__file__).with_name("page")
 
 
@@ -43,7 +53,7 @@ class Page:
 
     def part(self, name: str, *arguments: object) -> str:
         """Return the HTML of a macro of panels.html, or of steps.html."""
-        file = "steps.html" if name in STEPPED_PARTS else "panels.html"
+        file = "steps.html" if self.is_stepped and name in STEPPED_PARTS else "panels.html"
         macros = vars(_templates().get_template(file).module)
         return macros[name](self, *arguments)
 
@@ -52,7 +62,7 @@ class Page:
 
     def html(self, is_live: bool, **values: object) -> str:
         """Return the page that follows the run, or else a file with the run so far."""
-        template = _templates().get_template("live.html")
+        template = _templates().get_template("stepped.html" if self.is_stepped else "live.html")
         return plain(template.render(values, run=self, is_live=is_live, now=time.time()))
 
 

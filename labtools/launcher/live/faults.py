@@ -18,13 +18,14 @@ class Disturbance(NamedTuple):
     ends: frozenset[str]
     loss: float = 0.0  # the share of the messages
     delay: float = 0.0  # s
+    sender: str = ""  # of the only messages that it meets; only a simulated link has one way
 
     def applies(self, call: Call) -> bool:
         return call.sender != CLIENT and self.ends <= {call.sender, call.receiver}
 
 
 def disturbance(kind: str, ends: list[str], amount: object, names: dict[str, str]) -> Disturbance:
-    """Read a request to "cut", "lose" or "delay".
+    """Read a request to "cut", "cut_one_way", "lose" or "delay".
 
     Args:
         amount: the percentage of messages to lose, or the milliseconds of a delay.
@@ -32,6 +33,8 @@ def disturbance(kind: str, ends: list[str], amount: object, names: dict[str, str
     """
     if len(set(ends)) < len(ends):
         raise ValueError("a link needs two different programs")
+    if kind == "cut_one_way":
+        return _one_way_cut(ends)
     programs = [name for lane, name in names.items() if lane in ends]
     place = _place(programs)
     if kind == "delay":
@@ -43,6 +46,13 @@ def disturbance(kind: str, ends: list[str], amount: object, names: dict[str, str
         return Disturbance(f"no calls {place}", _name_of_cut(programs), frozenset(ends), loss=1.0)
     text = f"{share:g} % loss {place}"
     return Disturbance(text, f"the {text}", frozenset(ends), loss=share / 100)
+
+
+def _one_way_cut(ends: list[str]) -> Disturbance:
+    if len(ends) != 2:
+        raise ValueError("a cut of one way needs a sender and a receiver")
+    way = f"from {ends[0]} to {ends[1]}"
+    return Disturbance(f"no messages {way}", f"the cut {way}", frozenset(ends), 1.0, sender=ends[0])
 
 
 def healing(name: str) -> str:

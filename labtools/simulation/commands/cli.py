@@ -9,7 +9,6 @@ import signal
 import sys
 import tempfile
 import textwrap
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -26,6 +25,7 @@ from labtools.simulation.commands.options import (
     command,
     command_to_go_on,
     command_to_repeat,
+    faults_as_text,
     parse_args,
 )
 from labtools.simulation.commands.preparing import prepare
@@ -157,15 +157,13 @@ def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Simplified:
 def _plan_of_size(search: Search, size: int) -> Plan:
     if size not in search.habits.sizes:
         raise NotRunnable(f"-n {size} needs servers that read config.conf, so leave it out")
-    plan = search.plan_without_faults()
-    mix = replace(plan.mix, size=size)
-    return replace(plan, mix=mix)
+    return search.plan_without_faults(size)
 
 
 def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Path) -> int:
     # These are imported here, since a search needs no page.
-    from labtools.simulation.stepping import session
-    from labtools.simulation.stepping.history import History
+    from labtools.simulation.page import session
+    from labtools.simulation.page.history import History
 
     until = 0.0
     if args.seed:
@@ -183,7 +181,17 @@ def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Pa
         history = History(workers, plan, until)
     except WorkerEnded as ended:
         raise CannotSimulate(search.lab.why_ended(ended.stack)) from None
-    return session.serve(history, search.lab, spare, args.port)
+    return session.serve(history, search.lab, spare, args.port, _cluster_arguments(plan, args))
+
+
+def _cluster_arguments(plan: Plan, args: argparse.Namespace) -> dict[str, str]:
+    """Return the arguments with which a `Cluster` has the run of the page."""
+    arguments = {"folder": (args.folder or plain_folder(args.lab or 6)).as_posix()}
+    if args.lab:
+        arguments["lab"] = args.lab
+    if args.seed:
+        arguments |= {"seed": str(plan.seed), "faults": faults_as_text(plan)}
+    return arguments
 
 
 def _repeat(search: Search, args: argparse.Namespace) -> int:
@@ -245,9 +253,9 @@ def _print_failure(failure: Failure, args: argparse.Namespace) -> None:
 def _worker_class(args: argparse.Namespace) -> type[Runner]:
     if not args.watch:
         return Runner
-    from labtools.simulation.stepping.stepper import Stepper  # See `_watch`.
+    from labtools.simulation.scripting.player import Player  # See `_watch`.
 
-    return Stepper
+    return Player
 
 
 def _simulate(args: argparse.Namespace, spare: Path) -> int:

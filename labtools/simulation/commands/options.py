@@ -14,6 +14,7 @@ from labtools.simulation.cluster.lab import SIZES, USUAL_SIZE
 from labtools.simulation.judging.run import Plan
 from labtools.simulation.world.chance import NAME_LENGTH, Seed
 
+LABS = "6", "6b", "6c"
 SECONDS = 20  # of a search, by default
 _NO_FAULTS = "none"
 _ALL_FAULTS = "all"
@@ -51,6 +52,11 @@ def _fault_names(text: str) -> list[str] | int:
     return names
 
 
+def run_of(seed: str, faults: str | None) -> tuple[Seed, list[str] | int | None]:
+    """Read the values of --seed and --faults; raise ArgumentTypeError."""
+    return _seed(seed), None if faults in (None, _ALL_FAULTS) else _fault_names(str(faults))
+
+
 def _port(text: str) -> int:
     if not text.isdecimal() or int(text) > _LAST_PORT:
         raise argparse.ArgumentTypeError(f"expected a port from 0 to {_LAST_PORT}, not {text!r}")
@@ -71,7 +77,7 @@ def _parser() -> Parser:
     add(
         "--lab",
         type=str.lower,
-        choices=("6", "6b", "6c"),
+        choices=LABS,
         help="which lab it is (default: what its .proto file and its first run show)",
     )
     add_length = parser.add_mutually_exclusive_group().add_argument

@@ -63,7 +63,10 @@ def events_of(
     calls |= dict.fromkeys(_retried_writes(finding, run), Weight.FAULT)
     calls |= dict.fromkeys(list(on_topic)[-_CAUSES:], Weight.CAUSE)
     calls |= dict.fromkeys(finding.calls, Weight.PROOF)
-    events = [event for call, weight in calls.items() for event in _of_call(call, weight, finding)]
+    prompt = 0 if run.actions else _PROMPT  # A test can hold a reply back while time stands still.
+    events = [
+        event for call, weight in calls.items() for event in _of_call(call, weight, finding, prompt)
+    ]
     if finding.event:
         events.append(Event(finding.time, finding.event, Weight.WRONG))
     wrong = max(events, key=lambda event: event.weight)
@@ -76,6 +79,7 @@ def events_of(
         if fault.text and not any(_is_request_of(call, fault) for call in calls):
             weight = Weight.CRASH if fault.kind == CRASH else Weight.FAULT
             events.append(Event(fault.time, fault.text, weight))
+    events += [Event(time, text, Weight.FAULT) for time, text in run.actions]
     for call in run.calls.of.values():
         if _is_write(call) and agrees(call.reply) and call not in calls:
             events.append(Event(call.answered, reply_in_words(call), Weight.CONTEXT))
@@ -112,13 +116,13 @@ def _order(event: Event) -> tuple[float, bool, bool, Weight]:
     return event.time, event.weight == Weight.WRONG, is_fault, event.weight
 
 
-def _of_call(call: Call, weight: Weight, finding: Finding) -> Iterator[Event]:
+def _of_call(call: Call, weight: Weight, finding: Finding, prompt: float) -> Iterator[Event]:
     request = request_in_words(call)
     is_wrong = call is finding.call
     if is_wrong and call.sender == finding.lane:
         yield Event(call.began, request, Weight.WRONG)
         return
-    is_prompt = 0 < call.returned < min(call.began + _PROMPT, finding.time)
+    is_prompt = 0 < call.returned < min(call.began + prompt, finding.time)
     if call.reply and is_prompt and not is_wrong:
         yield Event(call.began, f"{request}, and gets ({brief(call.reply)})", weight)
         return
@@ -126,7 +130,7 @@ def _of_call(call: Call, weight: Weight, finding: Finding) -> Iterator[Event]:
     if call.answered or call.error:
         when = call.answered or call.delivered or call.began
         yield Event(when, reply_in_words(call), Weight.WRONG if is_wrong else weight)
-    if call.sender == finding.lane and call.returned > call.answered + _PROMPT:
+    if call.sender == finding.lane and call.returned > call.answered + prompt:
         late = f"{call.sender} gets the reply that {call.receiver} sent at {call.answered:.3f} s"
         yield Event(call.returned, late, weight)
 

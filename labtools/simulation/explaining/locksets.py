@@ -7,10 +7,13 @@ that lacks it is only a suspect: no run has shown that it does harm.
 import itertools
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from labtools.simulation.explaining.races import Race, shared_in
+from labtools.simulation.explaining.raft_variables import BusyRun
 from labtools.simulation.explaining.steps import Step, reader_of
+from labtools.simulation.world import hooks
+from labtools.simulation.world.process import Process
 from labtools.simulation.world.scheduler import Task
 from labtools.slicing.statements import Statement
 from labtools.slicing.usage import Numbers, Place
@@ -84,3 +87,21 @@ def _in_words(statements: set[Statement]) -> str:
         f"{function.file}:{', '.join(dict.fromkeys(numbers))} in {function.name}"
         for function, numbers in lines.items()
     )
+
+
+class LockSurvey(BusyRun):
+    """A run that notes the `locksets`, since a failing run is short, and may reach few lines."""
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.locksets = Locksets()
+        self._listening: set[Process] = set()
+
+    def listens(self, process: Process) -> None:
+        super().listens(process)
+        self._listening.add(process)
+        process.watch_all()
+
+    def statement(self, task: Task, statement: hooks.Statement) -> None:
+        if task.process in self._listening:
+            self.locksets.see(task, statement.source)

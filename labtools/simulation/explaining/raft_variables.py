@@ -1,12 +1,14 @@
-"""Find the variables that hold a server's term, vote, role, log and commit index.
+"""Find the variables that hold a server's term, vote, role, log, commit index and timer.
 
 Their names are never looked at. They are the variables that agree with the server's messages, in a
 run with several leaders and some writes.
 """
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
+from itertools import islice
 from typing import Any
 
 from google.protobuf.message import Message
@@ -16,15 +18,13 @@ from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft_entries import Append
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.cluster.calls import Call
-from labtools.simulation.explaining.locksets import Locksets
+from labtools.simulation.explaining.timers import Source, TimerSurvey
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.judging.findings import Finding, Part
 from labtools.simulation.judging.run import Run
 from labtools.simulation.world.chance import Seed
-from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.network import Packet
 from labtools.simulation.world.process import Process
-from labtools.simulation.world.scheduler import Task
 from labtools.simulation.world.variables import Variable, Variables
 from labtools.slicing.usage import attributes_of
 
@@ -45,17 +45,21 @@ class RaftVariables:
     # By how much the vote, the log's length and the commit index exceed the numbers of the task.
     offsets: dict[Part, int] = field(default_factory=dict)
     term_in_entry: str | int | None = None  # among the `fields_of` an entry
+    timer: Source | None = None
 
     def of(self, variables: Variables) -> dict[Part, Variable]:
         """Return those that a process has now."""
-        by_name = {variable.name: variable for variable in variables.all()}
+        wanted = set(self.names.values())
+        with_name = (variable for variable in variables.all() if variable.name in wanted)
+        by_name = {variable.name: variable for variable in islice(with_name, len(wanted))}
         return {part: by_name[name] for part, name in self.names.items() if name in by_name}
 
     def completed_by(self, defaults: "RaftVariables") -> "RaftVariables":
         term_in_entry = defaults.term_in_entry if self.term_in_entry is None else self.term_in_entry
         names = defaults.names | self.names
         offsets = defaults.offsets | self.offsets
-        return RaftVariables(names, self.roles or defaults.roles, offsets, term_in_entry)
+        roles = self.roles or defaults.roles
+        return RaftVariables(names, roles, offsets, term_in_entry, self.timer or defaults.timer)
 
 
 def fields_of(entry: Any) -> dict[Any, Any]:
@@ -75,13 +79,17 @@ class _Agreement:
         self._numbers: set[int] = set()
         self._occasions: set[Hashable] = set()
 
-    def see(self, occasion: Hashable, number: int, candidates: dict[Any, Any]) -> None:
-        """Heartbeats repeat themselves, so an occasion counts once for each number."""
+    def see(self, occasion: Hashable, number: int, read: Callable[[], dict]) -> None:
+        """Heartbeats repeat themselves, so an occasion counts once for each number.
+
+        Args:
+            read: returns the values of the candidates by their names, which is slow.
+        """
         if (occasion, number) in self._occasions:
             return
         self._occasions.add((occasion, number))
         self._numbers.add(number)
-        for name, value in candidates.items():
+        for name, value in read().items():
             if type(value) is int:
                 self._offsets[name][value - number] += 1
 
@@ -99,16 +107,24 @@ class _Agreement:
         return best
 
 
-class Survey(Run):
-    """A run that compares the variables of each server with what it sends.
+class BusyRun(Run):
+    """A run of `SEED` and `MIX`, which reaches most of a program."""
 
-    It also notes the `locksets`, since a failing run is short, and may reach few lines.
-    """
+    def _find(self, finding: Finding) -> None:
+        """The search reports bugs. This run goes on as long as the servers do."""
+        if finding.is_hang:
+            self.scheduler.stop()
+
+    def _end_faults(self) -> None:
+        self.scheduler.stop()
+
+
+class Survey(BusyRun):
+    """A run that compares the variables of each server with what it sends."""
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self.locksets = Locksets()
-        self._listening: set[Process] = set()
+        self._timers = TimerSurvey()
         self._variables: dict[str, Variables] = {}
         self._agreements: dict[Part, _Agreement] = defaultdict(_Agreement)
         self._last_terms: dict[str, _Agreement] = defaultdict(_Agreement)  # by possible log
@@ -116,7 +132,7 @@ class Survey(Run):
         self._symbols: dict[str, dict[Hashable, dict[str, str]]] = defaultdict(dict)
 
     def result(self) -> RaftVariables:
-        found = RaftVariables()
+        found = RaftVariables(timer=self._timers.best())
         allowed = {Part.TERM: (0,), Part.VOTE: (0,), Part.LOG: (0, 1), Part.COMMIT: (0, -1, 1)}
         for part, offsets in allowed.items():
             if best := self._agreements[part].best(offsets):
@@ -141,6 +157,8 @@ class Survey(Run):
 
     def record(self, packet: Packet) -> Call | None:
         call = super().record(packet)
+        if call and packet.outcome is None and (call.name == VOTE or is_pre_vote(call)):
+            self._timers.see_request(call.sender, call.began)
         if not call or call.name not in (VOTE, APPEND) or call.is_copy or is_pre_vote(call):
             return call
         if packet.outcome is None:
@@ -153,11 +171,12 @@ class Survey(Run):
             return call
         if call.name == VOTE:
             candidate = self.cluster.lanes.index(call.sender)
-            self._agreements[Part.VOTE].see((voter, call.term), candidate, self._values(voter))
+            read = partial(self._values, voter)
+            self._agreements[Part.VOTE].see((voter, call.term), candidate, read)
         return call
 
     def _see(self, lane: str, term: int, role: str) -> None:
-        self._agreements[Part.TERM].see((lane, role), term, self._values(lane))
+        self._agreements[Part.TERM].see((lane, role), term, partial(self._values, lane))
         if (lane, term) not in self._symbols[role]:
             symbol = self._variables[lane].symbol
             values = self._values(lane).items()
@@ -165,39 +184,31 @@ class Survey(Run):
 
     def _see_claim(self, lane: str, append: Append) -> None:
         super()._see_claim(lane, append)
-        values = self._values(lane)
+        read = partial(self._values, lane)
         if lane == append.call.sender:
-            self._agreements[Part.COMMIT].see(append.term, append.commit, values)
+            self._agreements[Part.COMMIT].see(append.term, append.commit, read)
         elif append.entries:  # The follower's log now ends with these.
-            logs = {name: log for name, log in values.items() if type(log) in (list, deque)}
+            logs = {name: log for name, log in read().items() if type(log) in (list, deque)}
             lengths = {name: len(log) for name, log in logs.items()}
-            self._agreements[Part.LOG].see(lane, append.last_index, lengths)
+            self._agreements[Part.LOG].see(lane, append.last_index, lengths.copy)
             last_term = append.entries[-1].term
             for name, log in logs.items():
                 if log:
-                    self._last_terms[name].see(append.last_index, last_term, fields_of(log[-1]))
+                    read_entry = partial(fields_of, log[-1])
+                    self._last_terms[name].see(append.last_index, last_term, read_entry)
 
     def _values(self, lane: str) -> dict[str, Any]:
         return {variable.name: variable.value for variable in self._variables[lane].all()}
 
+    def _look(self) -> None:
+        for lane, process in self.cluster.servers.items():
+            self._timers.predict(self._variables[lane], process)
+        super()._look()
+
     def listens(self, process: Process) -> None:
         super().listens(process)
         self._variables[process.name].find_servicers(self._methods)
-        self._listening.add(process)
-        process.watch_all()
-
-    def statement(self, task: Task, statement: Statement) -> None:
-        if task.process in self._listening:
-            self.locksets.see(task, statement.source)
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
         super()._prepare(process, is_restart)
         self._variables[process.name] = Variables(process)
-
-    def _find(self, finding: Finding) -> None:
-        """The search reports bugs. This run goes on as long as the servers do."""
-        if finding.is_hang:
-            self.scheduler.stop()
-
-    def _end_faults(self) -> None:
-        self.scheduler.stop()

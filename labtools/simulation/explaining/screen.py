@@ -133,7 +133,7 @@ def _hints(run: TracedRun, finding: Finding) -> list[str]:
     rows = [f"  {warning}" for warning in list(run.warnings.values())[:_WARNINGS]]
     gaps = list(run.unwritten)[:1]
     kinds = {fault.kind for fault in run.faults.happened}
-    never_works = not kinds or (finding.is_standstill and kinds == {REQUEST})
+    never_works = not (kinds or run.actions) or (finding.is_standstill and kinds == {REQUEST})
     if gaps or finding.is_unfinished or never_works or _has_open_todo(run):
         rows += _paragraph(" ".join([*gaps, CHECK_FIRST]))
     return rows
@@ -203,6 +203,8 @@ def _wrapped(label: str, text: str, most: int) -> list[str]:
 
 
 def _needs(run: TracedRun, finding: Finding) -> str:
+    if run.actions:
+        return ""  # The test itself tells what it has taken.
     counts = Counter(fault.kind for fault in run.faults.happened if fault.text)
     parts = [
         f"one {singular}" if counts[kind] == 1 else f"{counts[kind]} {plural}"

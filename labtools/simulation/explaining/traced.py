@@ -36,6 +36,7 @@ class TracedRun(Run):
         self.trace = trace
         self.locksets = Locksets()
         self.senders: dict[Rpc, Step] = {}  # the step that has made each call
+        self.actions: list[tuple[float, str]] = []  # of a test: the time and the text of each
         self._lanes = self.cluster.lanes if lanes is None else lanes
         self._on_line = on_line
 

@@ -33,10 +33,10 @@ class Cut:
     def name(self) -> str:
         return f"the cut that separates {listed(self.lanes)} from {listed(self.others)}"
 
-    def separates(self, call: Call) -> bool:
-        if call.sender in self.lanes:
-            return call.receiver in self.others
-        return call.sender in self.others and call.receiver in self.lanes
+    def separates(self, one: str, other: str) -> bool:
+        if one in self.lanes:
+            return other in self.others
+        return one in self.others and other in self.lanes
 
 
 @dataclass(eq=False)
@@ -118,7 +118,7 @@ class Links:
             return False
         if is_spared or call.is_copy or self._faults.are_over:
             self._world.network.deliver(packet, latency)
-        elif any(cut.separates(call) for cut in self.cuts) or self._loses(call, is_reply, occasion):
+        elif self._is_cut(call) or self._loses(call, is_reply, occasion):
             self._world.network.drop(
                 packet, self._faults.chance.pick(_UNTIL_RESET, occasion, "lost")
             )
@@ -130,6 +130,9 @@ class Links:
             if not is_reply:
                 self._repeat(packet, call, occasion)
         return True
+
+    def _is_cut(self, call: Call) -> bool:
+        return any(cut.separates(call.sender, call.receiver) for cut in self.cuts)
 
     def _loses(self, call: Call, is_reply: bool, occasion: str) -> bool:
         probability = self._mix.loss

@@ -14,7 +14,7 @@ from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.calls import methods_of
 from labtools.simulation.cluster.lab import USUAL_SIZE, Habits, Lab
 from labtools.simulation.explaining.experiments import Experiment, OneAtATime, Suspicion
-from labtools.simulation.explaining.locksets import Locksets
+from labtools.simulation.explaining.locksets import Locksets, LockSurvey
 from labtools.simulation.explaining.raft_variables import MIX, SEED, RaftVariables, Survey
 from labtools.simulation.explaining.screen import Screen
 from labtools.simulation.explaining.steps import Trace
@@ -65,7 +65,7 @@ class Runner:
         self._descriptors = Descriptors()  # of the last run
         self._changed: set[Path] = set()  # copies that a run has written into
         self._known: RaftVariables | None = None
-        self._locksets = Locksets()  # of the run in which those are found
+        self._locksets: Locksets | None = None
         self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
         self._tasks = {name: lab.task(name) for name in lab.names}
         self._methods = methods_of(lab.methods, self._tasks[lab.names[0]])
@@ -94,6 +94,8 @@ class Runner:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""
         untraced = self.play(plan)  # It tells whose lines are needed, and to trace all is slow.
         known = self.raft_variables(plan.habits) if untraced.rule else RaftVariables()
+        if untraced.rule:
+            self._survey_locks(plan.habits)
         on_line = self._print if is_verbose else None
 
         def kind(*arguments: Any) -> TracedRun:
@@ -112,8 +114,12 @@ class Runner:
         if not self._known:
             with self._played(Survey, Plan(SEED, MIX, habits)) as survey:
                 self._known = survey.result()
-                self._locksets = survey.locksets
         return self._known
+
+    def _survey_locks(self, habits: Habits) -> None:
+        if not self._locksets:
+            with self._played(LockSurvey, Plan(SEED, MIX, habits)) as survey:
+                self._locksets = survey.locksets
 
     def _explain(
         self, kind: Callable[..., TracedRun], plan: Plan, known: RaftVariables
@@ -127,7 +133,7 @@ class Runner:
             if not run.finding:
                 return result, {}
             self._watchdog.rest()
-            run.locksets.add(self._locksets)
+            run.locksets.add(self._locksets or Locksets())
             screen = Screen(run, run.finding, known)
             result.rows = screen.with_lines()
             return result, screen.with_races()

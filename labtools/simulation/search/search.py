@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from operator import methodcaller
 
 from labtools.rules.coverage import Coverage
-from labtools.simulation.cluster.lab import Habits, Lab
+from labtools.simulation.cluster.lab import USUAL_SIZE, Habits, Lab
 from labtools.simulation.faults.mix import Mix, mix_of
 from labtools.simulation.judging.run import Plan
 from labtools.simulation.search.runner import Result, Runner
@@ -65,9 +65,8 @@ class Search:
     def plan(self, seed: Seed, allowed: list[str] | int | None = None) -> Plan:
         return Plan(seed, mix_of(seed, self.habits.lab, self.habits.sizes), self.habits, allowed)
 
-    def plan_without_faults(self) -> Plan:
-        """Return the plan of three servers without any fault."""
-        return Plan(Seed(0), Mix(), self.habits)
+    def plan_without_faults(self, size: int = USUAL_SIZE) -> Plan:
+        return Plan(Seed(0), Mix(size=size), self.habits)
 
     def find(self, first: int, goes_on: Callable[[], bool]) -> Result | None:
         """Play the seeds from this one on, until one has a finding or `goes_on` returns False."""

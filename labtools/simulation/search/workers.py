@@ -162,6 +162,7 @@ def serve() -> None:
     sys.unraisablehook = lambda unraisable: None  # The finalizers of killed programs fail.
     warnings.simplefilter("ignore")
     _allow_many_files()
+    gc.disable()
     with contextlib.suppress(EOFError, OSError):  # The parent has ended.
         folder, make = connection.recv()
         with (folder / "stack.txt").open("w") as report:
@@ -170,7 +171,6 @@ def serve() -> None:
 
 
 def _do_jobs(connection: Any, state: object, watchdog: Watchdog) -> None:
-    gc.disable()
     gc.freeze()  # Each run ends with a collection, which need not look at all this again.
     while True:
         job = connection.recv()

@@ -1,11 +1,9 @@
-"""`labs simulate --watch`: the live page on a simulated cluster, whose time the user moves.
+"""A run whose time the user moves, on the page of `labs simulate --watch` or in a test.
 
-A worker holds the run, and describes each step as a frame. The page's server keeps the frames, so
-going back only shows an earlier one. An action there first has the worker replay the run to that
-frame, from the seed and the earlier actions.
+All of this runs in a worker. Only the plain data of frames.py and choices.py leaves it.
 
-In the worker:
-
+    frames.py      frames, which describe steps, and actions
+    choices.py     names a message in flight
     flights.py     the messages in flight, and the user's faults of the network
     story.py       what has happened in a step, as sentences and as rows of the diagram
     states.py      role, term, vote and log, from the program's variables or else from the calls
@@ -14,15 +12,5 @@ In the worker:
     run.py         a run that goes step by step
     controls.py    what the user can do to it
     describing.py  turns a step into a frame
-    stepper.py     the worker's jobs
-
-Between the two:
-
-    frames.py      frames and actions, as plain data
-
-In the page's server:
-
-    history.py     the frames so far, and the one that is shown
-    pages.py       draws a frame, or many as one file
-    session.py     takes the page's requests
+    stepper.py     the worker's jobs for the page
 """

@@ -1,4 +1,4 @@
-"""What the user can do to a run.
+"""What the user can do to a run, on the page or in a test.
 
 An action takes no time. The server that it concerns runs alone, on its own clock, while all others
 stand still. So no other timer runs out, and no other message arrives.
@@ -14,6 +14,7 @@ from labtools.records.batch import CLIENT
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.cluster.calls import brief
 from labtools.simulation.stepping import story
+from labtools.simulation.stepping.choices import PRE_VOTE, Choice, kind_of
 from labtools.simulation.stepping.flights import Message
 from labtools.simulation.stepping.frames import Action, Impossible
 from labtools.simulation.stepping.run import SteppedRun
@@ -22,6 +23,7 @@ from labtools.simulation.world.network import Rpc
 from labtools.simulation.world.process import Process
 
 _LONGEST_TIMER = 10.0  # s that "Time out" waits; some programs sleep for seconds at their start
+_OF_A_TIMER = PRE_VOTE, VOTE, APPEND  # the requests that a server sends by itself
 _REPLIES = 3  # that are shown
 _MOST_AT_ONCE = 200  # messages that "Deliver all" delivers, as some servers never come to rest
 
@@ -30,6 +32,7 @@ class Controls:
     """An action raises Impossible before it has changed anything, or not at all."""
 
     def __init__(self, run: SteppedRun) -> None:
+        self.requests: list[Rpc] = []  # the user's, in their order
         self._replies: dict[Rpc, str] = {}  # to the user's requests, the latest news last
         self._run = run
         self._flights = run.flights
@@ -47,20 +50,22 @@ class Controls:
         self._run.is_touched = True
         self._run.catch_up()
 
-    def deliver(self, number: int) -> None:
-        message = self._flights.find(number)
+    def deliver(self, choice: Choice) -> None:
+        self._deliver(self._find(choice, "deliver"))
+
+    def _deliver(self, message: Message) -> None:
         self._flights.deliver(message)
-        is_awaited = not message.is_reply and message.call.name in (VOTE, APPEND)
+        is_awaited = message.kind in _OF_A_TIMER
         self._run.let_react(message.receiver, message.call if is_awaited else None)
 
     def deliver_all(self) -> None:
         """Deliver the messages that the user does not hold, and all that these cause."""
         count = 0
-        while count < _MOST_AT_ONCE:
+        while count < _MOST_AT_ONCE and not self._run.scheduler.is_stopped:
             message = self._flights.first_free()
             if not message:
                 break
-            self.deliver(message.number)
+            self._deliver(message)
             count += 1
         if not count:
             raise Impossible("there is nothing to deliver")
@@ -72,18 +77,21 @@ class Controls:
             parts.append(f"the network loses {counted(lost, 'message')}")
         self._run.story.summary = ", and ".join(parts)
 
-    def drop(self, number: int) -> None:
-        self._flights.drop(self._flights.find(number))
+    def drop(self, choice: Choice) -> None:
+        self._flights.drop(self._find(choice, "drop"))
 
-    def hold(self, number: int) -> None:
-        message = self._flights.find(number)
+    def hold(self, choice: Choice) -> None:
+        message = self._find(choice, "hold")
         self._flights.hold(message)
         self._note("fault", "", f"you hold {_in_words(message)}")
 
-    def release(self, number: int) -> None:
-        message = self._flights.find(number)
+    def release(self, choice: Choice) -> None:
+        message = self._find(choice, "release")
         self._flights.release(message)
         self._note("fault", "", f"you release {_in_words(message)}")
+
+    def _find(self, choice: Choice, action: str) -> Message:
+        return choice.among(self._flights.messages.values(), action)
 
     def time_out(self, lane: str) -> None:
         """Put a server's clock forward until it acts. So this works with any kind of timer."""
@@ -117,11 +125,12 @@ class Controls:
         self._run.cluster.kill(process)
         self._run.let_react(lane)
 
-    def restart(self, lane: str, code: Path) -> None:
-        """Start a server again, with the Python files of this folder."""
-        if lane in self._run.cluster.servers and not self._run.cluster.servers[lane].is_dead:
+    def restart(self, lane: str, code: Path | None = None) -> None:
+        """Start a server again, with the Python files of this folder if one is given."""
+        if lane in self._run.running:
             raise Impossible(f"{lane} is running")
-        self._run.world.program = self._run.world.program.edited(code)
+        if code:
+            self._run.world.program = self._run.world.program.edited(code)
         self._run.cluster.start(lane)
         self._run.let_react(lane)
 
@@ -144,6 +153,7 @@ class Controls:
         """Make a client's call, which meets no fault and takes no time on its way."""
         self._running(lane)
         rpc = Rpc(self._run.user, self._run.cluster.port_of(lane), path, data, TIMEOUT)
+        self.requests.append(rpc)
         rpc.on_end.append(partial(self._see_outcome, rpc))
         self._run.world.network.send(rpc)
         if not rpc.outcome:
@@ -176,7 +186,7 @@ class Controls:
 def _shows_a_timeout(event: story.Passage | story.Fact) -> bool:
     """A new candidate has acted only when it asks for votes. One that gives up sends nothing."""
     if isinstance(event, story.Passage):
-        return not event.is_reply and event.call.name in (VOTE, APPEND)
+        return kind_of(event.call, event.is_reply) in _OF_A_TIMER
     role = story.ROLE_LINE.search(event.text)
     return event.kind == "exit" or bool(role and role[1].lower() != "candidate")
 

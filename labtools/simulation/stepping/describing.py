@@ -1,11 +1,13 @@
 """Describe the step that a run has just made, and the state after it, as a frame."""
 
 from labtools.launcher.live.views import ServerView
+from labtools.rules.messages import items, stated_result
+from labtools.rules.task import APPEND
 from labtools.simulation.stepping.controls import Controls
-from labtools.simulation.stepping.flights import Message
+from labtools.simulation.stepping.flights import Flights, Message
 from labtools.simulation.stepping.frames import ChangeView, Frame, MessageView, Move
 from labtools.simulation.stepping.run import SteppedRun
-from labtools.simulation.stepping.story import message_text
+from labtools.simulation.stepping.story import fields_text, message_text
 
 
 class Framer:
@@ -23,7 +25,7 @@ class Framer:
             raise run.own_error
         lanes = run.cluster.lanes
         states = {lane: self._state_of(lane) for lane in lanes}
-        servers = {lane: run.states.view(lane) for lane in lanes}
+        servers = {lane: run.states.view_with_timer(lane) for lane in lanes}
         changes = self._changes()
         new_roles = self._new_roles(servers, states)
         has_news = bool(move or new_roles or run.world.refusal) or not run.story.is_idle
@@ -58,10 +60,11 @@ class Framer:
                 lane: run.states.variables[lane].texts if states[lane] == "runs" else {}
                 for lane in lanes
             },
-            messages=[self._message_view(message) for message in run.flights.messages.values()],
+            messages=messages_of(run.flights),
             faults=run.fault_texts(),
+            link_faults=run.link_faults(),
             reply=self._controls.reply,
-            notes=self._notes(blocked, states),
+            notes=run.notes(blocked),
             findings=run.verdicts.by_rule,
             failed=run.verdicts.first_time,
             end=f"The simulation cannot go on: {refusal}." if refusal else "",
@@ -72,14 +75,6 @@ class Framer:
         if not (process := self._run.cluster.servers.get(lane)):
             return "not started"
         return "ended" if process.is_dead else "runs"
-
-    def _notes(self, blocked: str, states: dict[str, str]) -> list[str]:
-        run = self._run
-        down = [lane for lane, state in states.items() if state != "runs"]
-        notes = [blocked] if blocked else []
-        notes += run.inferred.notes(down)
-        notes += run.judge.notes(run.scheduler.now)
-        return notes + run.remarks()
 
     def _fallback_story(self) -> list[str]:
         if not self._last:
@@ -121,16 +116,27 @@ class Framer:
                     views.append(ChangeView(lane, name, old, new, place, code))
         return views
 
-    def _message_view(self, message: Message) -> MessageView:
-        return MessageView(
-            message.number,
-            message.sender,
-            message.receiver,
-            message_text(message.call, message.is_reply),
-            due=None if message.is_held else message.due,
-            is_held=message.is_held,
-            is_cut=self._run.flights.is_cut(message),
-        )
+
+def messages_of(flights: Flights) -> list[MessageView]:
+    return [_view_of(message, flights.is_cut(message)) for message in flights.messages.values()]
+
+
+def _view_of(message: Message, is_cut: bool) -> MessageView:
+    call = message.call
+    return MessageView(
+        message.number,
+        message.kind,
+        message.sender,
+        message.receiver,
+        message_text(call, message.is_reply),
+        fields_text(call, message.is_reply),
+        result=stated_result(call.reply) if message.is_reply else None,
+        has_entries=message.kind == APPEND and bool(items(call.requests[0], only_lists=True)),
+        sent=message.sent,
+        due=None if message.is_held else message.due,
+        is_held=message.is_held,
+        is_cut=is_cut,
+    )
 
 
 def _has_timed_out(before: ServerView, after: ServerView, now: float) -> bool:

@@ -6,8 +6,9 @@ from functools import partial
 from typing import Protocol
 
 from labtools.launcher.live.faults import Disturbance
+from labtools.records.batch import CLIENT
 from labtools.simulation.cluster.calls import Call
-from labtools.simulation.stepping.frames import Impossible
+from labtools.simulation.stepping.choices import kind_of
 from labtools.simulation.world.chance import Chance
 from labtools.simulation.world.network import Network, Packet, Rpc
 from labtools.simulation.world.scheduler import Alarm, Scheduler
@@ -23,6 +24,7 @@ class Message:
     number: int
     packet: Packet
     call: Call
+    sent: float = 0.0
     alarm: Alarm | None = None  # of its arrival
     due: float | None = None  # None until the seed's faults let it go
     is_held: bool = False
@@ -31,6 +33,10 @@ class Message:
     @property
     def is_reply(self) -> bool:
         return self.packet.outcome is not None
+
+    @property
+    def kind(self) -> str:
+        return kind_of(self.call, self.is_reply)
 
     @property
     def sender(self) -> str:
@@ -69,7 +75,7 @@ class Flights:
 
     def add(self, packet: Packet, call: Call) -> None:
         """Take a packet that sets out. The seed's faults may still hold or lose it."""
-        message = Message(next(self._numbers), packet, call)
+        message = Message(next(self._numbers), packet, call, self._scheduler.now)
         self.messages[message.number] = message
         self._waiting[_key_of(packet)] = message
 
@@ -100,11 +106,6 @@ class Flights:
             if abs(delay - taken) < _GAP:
                 delay = taken + _GAP
         return delay
-
-    def find(self, number: int) -> Message:
-        if number not in self.messages:
-            raise Impossible("that message is no longer in flight")
-        return self.messages[number]
 
     def first_free(self) -> Message | None:
         """Return the oldest message that the user does not hold."""
@@ -139,11 +140,18 @@ class Flights:
     def is_cut(self, message: Message) -> bool:
         return any(disturbance.loss == 1 for disturbance in self._disturbances_of(message))
 
+    def disturbances_on(self, sender: str, receiver: str) -> list[Disturbance]:
+        """Return those that a message from one server to another meets."""
+        return [
+            disturbance
+            for disturbance in self.disturbances.values()
+            if disturbance.ends <= {sender, receiver} and disturbance.sender in ("", sender)
+        ]
+
     def _disturbances_of(self, message: Message) -> list[Disturbance]:
-        if message.call.sender == message.call.receiver:
+        if message.call.sender in (CLIENT, message.call.receiver):
             return []
-        in_force = self.disturbances.values()
-        return [disturbance for disturbance in in_force if disturbance.applies(message.call)]
+        return self.disturbances_on(message.sender, message.receiver)
 
     def _remove(self, message: Message) -> None:
         self._cancel(message)

@@ -1,4 +1,4 @@
-"""What passes between the worker and the page's server."""
+"""What passes between the worker and the page's server, or a test."""
 
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -8,7 +8,7 @@ from labtools.launcher.live.views import LogsView, ServerView, ViolationView
 
 
 class Impossible(ValueError):
-    """The user asks for what cannot be done now. The text is for the page."""
+    """The user asks for what cannot be done now. The text is for the user."""
 
 
 class Position(NamedTuple):
@@ -34,12 +34,29 @@ class MessageView(NamedTuple):
     """A request or a reply in flight."""
 
     number: int
+    kind: str  # see choices.py
     sender: str
     receiver: str
     text: str
+    fields: str  # the end of that text
+    result: bool | None  # of a reply, if it has one
+    has_entries: bool
+    sent: float
     due: float | None  # None while the user or the seed holds it
     is_held: bool  # by the user
     is_cut: bool  # Its link is cut now, so it would be lost.
+
+
+class LinkFault(NamedTuple):
+    text: str
+    is_cut: bool  # Otherwise it loses only some messages, or delays them.
+
+
+class Log(NamedTuple):
+    """A server's log, or its end."""
+
+    entries: dict[int, tuple[int, str]]  # by index: the term, and the key and the value
+    commit: int
 
 
 class PeerView(NamedTuple):
@@ -83,6 +100,7 @@ class Frame:
     variables: dict[str, dict[str, str]]  # by lane and name
     messages: list[MessageView]
     faults: list[str]
+    link_faults: dict[tuple[str, str], list[LinkFault]]  # by sender and receiver, if it has any
     reply: str  # a line for each of the user's last requests
     notes: list[str]
     findings: dict[str, ViolationView]

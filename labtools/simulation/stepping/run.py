@@ -3,14 +3,15 @@
 A step is one event, such as a message that arrives, and what the servers do about it at once.
 """
 
+import itertools
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from labtools.launcher.live.raft_state import Servers
 from labtools.records.batch import CLIENT
 from labtools.rules import task as lab_task
 from labtools.rules.raft_entries import Append
-from labtools.rules.violations import Violation
 from labtools.simulation.cluster.calls import Call, Method
 from labtools.simulation.cluster.clients import REQUEST
 from labtools.simulation.explaining.raft_variables import RaftVariables
@@ -19,7 +20,7 @@ from labtools.simulation.judging.findings import Finding
 from labtools.simulation.judging.run import SLICE, Plan, Run
 from labtools.simulation.stepping import story
 from labtools.simulation.stepping.flights import Flights, Message
-from labtools.simulation.stepping.frames import Position
+from labtools.simulation.stepping.frames import LinkFault, Position
 from labtools.simulation.stepping.states import States
 from labtools.simulation.stepping.verdicts import Verdicts
 from labtools.simulation.world.hooks import Statement
@@ -28,6 +29,7 @@ from labtools.simulation.world.process import Process
 from labtools.simulation.world.program import Place, Program
 from labtools.simulation.world.scheduler import LATENCY, Task
 
+LONGEST_START = 10.0  # s until all servers listen
 _AT_ONCE = 1.5 * LATENCY  # s; a thread that goes on sooner than this has not waited for a timer
 _LONGEST_STEP = 0.002  # s, for programs that never come to rest
 _LONGEST_REACTION = 0.03  # s; some programs leave a request to a thread that polls
@@ -49,8 +51,9 @@ class SteppedRun(Run):
         plan: Plan,
         keep_alive: Callable[[], None],
         known: RaftVariables,
+        **options: Any,
     ) -> None:
-        super().__init__(program, folder, task, methods, plan)
+        super().__init__(program, folder, task, methods, plan, **options)
         self.has_seed = bool(plan.mix.seconds)
         self.inferred = Servers(plan.mix.size, lambda: self.scheduler.now)
         self.states = States(self.cluster.lanes, self.inferred, known)
@@ -62,6 +65,55 @@ class SteppedRun(Run):
         self._keep_alive = keep_alive
         if self.has_seed:
             self.scheduler.after(SLICE, self._look)
+
+    # State
+
+    @property
+    def running(self) -> list[str]:
+        """The lanes of the servers that run."""
+        servers = self.cluster.servers
+        return [
+            lane for lane in self.cluster.lanes if lane in servers and not servers[lane].is_dead
+        ]
+
+    @property
+    def has_started(self) -> bool:
+        """Whether all servers listen, or it is no use to wait for that."""
+        listening = {listener.process.name for listener in self.world.network.listeners.values()}
+        is_late = self.scheduler.now >= LONGEST_START or self.scheduler.is_stopped
+        return len(listening) == len(self.cluster.lanes) or is_late or bool(self.calls.of)
+
+    def fault_texts(self) -> list[str]:
+        return [*self.flights.disturbances, *(cut.fault.text for cut in self.links.cuts)]
+
+    def link_faults(self) -> dict[tuple[str, str], list[LinkFault]]:
+        """Return the faults of each link that has any, by its sender and its receiver."""
+        by_link = {}
+        for link in itertools.permutations(self.cluster.lanes, 2):
+            of_user = self.flights.disturbances_on(*link)
+            faults = [LinkFault(fault.text, fault.loss == 1) for fault in of_user]
+            of_seed = (cut for cut in self.links.cuts if cut.separates(*link))
+            faults += [LinkFault(cut.fault.text, is_cut=True) for cut in of_seed]
+            if faults:
+                by_link[link] = faults
+        return by_link
+
+    def notes(self, blocked: str) -> list[str]:
+        """Return what is not judged or looks wrong, beginning with the result of `blocked`."""
+        notes = [blocked] if blocked else []
+        notes += self.inferred.notes(set(self.cluster.lanes).difference(self.running))
+        notes += self.judge.notes(self.scheduler.now)
+        return notes + self.remarks()
+
+    def blocked(self) -> str:
+        """Say where threads are blocked. Unlike a finding, that may yet end."""
+        chain = self._recovery.suspects()
+        served = [self.calls.of[task.serves] for task in chain if task.serves in self.calls.of]
+        if not chain or any(call.name == "Suspend" for call in served):  # R12 lets calls wait.
+            return ""
+        process = chain[0].process
+        details = (line.strip() for line in hangs.of_deadlock(chain, process.program).details)
+        return "\n".join([f"{process.name.capitalize()} is blocked for now.", *details])
 
     # Time
 
@@ -123,19 +175,6 @@ class SteppedRun(Run):
             is_busy = process.syncs or (request and not request.done)
             if not self.fast_forward(process, end - process.now if is_busy else _AT_ONCE):
                 break
-
-    def fault_texts(self) -> list[str]:
-        return [*self.flights.disturbances, *(cut.fault.text for cut in self.links.cuts)]
-
-    def blocked(self) -> str:
-        """Say where threads are blocked. Unlike a finding, that may yet end."""
-        chain = self._recovery.suspects()
-        served = [self.calls.of[task.serves] for task in chain if task.serves in self.calls.of]
-        if not chain or any(call.name == "Suspend" for call in served):  # R12 lets calls wait.
-            return ""
-        process = chain[0].process
-        details = (line.strip() for line in hangs.of_deadlock(chain, process.program).details)
-        return "\n".join([f"{process.name.capitalize()} is blocked for now.", *details])
 
     # Messages
 
@@ -208,6 +247,10 @@ class SteppedRun(Run):
             self.story.note("fact", lane, f"goes on with its paused thread, at {place}")
         self.states.variables[lane].see(statement)
 
+    def _pause(self, task: Task, seconds: float) -> None:
+        self.verdicts.see_pause(task.process.name, seconds)
+        super()._pause(task, seconds)
+
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if not process.is_dead:
             self.story.printed(process.name, line.replace(str(self.world.folder), "."))
@@ -239,9 +282,6 @@ class SteppedRun(Run):
         if finding := self._recovery.look():
             self._find(finding)
         self.scheduler.after(SLICE, self._look)
-
-    def _violate(self, violation: Violation) -> None:
-        self.verdicts.add_violation(violation)
 
     def _find(self, finding: Finding) -> None:
         self.verdicts.add_finding(finding)

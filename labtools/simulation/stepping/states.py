@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 
 from labtools.launcher.live.raft_state import Servers
 from labtools.launcher.live.views import LogsView, LogView, ServerView, entry_box, side_by_side
+from labtools.simulation.explaining import timers
 from labtools.simulation.explaining.raft_variables import (
     CANDIDATE,
     FOLLOWER,
@@ -20,16 +21,14 @@ from labtools.simulation.explaining.raft_variables import (
     fields_of,
 )
 from labtools.simulation.judging.findings import Part
-from labtools.simulation.stepping.frames import IndexesView
+from labtools.simulation.stepping.frames import IndexesView, Log
 from labtools.simulation.stepping.indexes import InferredIndexes, read_indexes
-from labtools.simulation.world.modules.clocks import UPTIME
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.variables import Variables
 from labtools.slicing.usage import attributes_of
 
 SUSPENDED = "suspended"
 _SHOWN = 8  # the last entries of a log
-_LONGEST_TIMER = 1000.0  # s; a deadline that is further away is not of `time.monotonic`
 _CAPTION = "Logs, by index. Solid: the server has committed the entry. Dashed: not yet."
 # Work on our starter may not yet send the messages by which these would be found.
 _STARTER = RaftVariables(
@@ -43,6 +42,7 @@ _STARTER = RaftVariables(
     roles={repr(role): role for role in (FOLLOWER, CANDIDATE, LEADER)},
     offsets={Part.LOG: 1},
     term_in_entry="term",
+    timer=("deadline",),
 )
 
 
@@ -51,6 +51,8 @@ class States:
         self.variables: dict[str, Variables] = {}  # of each lane's latest process
         self.inferred_indexes = InferredIndexes()
         self._processes: dict[str, Process] = {}
+        self._parts: dict[str, dict[Part, Any]] = {}  # by lane
+        self._read_at: dict[str, tuple[Process, int]] = {}  # when those were read, by its `turns`
         self._lanes = lanes
         self._inferred = inferred
         agrees_with_starter = known.names.items() <= _STARTER.names.items()
@@ -66,11 +68,17 @@ class States:
         return any(map(self.role_of, self.variables))
 
     def _parts_of(self, lane: str) -> dict[Part, Any]:
-        variables = self._known.of(self.variables[lane]) if lane in self.variables else {}
-        return {part: variable.value for part, variable in variables.items()}
+        if lane not in self._processes:
+            return {}
+        process = self._processes[lane]
+        if self._read_at.get(lane) != (process, process.turns):  # To read them is slow.
+            self._read_at[lane] = process, process.turns
+            variables = self._known.of(self.variables[lane])
+            self._parts[lane] = {part: variable.value for part, variable in variables.items()}
+        return self._parts[lane]
 
     def _extras_of(self, lane: str) -> dict[str, Any]:
-        """Return the attributes of the starter's server. No message shows its timers or indexes."""
+        """Return the attributes of the starter's server. No message shows its votes or indexes."""
         is_starter = self._known.names == _STARTER.names and lane in self.variables
         servicers = self.variables[lane].servicers if is_starter else []
         return attributes_of(servicers[0]) if servicers else {}
@@ -96,16 +104,14 @@ class States:
         if Part.VOTE in parts:
             voted_for = parts[Part.VOTE]
             vote = f"server {voted_for}" if type(voted_for) is int and voted_for >= 0 else ""
-        wakes = self._time_of(lane, extras.get("suspended_until"))
+        wakes = timers.moment_of(extras.get("suspended_until"), self._processes[lane])
         is_suspended = wakes is not None and wakes > self._processes[lane].around.scheduler.now
-        has_timer = role != LEADER and not is_suspended
         return ServerView(
             role,
             term,
             vote=vote,
             votes=self._votes_of(lane, term, extras.get("votes")) if role == CANDIDATE else (),
             why=SUSPENDED if is_suspended else "",
-            times_out=self._time_of(lane, extras.get("deadline")) if has_timer else None,
         )
 
     def _votes_of(self, lane: str, term: int, votes: Any) -> tuple[str, ...]:
@@ -113,19 +119,30 @@ class States:
             return tuple(f"server {voter}" for voter in sorted(votes))
         return self._inferred.ballots.votes_for(lane, term)
 
-    def _time_of(self, lane: str, monotonic: object) -> float | None:
-        """Return the time of the run at which a server's `time.monotonic` has this value."""
-        process = self._processes[lane]
-        if type(monotonic) is not float or abs(monotonic - UPTIME - process.now) > _LONGEST_TIMER:
-            return None
-        return monotonic - UPTIME - process.clock_lead
+    def view_with_timer(self, lane: str) -> ServerView:
+        """Return a `view` that also tells when the election timer runs out, if that is known."""
+        view = self.view(lane)
+        has_timer = lane in self._processes and view.role != LEADER and view.why != SUSPENDED
+        if not has_timer or not self._known.timer:
+            return view
+        times = timers.predictions(self.variables[lane], self._processes[lane])
+        return view._replace(times_out=times.get(self._known.timer))
 
     def logs(self) -> LogsView | None:
-        logs = {lane: self._log_of(lane) for lane in self._lanes}
+        """Return the ends of the logs, for the page."""
+        logs = {lane: self._log_of(lane, _SHOWN) for lane in self._lanes}
         if not any(logs.values()):
             return self._inferred.logs(_SHOWN)
-        rows = {lane: log or LogView({}, 0) for lane, log in logs.items()}
+        rows = {lane: _as_boxes(log or Log({}, 0)) for lane, log in logs.items()}
         return side_by_side(rows, _SHOWN, _CAPTION, blank="")
+
+    def whole_logs(self) -> dict[str, Log]:
+        return {lane: self._log_of(lane) or self._inferred_log(lane) for lane in self._lanes}
+
+    def _inferred_log(self, lane: str) -> Log:
+        server = self._inferred.by_lane[lane]
+        entries = reversed(list(server.last.back_to(0))) if server.last else ()
+        return Log({entry.index: (entry.term, entry.text) for entry in entries}, server.commit)
 
     def indexes(self, servers: dict[str, ServerView]) -> IndexesView | None:
         """Return those of the running leader with the highest term."""
@@ -140,7 +157,8 @@ class States:
         peers = self.inferred_indexes.of(leader, servers[leader].term)
         return IndexesView(leader, peers, is_read=False) if peers else None
 
-    def _log_of(self, lane: str) -> LogView | None:
+    def _log_of(self, lane: str, most: int | None = None) -> Log | None:
+        """Return the last entries that its variables hold (default: all)."""
         parts = self._parts_of(lane)
         log: Any = parts.get(Part.LOG)
         commit = parts.get(Part.COMMIT)
@@ -152,13 +170,21 @@ class States:
             placeholder = fields_of(entries.pop(0)) if entries else {}
             if placeholder.get(self._known.term_in_entry) not in (None, 0, -1):
                 return None  # It is an entry after all.
-        boxes = {}
-        for index, entry in list(enumerate(entries, 1))[-_SHOWN:]:
+        by_index = {}
+        for index, entry in deque(enumerate(entries, 1), maxlen=most):
             term = fields_of(entry).get(self._known.term_in_entry)
             if type(term) is not int:
                 return None
-            boxes[index] = entry_box(term, " ".join(list(_texts_in(entry))[:2]), index <= commit)
-        return LogView(boxes, commit)
+            by_index[index] = term, " ".join(list(_texts_in(entry))[:2])
+        return Log(by_index, commit)
+
+
+def _as_boxes(log: Log) -> LogView:
+    boxes = {
+        index: entry_box(term, text, is_committed=index <= log.commit)
+        for index, (term, text) in log.entries.items()
+    }
+    return LogView(boxes, log.commit)
 
 
 def _texts_in(entry: object) -> Iterator[str]:

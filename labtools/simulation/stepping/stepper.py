@@ -1,10 +1,10 @@
 """The jobs of a page's worker, which keeps one run open between them."""
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, TypeVar
 
 from labtools.simulation.cluster.lab import Lab
 from labtools.simulation.judging.run import Plan
@@ -12,10 +12,10 @@ from labtools.simulation.search.runner import Runner
 from labtools.simulation.stepping.controls import Controls
 from labtools.simulation.stepping.describing import Framer
 from labtools.simulation.stepping.frames import Action, Frame, Impossible, Move, Position
-from labtools.simulation.stepping.run import SteppedRun
+from labtools.simulation.stepping.run import LONGEST_START, SteppedRun
 from labtools.simulation.world.watchdog import Watchdog
 
-_LONGEST_START = 10.0  # s until all servers listen
+_Run = TypeVar("_Run", bound=SteppedRun)
 
 # After which step time stops: any, one that is no idle heartbeat, or only one with a new finding.
 Stop = Literal["step", "news", "finding"]
@@ -37,11 +37,11 @@ class Stepper(Runner):
         Args:
             until: the end of a seed's run. Without a seed, the frames end when all servers listen.
         """
-        self._open(plan)
+        self._open_page(plan)
         verdicts = self._run.verdicts
         frames = [self._framer.frame()]
-        while not self._has_started():
-            frames += self.advance(_LONGEST_START, "step").frames
+        while not self._run.has_started:
+            frames += self.advance(LONGEST_START, "step").frames
         started = len(frames) - 1
         if self._run.has_seed and not verdicts.by_rule:
             frames += self.advance(until, "finding").frames
@@ -55,7 +55,7 @@ class Stepper(Runner):
 
         Return False if it has gone another way.
         """
-        self._open(plan)
+        self._open_page(plan)
         for move in moves:
             if not self._run.go_to(move.position):
                 return False
@@ -92,24 +92,24 @@ class Stepper(Runner):
             return why
         return self._framer.frame(move)
 
-    def _open(self, plan: Plan) -> None:
-        self._open_run.close()
-        self._open_run.enter_context(self._running(plan))
+    def _open_page(self, plan: Plan) -> None:
+        self._run = self._open(plan, SteppedRun)
+        self._controls = Controls(self._run)
+        self._framer = Framer(self._run, self._controls)
+        self._open_run.callback(self._forget_page)
 
-    @contextlib.contextmanager
-    def _running(self, plan: Plan) -> Iterator[None]:
-        known = self.raft_variables(plan.habits)
-        kind = partial(SteppedRun, keep_alive=self._watchdog.feed, known=known)
-        with self._prepared(kind, plan) as run, run.world.entered():
-            self._run = run
-            self._controls = Controls(run)
-            self._framer = Framer(run, self._controls)
-            yield
-        # Its files stay open as long as anything refers to the run.
+    def _forget_page(self) -> None:
+        """The files of a run stay open as long as anything refers to it."""
         del self._run, self._controls, self._framer
 
-    def _has_started(self) -> bool:
-        run = self._run
-        listening = {listener.process.name for listener in run.world.network.listeners.values()}
-        is_late = run.scheduler.now >= _LONGEST_START or run.scheduler.is_stopped
-        return len(listening) == len(run.cluster.lanes) or is_late or bool(run.calls.of)
+    def _open(self, plan: Plan, kind: Callable[..., _Run]) -> _Run:
+        """End the open run, and return a new one that has not begun."""
+        self._close()
+        known = self.raft_variables(plan.habits)
+        make = partial(kind, keep_alive=self._watchdog.feed, known=known)
+        run = self._open_run.enter_context(self._prepared(make, plan))
+        self._open_run.enter_context(run.world.entered())
+        return run
+
+    def _close(self) -> None:
+        self._open_run.close()

@@ -178,7 +178,7 @@ class Story:
                 receivers = {event.ends[1] for event in events if isinstance(event, Passage)}
                 sentences.append(f"{subject} to {listed(sorted(receivers))}")
             else:
-                sentences += map(_sentence_of, events)
+                sentences += map(sentence_of, events)
         return list(dict.fromkeys(sentences))
 
     def printers(self) -> list[str]:
@@ -192,11 +192,15 @@ class Story:
 
 
 def message_text(call: Call, is_reply: bool) -> str:
-    name = call.method.name
-    if not is_reply:
-        copy = " (duplicate)" if call.is_copy else ""
-        return f"{name} {brief(call.requests[0], call.sender)}{copy}"
-    return f"{name} reply {brief(call.reply)}" if call.reply else f"{name} failed: {call.error}"
+    reply = " reply" if is_reply and call.reply else ""
+    return f"{call.method.name}{reply} {fields_text(call, is_reply)}"
+
+
+def fields_text(call: Call, is_reply: bool) -> str:
+    if is_reply:
+        return brief(call.reply) if call.reply else f"failed: {call.error}"
+    copy = " (duplicate)" if call.is_copy else ""
+    return brief(call.requests[0], call.sender) + copy
 
 
 def _is_failure(event: Passage | Fact) -> bool:
@@ -210,7 +214,7 @@ def _subject_of(event: Passage | Fact) -> str:
     return ""
 
 
-def _sentence_of(event: Passage | Fact) -> str:
+def sentence_of(event: Passage | Fact) -> str:
     if isinstance(event, Fact):
         return f"{event.lane} {event.text}".strip()
     call = event.call

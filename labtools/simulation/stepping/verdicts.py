@@ -1,59 +1,83 @@
 """The findings of a run that goes on after them, each with the rows that show it."""
 
 import math
-from dataclasses import replace
+from typing import NamedTuple
 
 from labtools.common.words import capitalized
 from labtools.launcher.live.views import ViolationView
-from labtools.rules.violations import Violation
-from labtools.simulation.cluster.calls import Call
-from labtools.simulation.judging import findings
+from labtools.simulation.cluster.clients import REQUEST
 from labtools.simulation.judging.findings import Finding
 from labtools.simulation.stepping.story import Story
 from labtools.simulation.world.chance import Faults
 from labtools.simulation.world.scheduler import Scheduler
+
+_LATELY = 0.002  # s; a thread that has gone on so recently has not waited since
+
+
+class _Pause(NamedTuple):
+    lane: str
+    began: float
+    ends: float
 
 
 class Verdicts:
     def __init__(self, story: Story, faults: Faults, scheduler: Scheduler) -> None:
         # It is replaced, never changed, since frames share it.
         self.by_rule: dict[str, ViolationView] = {}
-        self.first_cause = math.inf  # the time of the first event that the first finding needs
+        self.first_cause = math.inf  # the time of the first event that shows the first finding
         self.first_time = math.inf  # at which that finding was made
         self._story = story
         self._faults = faults
         self._scheduler = scheduler
-        self._new: list[tuple[str, ViolationView, list[Call]]] = []
+        self._new: list[Finding] = []
+        self._pauses: list[_Pause] = []
 
     @property
     def has_news(self) -> bool:
         return bool(self._new)
 
-    def add_violation(self, violation: Violation) -> None:
-        title = f"{violation.requirement.as_broken} is broken"
-        self._add(title, findings.of_violation(violation))
+    def see_pause(self, lane: str, seconds: float) -> None:
+        """Take a pause of a thread that begins now."""
+        now = self._scheduler.now
+        self._pauses.append(_Pause(lane, now, now + seconds))
 
     def add_finding(self, finding: Finding) -> None:
-        """Take an exception, an exit or a hang."""
-        title = capitalized(finding.event)
-        self._add("The cluster does not recover" if finding.is_standstill else title, finding)
-
-    def _add(self, title: str, finding: Finding) -> None:
-        view = ViolationView(title, finding.expected, finding.seen, [], details=finding.details)
-        self._new.append((finding.rule, view, finding.calls))
+        self._new.append(finding)
 
     def catch_up(self) -> None:
         """Draw the new findings. The rules report one before its last message is in the story."""
-        for rule, view, calls in self._new:
+        for finding in self._new:
             if not self.by_rule:
                 self.first_time = self._scheduler.now
-                faults = [fault.time for fault in self._faults.happened if fault.text]
-                began = [call.began for call in calls]
-                self.first_cause = min([*faults, *began, self._scheduler.now])
-            if rule in self.by_rule:
-                drawn = self.by_rule[rule].again(view.seen)
+                self.first_cause = self._beginning_of(finding)
+            if finding.rule in self.by_rule:
+                view = self.by_rule[finding.rule].again(finding.seen)
             else:
-                drawn = replace(view, rows=self._story.evidence(calls))
-                self._story.note("failure", "", view.title)
-            self.by_rule = {**self.by_rule, rule: drawn}
+                rows = self._story.evidence(finding.calls)
+                title = _title_of(finding)
+                view = ViolationView(
+                    title, finding.expected, finding.seen, rows, details=finding.details
+                )
+                self._story.note("failure", "", title)
+            self.by_rule = {**self.by_rule, finding.rule: view}
         self._new.clear()
+
+    def _beginning_of(self, finding: Finding) -> float:
+        """Return the time of the first event that shows a finding.
+
+        That is the first of its calls. An earlier fault or request may only have shifted the run.
+        But a pause of the guilty server that still lasts then may be half of a race.
+        """
+        if finding.is_hang:  # Its calls are only the last of many, and it shows no beginning.
+            faults = [fault for fault in self._faults.happened if fault.text]
+            disturbing = [fault for fault in faults if fault.kind != REQUEST]
+            return min((fault.time for fault in disturbing or faults), default=0.0)
+        first = min((call.began for call in finding.calls), default=self._scheduler.now)
+        own_pauses = (pause for pause in self._pauses if pause.lane == finding.lane)
+        return min([first, *(pause.began for pause in own_pauses if pause.ends >= first - _LATELY)])
+
+
+def _title_of(finding: Finding) -> str:
+    if finding.requirement:
+        return f"{finding.requirement.as_broken} is broken"
+    return "The cluster does not recover" if finding.is_standstill else capitalized(finding.event)

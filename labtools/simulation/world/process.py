@@ -97,6 +97,7 @@ class Process:
         self.disk = disk
         self.argv = [Path(self.program.script).name, *arguments]
         self.is_dead = False
+        self.turns = 0  # how often one of its threads has gone on; only then can it change
         self.syncs = 0  # threads that wait for the disk
         self.on_death: dict[object, Callable[[], None]] = {}  # by resource: how it is given back
         self.order = Random(f"{seed} order")

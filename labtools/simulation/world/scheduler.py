@@ -212,6 +212,12 @@ class Task:
     def is_looping(self) -> bool:
         return self.busy > FREE_ROUNDS and not self.is_waiting and not self.is_done
 
+    @property
+    def wait_ends(self) -> float | None:
+        """The time at which its wait times out, if it is in such a wait."""
+        is_timed = self.is_waiting and not self._is_woken
+        return self._alarm[0] if self._alarm and is_timed else None
+
     def stack(self) -> list[Place]:
         return self.process.program.stack(self._carrier.gr_frame if self._carrier else None)
 
@@ -240,6 +246,7 @@ class Task:
         if self.is_done:
             return
         scheduler = self.scheduler
+        self.process.turns += 1
         if scheduler._entered is not self.process:
             scheduler._entered = self.process
             self.process.enter()

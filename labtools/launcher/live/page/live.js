@@ -49,9 +49,11 @@ function setPaused(value) {
 function redraw(part, html) {
   const focused = document.activeElement;
   const isInSameLane = (control) => control.dataset.lane === focused.dataset.lane;
-  const controls = () => [...part.querySelectorAll("button, select, summary")].filter(isInSameLane);
+  const controls = () => [...part.querySelectorAll("button:not(.menu *), select, summary")].filter(isInSameLane);
   const place = controls().indexOf(focused);
+  const menu = isStepped && part.querySelector(":popover-open");
   part.innerHTML = html;
+  if (menu) return $(menu.id)?.showPopover(); // A last step of Play may come after the click.
   for (const select of part.querySelectorAll("select")) select.value = chosen[select.id] ?? select.value;
   if (place < 0) return;
   // A part without controls takes the focus itself: Tab goes on from there, and Enter does nothing.
@@ -82,7 +84,7 @@ function drawRows(view) {
 
 function drawStep(view) {
   version = view.version;
-  showPlace(view.index, view.count);
+  showPlace(view.index, view.count, view.time);
   if ($("reply")) $("reply").textContent = view.reply;
   if (shown.rows === view.rows) return;
   shown.rows = view.rows;
@@ -115,13 +117,18 @@ async function follow() {
   setTimeout(follow, INTERVAL);
 }
 
+function showStatus(text, isNews = false) {
+  $("status").textContent = text;
+  $("status").classList.toggle("news", isNews);
+}
+
 // Return the answer, or null after an error.
 async function act(action, request) {
   try {
-    $("status").textContent = "";
+    showStatus("");
     return await ask(action, request);
   } catch (error) {
-    $("status").textContent = error.message;
+    showStatus(error.message);
     return null;
   }
 }
@@ -137,8 +144,9 @@ function actAndShow(action, request) {
 // Return the page as a file, for a run that can no longer be asked for one.
 function copyOfPage() {
   const copy = document.documentElement.cloneNode(true);
-  const live = "script, button, #lost, #status, #stopped, #ends, #network, #request, #earlier, #speed, #slider";
+  const live = "script, button:not(#circle > *), .menu, #tabs, #lost, #status, #stopped, #ends, #network, #request, #earlier, #speed, #slider";
   for (const element of copy.querySelectorAll(live)) element.remove();
+  for (const section of copy.querySelectorAll("section")) section.hidden = false;
   return `<!DOCTYPE html>\n${copy.outerHTML}`;
 }
 
@@ -163,13 +171,43 @@ async function send(event) {
   const fields = Object.fromEntries(new FormData($("request")));
   const request = { lane: $("target").value, method: $("method").value, fields };
   if (isStepped) {
-    document.activeElement.blur(); // The keys are for time again.
+    $("call").hidePopover();
+    $($("call").dataset.owner).focus(); // The keys are for time again.
     return actAndShow("send", request);
   }
   // The next request removes this text, so a late reply cannot be taken for its own.
   const text = new Text("waiting…");
   $("reply").replaceChildren(text);
   text.data = await ask("send", request).then((answer) => answer.reply, (error) => error.message);
+}
+
+// Open the form for a request beside a server of the picture.
+function openForm(lane) {
+  chosen.target = lane;
+  $("target").value = lane;
+  $("call").dataset.owner = lane.replace(" ", "-");
+  $("call").showPopover();
+  $("method").focus();
+}
+
+function download(name, text, type) {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob([text], { type }));
+  link.download = name;
+  link.click();
+}
+
+async function saveTest() {
+  $("save-test").disabled = true;
+  showStatus("Writing the test. For the finding of a seed, that takes up to 15 s.", true);
+  try {
+    const { name, source } = await inTurn(() => ask("save_test", {}));
+    download(name, source, "text/x-python");
+    showStatus(`Move ${name} from your downloads to where you ran this command, and run: pytest ${name}`, true);
+  } catch (error) {
+    showStatus(error.message);
+  }
+  $("save-test").disabled = false;
 }
 
 if ($("request")) {
@@ -181,24 +219,23 @@ document.onchange = ({ target }) => {
   chosen[target.id] = target.value;
 };
 document.onclick = ({ target }) => {
-  const { action, ...request } = target.dataset;
+  const { action, calls, amount, ...request } = target.dataset;
+  if (isStepped && (action || calls)) target.closest(":popover-open")?.hidePopover();
+  if (calls) openForm(calls);
   if (!action) return;
-  const link = { one: $("one")?.value, other: $("other")?.value, amount: $(action)?.valueAsNumber };
+  const link = { one: $("one")?.value, other: $("other")?.value };
+  link.amount = amount ? Number(amount) : $(action)?.valueAsNumber;
   const perform = isStepped ? actAndShow : act;
   perform(action, { ...link, ...request });
   setPaused(false);
 };
 $("save").onclick = async () => {
   const html = await ask("save", {}).then((file) => file.html, copyOfPage);
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([html], { type: "text/html" }));
-  link.download = $("save").dataset.name;
-  link.click();
+  download($("save").dataset.name, html, "text/html");
 };
 if (isStepped) {
-  const pause = enableSteps((move) => actAndShow("go", move).then((answer) => answer && !answer.stops));
-  // A message or a row that is being aimed at must not move away.
-  for (const part of [$("flights"), rows]) part.addEventListener("pointerdown", pause);
+  enableSteps((move) => actAndShow("go", move).then((answer) => answer && !answer.stops));
+  $("save-test").onclick = saveTest;
 } else {
   $("pause").onclick = () => setPaused(!isPaused);
 }

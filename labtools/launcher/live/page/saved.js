@@ -2,6 +2,7 @@
 
 const SHOWN_STEPS = 200; // whose rows are on the page
 const { texts, steps, shown: firstIndex } = JSON.parse(document.getElementById("record").textContent);
+const drawn = {}; // the number of each part's text
 let index = firstIndex;
 let time = steps[index].time;
 
@@ -9,14 +10,17 @@ function show(newIndex) {
   index = Math.min(Math.max(newIndex, 0), steps.length - 1);
   const step = steps[index];
   time = step.time;
-  for (const [id, text] of Object.entries(step.parts)) document.getElementById(id).innerHTML = texts[text];
+  for (const [id, text] of Object.entries(step.parts)) {
+    if (drawn[id] !== text) document.getElementById(id).innerHTML = texts[text];
+    drawn[id] = text;
+  }
   const earlier = steps.slice(Math.max(index - SHOWN_STEPS, 0), index);
   const earlierRows = earlier.map(({ skipped, rows }) => texts[skipped] + texts[rows]);
   const past = earlierRows.join("") + texts[step.skipped];
   document.getElementById("rows").innerHTML = `${past}<div class="latest">${texts[step.rows]}</div>`;
   const timeline = document.getElementById("timeline");
   timeline.scrollTop = timeline.scrollHeight;
-  showPlace(index, steps.length);
+  showPlace(index, steps.length, time);
 }
 
 function stepBy(direction, skips) {
@@ -34,6 +38,7 @@ function playFor(seconds) {
   if (next > index) show(next);
   if (steps[index].findings > known || index === steps.length - 1) return false;
   time = until;
+  showTime(time);
   document.getElementById("clock").textContent = `${time.toFixed(3)} s`;
   return true;
 }

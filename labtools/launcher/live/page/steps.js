@@ -1,10 +1,15 @@
-// The controls that move time, on the page of a simulated cluster and in the file that it saves.
+// The controls of time, the menus and the tabs, on the page of a simulated cluster and in the file
+// that it saves.
 
 const TICK = 60; // ms between two moves while the run plays
 const LONGEST_TICK = 250; // ms that count at most, so that a slow machine only plays more slowly
+const NARROW = 900; // px of a window in which a menu has no room beside its owner
+
+let shownFindings = 0;
+let tabBeforeFinding = null;
 
 // `go` makes a move: {to: "next" | "back" | "start", skips}, {index} or {seconds}. Its promise
-// tells whether a run that plays may go on. Return a function that pauses the run.
+// tells whether a run that plays may go on.
 export function enableSteps(go) {
   const play = document.getElementById("play");
   const speed = document.getElementById("speed");
@@ -15,12 +20,14 @@ export function enableSteps(go) {
   function pause() {
     playing = null;
     play.textContent = "Play";
+    document.body.classList.remove("is-playing");
   }
 
   async function playOn() {
     const own = {};
     playing = own;
     play.textContent = "Pause";
+    document.body.classList.add("is-playing");
     let last = performance.now();
     while (playing === own) {
       await new Promise((resolve) => setTimeout(resolve, TICK));
@@ -66,11 +73,77 @@ export function enableSteps(go) {
   };
   slider.onchange = () => move({ index: slider.valueAsNumber });
   document.addEventListener("keydown", onKey);
-  return pause;
+  enableMenus(pause);
+  enableTabs();
 }
 
-export function showPlace(index, count) {
+// Open the menu of a server, a message or a link beside it, towards the middle of the window.
+function enableMenus(pause) {
+  function place(menu) {
+    const owner = document.getElementById(menu.dataset.owner ?? menu.id.replace("menu-", ""));
+    const box = owner.getBoundingClientRect();
+    const x = box.left + box.width / 2;
+    const y = box.top + box.height / 2;
+    const gap = Math.min(owner.offsetWidth, owner.offsetHeight) / 2 + 6;
+    const isNarrow = innerWidth < NARROW;
+    menu.style.left = isNarrow ? "5vw" : `${x + gap}px`;
+    menu.style.top = y < innerHeight / 2 ? `${y}px` : "auto";
+    menu.style.bottom = y < innerHeight / 2 ? "auto" : `${innerHeight - y}px`;
+  }
+
+  function onToggle({ target, newState }) {
+    if (newState !== "open" || !target.matches(".menu")) return;
+    pause();
+    place(target);
+  }
+
+  // What is being aimed at must not move away.
+  for (const id of ["circle", "flights", "rows"]) document.getElementById(id).addEventListener("pointerdown", pause);
+  document.addEventListener("beforetoggle", onToggle, { capture: true }); // That event does not bubble.
+}
+
+function tabs() {
+  return [...document.querySelectorAll("#tabs button")];
+}
+
+// Open one tab, or with null none.
+function openTab(chosen) {
+  for (const tab of tabs()) {
+    tab.ariaExpanded = String(tab === chosen);
+    document.getElementById(tab.getAttribute("aria-controls")).hidden = tab !== chosen;
+  }
+  const timeline = document.getElementById("timeline");
+  timeline.scrollTop = timeline.scrollHeight;
+}
+
+function enableTabs() {
+  for (const tab of tabs()) tab.onclick = () => openTab(tab.ariaExpanded === "true" ? null : tab);
+}
+
+// A new finding opens its tab. Before the finding, the tab that was open comes back.
+function showFindings() {
+  const tab = document.getElementById("findings-tab");
+  const open = tabs().find(({ ariaExpanded }) => ariaExpanded === "true") ?? null;
+  const count = document.querySelectorAll("#findings > details").length;
+  tab.hidden = !count;
+  if (count > shownFindings && open !== tab) {
+    tabBeforeFinding = open;
+    openTab(tab);
+  } else if (!count && open === tab) {
+    openTab(tabBeforeFinding);
+  }
+  shownFindings = count;
+}
+
+export function showTime(seconds) {
+  document.getElementById("circle").style.setProperty("--now", seconds);
+}
+
+// Call this when the parts of a step are drawn.
+export function showPlace(index, count, seconds) {
   const slider = document.getElementById("slider");
   slider.max = count - 1;
   if (!slider.matches(":active")) slider.value = index;
+  showTime(seconds);
+  showFindings();
 }

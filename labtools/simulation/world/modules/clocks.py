@@ -9,7 +9,7 @@ from typing import Any
 from labtools.simulation.world.modules.overlays import changed
 from labtools.simulation.world.scheduler import running
 
-_EPOCH = 1_800_000_000.0  # time.time() at the start of each run
+EPOCH = 1_800_000_000.0  # time.time() at the start of each run
 UPTIME = 10_000.0  # time.monotonic() then; programs count on it being far from 0
 _TICK = 1e-6  # s between two readings at the same instant; programs count on a difference
 
@@ -28,7 +28,7 @@ def _clock(start: float) -> Callable[[], float]:
     return read
 
 
-_time = _clock(_EPOCH)
+_time = _clock(EPOCH)
 _monotonic = _clock(UPTIME)
 
 

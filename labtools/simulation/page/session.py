@@ -10,31 +10,38 @@ from pathlib import Path
 from typing import Any
 
 from labtools.launcher.live import web_server
-from labtools.launcher.live.drawing import PARTS, STEPPED_PARTS, served
+from labtools.launcher.live.drawing import served
 from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.faults import disturbance
 from labtools.launcher.live.raft import judged_in, requests_of
 from labtools.launcher.live.request_form import RequestForm
 from labtools.records.methods import path_of
 from labtools.simulation.cluster.lab import Lab
+from labtools.simulation.page import pages
+from labtools.simulation.page.history import History
+from labtools.simulation.scripting import source
 from labtools.simulation.search.workers import JobFailed, WorkerEnded
-from labtools.simulation.stepping import pages
+from labtools.simulation.stepping.choices import Choice
 from labtools.simulation.stepping.frames import Action, Impossible
-from labtools.simulation.stepping.history import History
 
 _LONGEST_PLAY = 1.0  # virtual s for one request
 
 
 class Session:
-    """Its public methods are what the page asks for."""
+    """Its public methods are what the page asks for.
 
-    def __init__(self, history: History, lab: Lab, spare: Path) -> None:
+    Args:
+        arguments: of the `Cluster` in a saved test; see `source.source_of`.
+    """
+
+    def __init__(self, history: History, lab: Lab, spare: Path, arguments: dict[str, str]) -> None:
         task = lab.task(history.plan.habits.lab)
         form = RequestForm(requests_of(task, lab.methods))
-        self._setting = pages.Setting(lab.home.name, judged_in(task.lab), form)
+        self._setting = pages.Setting(lab.home.name, judged_in(task.lab), form, task.lab != "6")
         self._history = history
         self._lab = lab
         self._spare = spare
+        self._arguments = arguments
         self._edits = Edits(lab.home)
         self._restarts = 0
         self._version = 1  # It rises with each request that may change the page.
@@ -52,8 +59,9 @@ class Session:
             "heal": self.heal,
             "send": self.send,
             "deliver_all": self.deliver_all,
+            "save_test": self.save_test,
         }
-        for kind in ("cut", "lose", "delay"):
+        for kind in ("cut", "cut_one_way", "lose", "delay"):
             changes[kind] = functools.partial(self.disturb, kind)
         for name in ("deliver", "hold", "release", "drop"):
             changes[name] = functools.partial(self.handle, name)
@@ -83,10 +91,11 @@ class Session:
                 return view
             history = self._history
             page = self.page
-            view["parts"] = page.parts(PARTS + STEPPED_PARTS)
+            view["parts"] = page.parts(pages.LIVE_PARTS)
             view["version"] = self._version
             view["rows"] = page.rows()
             view["reply"] = history.frame.reply
+            view["time"] = history.time
             view["index"] = history.index
             view["count"] = len(history.frames)
             return view
@@ -94,6 +103,11 @@ class Session:
     def save(self, request: dict[str, Any]) -> dict[str, Any]:
         with self._turn:
             return {"html": pages.saved(self._setting, self._history.frames, self._history.index)}
+
+    def save_test(self, request: dict[str, Any]) -> dict[str, Any]:
+        script = self._history.script()
+        text = source.source_of(script, self._arguments, self._lab.methods)
+        return {"name": f"{source.name_of(script)}.py", "source": text}
 
     def go(self, request: dict[str, Any]) -> dict[str, Any]:
         """Move in time: see steps.js."""
@@ -115,11 +129,11 @@ class Session:
 
     def handle(self, name: str, request: dict[str, Any]) -> dict[str, Any]:
         """Do something to a message in flight."""
-        numbers = {str(message.number): message.number for message in self._history.frame.messages}
-        number = numbers.get(str(request.get("message")))
-        if number is None:
-            raise Impossible("that message is no longer in flight")
-        return self._act(name, number)
+        messages = self._history.frame.messages
+        for message in messages:
+            if str(message.number) == str(request.get("message")):
+                return self._act(name, Choice.of(message, messages, name))
+        raise Impossible("that message is no longer in flight")
 
     def deliver_all(self, request: dict[str, Any]) -> dict[str, Any]:
         return self._act("deliver_all")
@@ -169,9 +183,9 @@ class Session:
         return str(lane)
 
 
-def serve(history: History, lab: Lab, spare: Path, port: int) -> int:
+def serve(history: History, lab: Lab, spare: Path, port: int, arguments: dict[str, str]) -> int:
     """Serve the page until a stop signal, which raises KeyboardInterrupt."""
-    session = Session(history, lab, spare)
+    session = Session(history, lab, spare, arguments)
     with served(session.page, session.actions(), port) as address:
         try:
             print(f"Open {address}", flush=True)

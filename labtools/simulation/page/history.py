@@ -6,6 +6,7 @@ from operator import methodcaller
 from typing import Any
 
 from labtools.simulation.judging.run import Plan
+from labtools.simulation.scripting.player import Script
 from labtools.simulation.search.workers import Workers
 from labtools.simulation.stepping.frames import Action, Frame, Impossible, Position
 from labtools.simulation.stepping.stepper import Stop
@@ -120,6 +121,16 @@ class History:
         if isinstance(result, Impossible):
             raise result
         self._add([result], result.time)
+
+    def script(self) -> Script:
+        """Return the run as a script: up to its first finding, or else up to the shown frame."""
+        if self.end:
+            raise Impossible(self.end)
+        failed = (index for index, frame in enumerate(self.frames) if frame.findings)
+        frames = self.frames[: next(failed, self.index) + 1]
+        moves = [frame.move for frame in frames if frame.move]
+        self._reached = None
+        return self._workers.do(methodcaller("script_of", self.plan, moves, frames[-1].position))
 
     def _add(self, frames: list[Frame], time: float) -> None:
         self.frames[self.index + 1 :] = frames

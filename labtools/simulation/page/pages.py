@@ -11,6 +11,7 @@ from labtools.launcher.live.drawing import STEPPED_PARTS, Page
 from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.views import LogsView, ProgramView, ServerView
 from labtools.records.batch import CLIENT
+from labtools.simulation.page.circle import Circle
 from labtools.simulation.stepping.frames import ChangeView, Frame
 
 _BUTTONS = {"not started": [], "runs": ["time out", "kill"], "ended": ["restart"]}
@@ -18,7 +19,8 @@ _PAGE_STEPS = 120  # of the latest steps that are not idle, the live page has th
 _UNFOLDED = 8  # rows of idle heartbeats that stay outside of a fold, and that it shows when opened
 _SHORT = 30  # characters of a value that is shown whole
 _SAVED_STEPS = 1000
-_SAVED_PARTS = *STEPPED_PARTS, "state", "verdict", "findings", "faults"
+_SAVED_PARTS = *STEPPED_PARTS, "verdict", "findings", "faults"
+LIVE_PARTS = *_SAVED_PARTS, "heads", "ends", "targets"
 
 
 class Setting(NamedTuple):
@@ -27,6 +29,7 @@ class Setting(NamedTuple):
     title: str
     judged: list[str]
     form: RequestForm
+    has_log: bool
 
 
 class _Subject(NamedTuple):
@@ -52,6 +55,8 @@ class FramePage(Page):
         self.time = time
         self.is_live = is_live
         self.form = setting.form
+        self.has_log = setting.has_log
+        self.circle = Circle(self.frame)
         self.findings = self.frame.findings
         self.fault_texts = self.frame.faults
         self.lanes = [CLIENT, *self.frame.servers]

@@ -1,0 +1,25 @@
+"""Scenarios of restarts. Besides their assertions, they fail if a server breaks any rule."""
+
+from pathlib import Path
+
+from labtools.testing import Cluster
+
+
+def test_a_server_that_restarts_after_its_vote_does_not_vote_again(folder: Path) -> None:
+    with Cluster(folder, servers=3) as cluster:
+        # Servers 0 and 1 are rivals in one term, so the vote of server 2 decides.
+        cluster.cut(0, 1)
+        for candidate in 0, 1:
+            cluster.time_out(candidate)
+            if ("PreVote", candidate, 2) in cluster.messages:  # Some ask for that first.
+                cluster.deliver("PreVote", candidate, 2)
+                cluster.deliver("PreVote reply", 2, candidate)
+
+        cluster.deliver("RequestVote", 0, 2)
+        cluster.kill(2)
+        cluster.restart(2)
+
+        # If server 2 had forgotten its vote, that term could have two leaders.
+        cluster.deliver("RequestVote", 1, 2)
+        cluster.deliver("RequestVote reply", 2, 1)
+        assert cluster.servers[1].role != "leader"

@@ -1,0 +1,418 @@
+"""Test an unchanged Raft server with pytest, in a simulated cluster: docs/scenarios.md
+
+from labtools.testing import Cluster
+
+def test_a_leader_that_is_cut_off_commits_nothing():
+    with Cluster("lab6b", servers=3) as cluster:
+        cluster.time_out(0)
+        cluster.run_until(lambda: cluster.leader == 0)
+        cluster.isolate(0)
+        write = cluster.call(0, "SetVal", key="x", value="1")
+        cluster.run(seconds=5)
+        assert not write.succeeded
+"""
+
+import contextlib
+import functools
+import math
+import os
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple, ParamSpec, TypeVar
+
+from google.protobuf import message_factory
+from google.protobuf.descriptor import MethodDescriptor
+from grpc import StatusCode
+
+from labtools.launcher.live import faults as network
+from labtools.records.batch import CLIENT
+from labtools.records.messages import fill
+from labtools.records.methods import path_of
+from labtools.rules.messages import agrees
+from labtools.rules.requests import number_of
+from labtools.simulation.commands.for_tests import Driver, Failed, driving
+from labtools.simulation.scripting.playing import RUN, STEP
+from labtools.simulation.scripting.snapshots import Snapshot
+from labtools.simulation.stepping.choices import PRE_VOTE, REPLY, Choice, id_of
+from labtools.simulation.stepping.frames import Action, Impossible
+
+__all__ = ["Cluster"]
+__tracebackhide__ = True  # pytest then points at the user's line.
+
+_Parameters = ParamSpec("_Parameters")
+_Result = TypeVar("_Result")
+
+
+class Entry(NamedTuple):
+    term: int
+    text: str  # its key and its value, as in "x 1"
+
+
+class Message(NamedTuple):
+    kind: str  # such as "RequestVote" or "RequestVote reply"
+    sender: int | str  # Only the run of a seed has messages of a "client".
+    receiver: int | str
+
+
+@dataclass
+class Server:
+    """A server as it is now. Each action of its cluster updates it."""
+
+    is_running: bool = False
+    role: str | None = None  # "follower", "candidate" or "leader"; None if it is not known
+    term: int = 0
+    voted_for: int | None = None
+    log: list[Entry] = field(default_factory=list)
+    commit_index: int = 0
+    printed: list[str] = field(default_factory=list, repr=False)
+
+
+@dataclass
+class Call:
+    """A client's call. It has neither a reply nor an error while it waits."""
+
+    reply: Any = None  # a message of the program's .proto
+    error: str | None = None  # the name of a status of gRPC, such as "UNAVAILABLE"
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether its reply has come, and says True."""
+        return agrees(self.reply)
+
+
+def _may_fail(method: Callable[_Parameters, _Result]) -> Callable[_Parameters, _Result]:
+    """Let a failure be raised by one hidden frame, so that `pytest --pdb` opens in the test."""
+
+    @functools.wraps(method)
+    def guarded(*arguments: _Parameters.args, **options: _Parameters.kwargs) -> _Result:
+        __tracebackhide__ = True
+        try:
+            return method(*arguments, **options)
+        except Failed as failed:
+            why = str(failed)
+        raise AssertionError(why)
+
+    return guarded
+
+
+class Cluster:
+    """Simulated servers, for a `with` block. Time passes only in `run` and `run_until`.
+
+    All rules are judged meanwhile: the action that breaks one raises AssertionError. A server is
+    named by its id, from 0 on. `print(cluster)` shows the servers and the messages in flight.
+
+    Args:
+        folder: has the server.py. It is only read.
+        servers: from 2 to 5 (default: 3).
+        lab: "6", "6b" or "6c" (default: what the program shows).
+        seed: with `faults`, the run that these options of `labs simulate` repeat.
+        strict: an action that is impossible, such as to deliver a message that was not sent, fails
+            the test. Otherwise it is skipped.
+    """
+
+    def __init__(
+        self,
+        folder: str | os.PathLike[str],
+        servers: int | None = None,
+        *,
+        lab: str | None = None,
+        seed: str | None = None,
+        faults: str | None = None,
+        strict: bool = True,
+    ) -> None:
+        self._folder = Path(folder)
+        self._size = servers
+        self._lab = None if lab is None else str(lab)
+        self._seed = seed
+        self._faults = faults
+        self._is_strict = strict
+        self._stack = contextlib.ExitStack()
+        self._driver: Driver | None = None  # within the `with` block
+        self._last: Snapshot | None = None
+        self._servers: dict[str, Server] = {}  # by lane
+        self._calls: list[tuple[Call, MethodDescriptor]] = []
+        self._disturbances: list[network.Disturbance] = []
+
+    @_may_fail
+    def __enter__(self) -> "Cluster":
+        if self._last:
+            raise RuntimeError("a Cluster can be used only once: make a new one")
+        with contextlib.ExitStack() as stack:
+            self._driver = stack.enter_context(driving(self._folder, self._lab))
+            stack.callback(setattr, self, "_driver", None)
+            self._driver.start(self._driver.plan(self._size, self._seed, self._faults))
+            self._servers = {lane: Server() for lane in self._driver.snapshot.logs}
+            self._update()
+            self._stack = stack.pop_all()
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        self._stack.close()
+        is_news = not self._snapshot.rule and str(self) not in str(error)
+        if isinstance(error, Exception) and is_news:
+            print(self)  # pytest shows it below the failure.
+
+    def __repr__(self) -> str:
+        return f"Cluster({str(self._folder)!r})"
+
+    def __str__(self) -> str:
+        return self._last.in_words() if self._last else repr(self)
+
+    # State
+
+    @property
+    def servers(self) -> list[Server]:
+        """The servers, by their ids."""
+        return [self._servers[lane] for lane in self._snapshot.logs]
+
+    @property
+    def leader(self) -> int | None:
+        """The id of the running leader with the highest term, if there is one."""
+        lane = self._snapshot.leader
+        return number_of(lane) if lane else None
+
+    @property
+    def messages(self) -> list[Message]:
+        """The messages in flight, the oldest first."""
+        return [
+            Message(message.kind, id_of(message.sender), id_of(message.receiver))
+            for message in self._snapshot.messages
+        ]
+
+    # Time
+
+    @_may_fail
+    def run(self, seconds: float) -> None:
+        """Let virtual time pass. Timers run out, and messages arrive unless they are held."""
+        self._do(RUN, _seconds(seconds))
+
+    @_may_fail
+    def run_until(self, condition: Callable[[], object], seconds: float = 10) -> None:
+        """Let time pass until a function returns something true; fail if that takes too long."""
+        if not callable(condition):
+            raise TypeError("run_until needs a function, as in: lambda: cluster.leader == 0")
+        deadline = self._snapshot.time + _seconds(seconds)
+        while not condition():
+            if self._snapshot.time >= deadline:
+                raise Failed(f"the condition is still false after {seconds:g} s.\n\n{self}")
+            self._do(STEP, deadline)
+
+    @_may_fail
+    def time_out(self, server: int) -> None:
+        """Put one server's clock forward until it acts. A leader sends its heartbeats."""
+        self._do("time_out", self._lane(server))
+
+    # Messages. Of several with the same name, the index 0 is the oldest, and -1 the newest.
+
+    @_may_fail
+    def deliver(
+        self,
+        kind: str | None = None,
+        sender: int | str | None = None,
+        receiver: int | str | None = None,
+        *,
+        index: int = 0,
+    ) -> None:
+        """Let a message arrive now. Without arguments: all that are not held, and their replies."""
+        if (kind, sender, receiver) != (None, None, None):
+            self._do("deliver", self._choice(kind, sender, receiver, index))
+        elif not all(message.is_held for message in self._snapshot.messages):
+            self._do("deliver_all")
+
+    @_may_fail
+    def drop(self, kind: str, sender: int | str, receiver: int | str, *, index: int = 0) -> None:
+        """Lose a message."""
+        self._do("drop", self._choice(kind, sender, receiver, index))
+
+    @_may_fail
+    def hold(self, kind: str, sender: int | str, receiver: int | str, *, index: int = 0) -> None:
+        """Keep a message in flight, until it is released, or delivered by its name."""
+        self._do("hold", self._choice(kind, sender, receiver, index))
+
+    @_may_fail
+    def release(self, kind: str, sender: int | str, receiver: int | str, *, index: int = 0) -> None:
+        """Let a message that is held go on its way."""
+        self._do("release", self._choice(kind, sender, receiver, index))
+
+    # Links. A fault also meets the messages that are in flight, but never a client's.
+
+    @_may_fail
+    def cut(self, one: int, other: int, *, one_way: bool = False) -> None:
+        """Lose all messages between two servers, or only those from the one to the other."""
+        self._disturb("cut_one_way" if one_way else "cut", (one, other))
+
+    @_may_fail
+    def isolate(self, server: int) -> None:
+        """Lose all messages between one server and the others."""
+        self._disturb("cut", (server,))
+
+    @_may_fail
+    def disturb(self, *servers: int, loss: float = 0, delay: float = 0) -> None:
+        """Lose a share of the messages, or delay them by some seconds.
+
+        This applies to all links, to those of one server, or to that between two.
+        """
+        if len(servers) > 2 or not (loss or delay):
+            raise TypeError("disturb needs up to two servers, and a `loss` or a `delay`")
+        if loss and not 0.01 <= loss <= 1:
+            raise ValueError(f"a loss is a share from 0.01 to 1, not {loss!r}")
+        if delay and not 0.001 <= delay <= 10:
+            raise ValueError(f"a delay is from 0.001 to 10 seconds, not {delay!r}")
+        if loss:
+            self._disturb("lose", servers, amount=loss * 100)
+        if delay:
+            self._disturb("delay", servers, amount=delay * 1000)
+
+    @_may_fail
+    def heal(self, *servers: int) -> None:
+        """End all faults of the links, or those that were given all of these servers."""
+        if not servers:
+            self._do("heal", "")
+            self._disturbances.clear()
+            return
+        lanes = set(map(self._lane, servers))
+        ended = [fault for fault in self._disturbances if lanes <= fault.ends]
+        if not ended:
+            self._refuse(f"no fault names {' and '.join(sorted(lanes))}; heal() ends all faults")
+        for fault in ended:
+            self._do("heal", fault.text)
+            self._disturbances.remove(fault)
+
+    # Processes and clients
+
+    @_may_fail
+    def kill(self, server: int) -> None:
+        """End a server at once, as `kill -9` does."""
+        self._do("kill", self._lane(server))
+
+    @_may_fail
+    def restart(self, server: int) -> None:
+        """Start a server that was killed. In lab 6c it finds its data directory."""
+        self._do("restart", self._lane(server))
+
+    @_may_fail
+    def call(self, server: int, method: str, /, *values: object, **fields: object) -> Call:
+        """Send a client's request, which arrives at once. The client waits 10 s for the reply.
+
+        Args:
+            values: for the first fields of the request, whatever the program calls them.
+        """
+        lane = self._lane(server)
+        descriptor = self._method(method)
+        request = _request(descriptor, values, fields)
+        if not self._servers[lane].is_running:
+            return Call(error=StatusCode.UNAVAILABLE.name)
+        call = Call()
+        self._calls.append((call, descriptor))
+        self._do("send", lane, path_of(descriptor), request.SerializeToString())
+        return call
+
+    # From arguments to actions
+
+    @property
+    def _snapshot(self) -> Snapshot:
+        return self._last or self._running().snapshot
+
+    def _running(self) -> Driver:
+        if not self._driver:
+            raise RuntimeError(f"the cluster runs only within `with {self!r} as cluster:`")
+        return self._driver
+
+    def _lane(self, server: object) -> str:
+        lanes = list(self._snapshot.logs)
+        if type(server) is not int or not 0 <= server < len(lanes):
+            raise ValueError(f"a server is an id from 0 to {len(lanes) - 1}, not {server!r}")
+        return lanes[server]
+
+    def _method(self, name: str) -> MethodDescriptor:
+        """Return the RPC that has this name in the task, or in the program's .proto."""
+        lab = self._running().lab
+        for method in lab.methods:
+            if name in (method.name, lab.rpcs.get(method.full_name)):
+                return method
+        names = ", ".join(method.name for method in lab.methods)
+        raise ValueError(f"the .proto file has no RPC {name!r}, only {names}")
+
+    def _choice(self, kind: str | None, sender: object, receiver: object, index: int) -> Choice:
+        if not isinstance(kind, str) or sender is None or receiver is None:
+            raise TypeError('a message has a kind, a sender and a receiver: "RequestVote", 0, 1')
+        name = kind.removesuffix(REPLY)
+        if name != PRE_VOTE:
+            method = self._method(name)
+            kind = kind.replace(name, self._running().lab.rpcs.get(method.full_name, name))
+        ends = [CLIENT if end == CLIENT else self._lane(end) for end in (sender, receiver)]
+        return Choice(kind, ends[0], ends[1], index)
+
+    def _disturb(self, kind: str, servers: tuple[int, ...], amount: float = 0) -> None:
+        names = {lane: lane for lane in self._snapshot.logs}
+        fault = network.disturbance(kind, list(map(self._lane, servers)), amount, names)
+        if fault not in self._disturbances:
+            self._do("disturb", fault)
+            self._disturbances.append(fault)
+
+    def _do(self, name: str, *arguments: object) -> None:
+        try:
+            self._running().do(Action(name, arguments))
+        except Impossible as impossible:
+            why = str(impossible)
+        else:
+            self._update()
+            return
+        self._refuse(why)
+
+    def _refuse(self, why: str) -> None:
+        if self._is_strict:
+            raise Failed(f"{why}.\n\n{self}")
+        print(f"A step is skipped: {why}.")
+
+    # From snapshots to state
+
+    def _update(self) -> None:
+        driver = self._running()
+        snapshot = driver.snapshot
+        self._last = snapshot
+        for lane, server in self._servers.items():
+            _update_server(server, lane, snapshot)
+        for lane, line in snapshot.printed:
+            self._servers[lane].printed.append(line)
+        for (call, method), outcome in zip(self._calls, snapshot.outcomes, strict=True):
+            if outcome and outcome.code is not StatusCode.OK:
+                call.error = outcome.code.name
+            elif outcome and call.reply is None:
+                reply_class = message_factory.GetMessageClass(method.output_type)
+                call.reply = reply_class.FromString(outcome.data)
+        driver.judge()
+
+
+def _update_server(server: Server, lane: str, snapshot: Snapshot) -> None:
+    """A server that does not run keeps its last term, vote and log."""
+    view = snapshot.servers.get(lane)
+    server.is_running = view is not None
+    server.role = view.role or None if view else None
+    if not view:
+        return
+    entries, commit = snapshot.logs[lane]
+    server.term = max(view.term, 0)
+    server.voted_for = number_of(view.vote) if view.vote else None
+    server.log = [Entry(term, text) for term, text in entries.values()]
+    server.commit_index = commit
+
+
+def _request(method: MethodDescriptor, values: tuple, fields: dict[str, object]) -> Any:
+    request = fill(method.input_type, values)
+    known = method.input_type.fields_by_name
+    if len(values) > len(known) or not fields.keys() <= set(known):
+        raise TypeError(f"the request of {method.name} has these fields: {', '.join(known)}")
+    for name, value in fields.items():
+        try:
+            request.MergeFrom(type(request)(**{name: value}))
+        except (TypeError, ValueError):
+            raise ValueError(f"{method.name} does not take {value!r} as its {name}") from None
+    return request
+
+
+def _seconds(seconds: float) -> float:
+    if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
+        raise ValueError(f"expected a number of seconds from 0 on, not {seconds!r}")
+    return seconds
