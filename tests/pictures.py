@@ -106,7 +106,7 @@ def stepped(spawn, folder: Path, browser) -> bytes:
         run.perform(FIGURE_8[:-1])
         look(browser, 1366, 768)
         browser.get(run.url)
-        wait_until(lambda: browser.find_elements("css selector", "#rows .blamed"))
+        wait_until(lambda: browser.find_elements("css selector", "#findings .blamed"))
         return clip(browser, "body")
 
 

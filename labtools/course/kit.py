@@ -42,6 +42,7 @@ GRADER = (
     "launcher/live/page/[a-z]*",
     "records/*.py",
     "rules/**/*.py",
+    "scenarios/*.py",
     "simulation/**/*.py",
     "slicing/*.py",
 )
@@ -104,13 +105,14 @@ def for_students(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId
             "check.yml", labs=checked, searched=searched, runs=RUNS
         ),
         ".gitignore": render("gitignore"),
+        "pytest.ini": render("pytest.ini"),
     }
 
 
 def task_for_kit(task: str, tests: list[Test]) -> str:
     """Return a task with the kit's command, and with only these checks in its milestones."""
     task = with_checks(task, tests, "none in this kit")
-    return re.sub(r"labs (?=check|ring|cluster|simulate)", "python -m labtools ", task)
+    return re.sub(r"labs (?=check|ring|cluster|simulate|scenarios)", "python -m labtools ", task)
 
 
 def for_gradescope(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId] = ()) -> Files:

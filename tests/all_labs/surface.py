@@ -51,9 +51,9 @@ def modules_in(folder):
         return [module.name for module in modules if not module.name.startswith("_")]
     version = getattr(importlib.import_module("labtools"), "__version__", "1.1.0")
     if tuple(map(int, version.split("."))) >= (1, 3):
-        # From 1.3.0 on, only these two are promised; the comparison with the earlier releases
-        # covers the other modules. 1.3.0 lacks labtools.clients, so `look_up` leaves it out.
-        return ["labtools.author", "labtools.clients"]
+        # From 1.3.0 on, only these are promised; the comparison with the earlier releases covers
+        # the other modules. `look_up` leaves out those that a release lacks.
+        return ["labtools.author", "labtools.clients", "labtools.testing"]
     modules = pkgutil.walk_packages([str(folder)], "labtools.")
     return ["labtools", *(module.name for module in modules)]
 

@@ -38,7 +38,7 @@ def role_of(run, number):
 
 
 def log_of(run, number):
-    found = re.search(rf"server {number} commit index (.*?)(server|$)", run.text("state"))
+    found = re.search(rf"server {number} commit index (.*?)(server|$)", run.text("logs"))
     return found[1] if found else ""
 
 

@@ -10,6 +10,7 @@ from labtools.grading.common.files import digest
 from labtools.simulation.commands.options import parse_args
 from tests.simulation.planted import (
     CASES,
+    REPEATABLY,
     UNTIL_FOUND,
     edited,
     options_in,
@@ -22,26 +23,6 @@ from tests.support.live_page import do
 
 slow = pytest.mark.slow
 RESTING = ["follower 0"] * 3
-POLLING = """        while True:
-            time.sleep(0.005)
-            with self.lock:
-"""
-OTHER_TIMERS = {
-    "it sleeps until its deadline": """        while True:
-            is_leader = self.state == "leader"
-            time.sleep(0.005 if is_leader else max(self.deadline - time.monotonic(), 0))
-            with self.lock:
-""",
-    "it spins": """        while True:
-            while self.state != "leader" and time.monotonic() < self.deadline:
-                pass
-            with self.lock:
-""",
-    "it waits for a condition": """        while True:
-            with self.lock:
-                threading.Condition(self.lock).wait_for(lambda: False, 0.02)
-""",
-}
 
 
 def test_a_vote_is_split_and_going_back_begins_a_future_with_a_leader(step):
@@ -73,51 +54,6 @@ def test_a_vote_is_split_and_going_back_begins_a_future_with_a_leader(step):
     assert "Split vote" not in run.text("verdict")
     run.script.interrupt()
     assert run.script.wait() == 0
-
-
-@slow
-def test_a_message_is_held_until_its_release_and_a_dropped_one_never_arrives(step):
-    run = step(plain_folder(6))
-    run.time_out(0)
-    held, dropped = run.messages()
-    run.do("hold", message=held)
-    run.do("drop", message=dropped)
-    assert run.refuses("deliver_all") == "there is nothing to deliver"
-    run.do("go", seconds=0.1)
-    assert run.messages() == [held]
-    assert run.roles() == ["candidate 1", "follower 0", "follower 0"]
-    run.do("release", message=held)
-    run.do("go", seconds=0.02)
-    assert run.roles()[0] == "leader 1"
-    assert run.text("rows").count("RequestVote term=1 (lost)") == 1
-
-
-@slow
-def test_a_late_vote_counts_only_in_a_program_with_that_bug(step, tmp_path):
-    for folder in plain_folder(6), planted(tmp_path, CASES["l6-late-vote"]):
-        run = step(folder)
-        run.time_out(0)
-        run.do("deliver", message=run.messages()[0])
-        vote = run.messages()[-1]
-        run.time_out(0)
-        assert run.roles()[0] == "follower 1"
-        run.time_out(0)
-        run.do("deliver", message=vote)
-        assert run.roles()[0] == ("candidate 2" if folder == plain_folder(6) else "leader 2")
-    run.time_out(0)
-    run.deliver_all()
-    assert "R8 of lab 6 is broken: server 0 leads term 2 with 1 of 3" in run.text("findings")
-
-
-@slow
-@pytest.mark.parametrize("timer", OTHER_TIMERS)
-def test_time_out_works_with_any_timer_and_leaves_the_others_alone(step, tmp_path, timer):
-    run = step(edited(tmp_path, 6, ("server.py", POLLING, OTHER_TIMERS[timer])))
-    others = re.search(r"server 1 follower.*", run.text("state"))[0]
-    for expected in "candidate 1", "follower 1", "candidate 2", "follower 2", "candidate 3":
-        run.time_out(0)
-        assert run.roles()[0] == expected
-    assert others in run.text("state")
 
 
 @slow
@@ -158,7 +94,7 @@ def test_a_write_that_no_leader_has_committed_may_be_lost(step, tmp_path):
     no_empty_entry = "server.py", "        self.log.append(pb.Entry(term=self.current_term))\n", ""
     run = step(edited(tmp_path, "6b", no_empty_entry))
     run.perform(FIGURE_8)
-    assert len(re.findall(rf"commit index 0 ({INDEXES} )?term 2 x 2", run.text("state"))) == 3
+    assert len(re.findall(rf"commit index 0 ({INDEXES} )?term 2 x 2", run.text("logs"))) == 3
     run.do("go", seconds=1)
     assert not run.text("findings")
 
@@ -182,7 +118,7 @@ def test_a_restart_keeps_the_disk_and_runs_the_edit_also_in_a_replay(step, tmp_p
     before = digest(folder)
     run.press("restart", 1)
     kept = rf"server 1 commit index 0 {INDEXES} term 1 \(no write\) term 1 river"
-    assert re.search(kept, run.text("state"))
+    assert re.search(kept, run.text("logs"))
     assert digest(folder) == before
     run.elect(0)
     after = run.snapshot()
@@ -207,7 +143,6 @@ def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, 
     seen = re.search(r"Seen: +(.{20})", screen)[1]
     run = step(folder, *options_in(screen))
     assert not run.text("findings")
-    assert "fault" not in re.findall(r'class="event (\w+)', run.do("view")["rows"])
     fails = re.search(r"At ([\d.]+ s) this run fails", run.text("story"))[1]
     printed = re.search(r"This run fails at ([\d.]+) s", run.script.transcript())[1]
     assert fails == f"{printed} s"
@@ -221,6 +156,20 @@ def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, 
     assert "this run fails" not in run.text("story")
     run.do("go", to="start")
     assert run.snapshot() == opened
+
+
+@slow
+@pytest.mark.ci
+def test_a_finding_opens_at_its_first_call_and_not_at_an_earlier_write(step, tmp_path):
+    folder = planted(tmp_path, CASES["l6b-steps-back-twice"])
+    screen = simulate(folder, *REPEATABLY).stdout
+    times = {text: float(time) for time, text in re.findall(r"([\d.]+) s  (.*)", screen)}
+    write = min(time for text, time in times.items() if "SetVal" in text)
+    refused = min(time for text, time in times.items() if "AppendEntries(" in text)
+    run = step(folder, *options_in(screen))
+    run.do("go", to="next")
+    assert write < refused == pytest.approx(float(run.text("clock")[:-2]), abs=0.002)
+    assert "sends AppendEntries" in run.text("story")
 
 
 @slow
@@ -242,6 +191,7 @@ def test_no_action_makes_a_right_cluster_break_a_rule_and_each_replays_alike(ste
                 ("send", write),
                 ("send", {"lane": lane, "method": "GetVal", "fields": {"key": "k"}}),
                 (chance.choice(["cut", "lose", "delay"]), {"one": lane, "amount": 50}),
+                ("cut_one_way", {"one": lane, "other": f"server {chance.randrange(3)}"}),
                 ("heal", {}),
                 ("go", {"seconds": chance.random() / 5}),
                 ("go", {"to": "next"}),
@@ -295,7 +245,7 @@ def test_a_server_whose_calls_wait_during_its_suspension_is_not_called_blocked(s
     run.elect(0)
     run.call(1, "Suspend", period="3")
     run.do("go", seconds=1)
-    assert "Nothing found" in run.text("verdict")
+    assert not run.text("verdict")
 
 
 @slow
@@ -391,7 +341,7 @@ def test_without_a_folder_five_servers_of_our_6b_need_three_votes(step):
     run.press("restart", 3)
     run.write(4, "x", "1")
     run.elect(4)
-    assert run.text("state").count("x 1") == 5
+    assert run.text("logs").count("x 1") == 5
 
 
 @pytest.mark.parametrize("options", [[], ["--watch", "--seed", "0"]])

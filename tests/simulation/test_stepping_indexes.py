@@ -13,7 +13,7 @@ slow = pytest.mark.slow
 
 def indexes(run):
     """Return the next and the match index of each peer, as in "3 2"."""
-    return [" ".join(pair) for pair in re.findall(INDEXES, run.text("state"))]
+    return [" ".join(pair) for pair in re.findall(INDEXES, run.text("logs"))]
 
 
 @slow
@@ -25,12 +25,12 @@ def test_the_indexes_are_those_of_the_newest_leader_that_runs(step):
     run.isolate(0)
     run.elect(2)
     run.elect(2)
-    assert "match_index of server 2" in run.text("state")
+    assert "match_index of server 2" in run.text("logs")
     assert indexes(run) == ["2 0", "3 2"]
     run.press("kill", 2)
     assert indexes(run) == ["2 1", "2 1"]
     run.press("kill", 0)
-    assert "▲" not in run.text("state")
+    assert "▲" not in run.text("logs")
 
 
 @slow
@@ -48,7 +48,7 @@ def test_other_indexes_are_inferred_from_what_the_leader_has_sent_and_got(
     run.elect(0)
     assert not indexes(run)
     run.time_out(0)
-    assert "By the calls of server 0" in run.text("state")
+    assert "By the calls of server 0" in run.text("logs")
     for request in run.messages():
         run.do("deliver", message=request)
     assert indexes(run) == ["1 0", "1 0"]

@@ -1,5 +1,7 @@
 """The page of `labs simulate --watch` in a browser, on a small laptop's screen."""
 
+import re
+
 import pytest
 
 from labtools.catalog import plain_folder
@@ -14,8 +16,8 @@ pytestmark = [pytest.mark.slow, chromium.needs_browser()]
 MOST_ACTIONS = 20
 SPLIT_VOTE = [("time out", 0), ("time out", 1), ("time out", 2), ("deliver all",)]
 HIDDEN = """[...document.querySelectorAll(
-  'header :is(button, select), #request :is(button, select), #cluster :is(tr, button),'
-  + '#links button, #flights, #changes tr:first-child, #story'
+  'header > *, #story, #circle > :not(.menu), #deliver-all, #logs tr, #faults button,'
+  + '#tabs button, :popover-open'
 )].filter((element) => {
   const box = element.getBoundingClientRect();
   return box.bottom > innerHeight || box.right > innerWidth || box.top < 0;
@@ -38,17 +40,53 @@ class SteppedPage(Page):
             before = self.index
             if name == "write":
                 self._write(*arguments)
+            elif arguments:
+                self.choose_in_menu(f"#server-{arguments[0]}", name.capitalize())
             else:
-                self.click(name.capitalize(), *(f"server {number}" for number in arguments))
+                self.click(name.capitalize())
             wait_until(lambda before=before: self.index > before, name)
             assert not self.value(HIDDEN)
 
+    def click(self, label):
+        self._click(f"//button[starts-with(., '{label}')][not(ancestor::*[@popover or @hidden])]")
+
+    def choose_in_menu(self, selector, label):
+        """Click a server, a message or a link, and then one of its actions."""
+        self.browser.find_element("css selector", selector).click()
+        assert not self.value(HIDDEN)
+        buttons = self.browser.find_elements("css selector", ":popover-open button")
+        next(button for button in buttons if button.text.startswith(label)).click()
+
+    def act(self, selector, label):
+        before = self.index
+        self.choose_in_menu(selector, label)
+        wait_until(lambda: self.index > before, label)
+
+    def deliver(self, kind, sender, receiver):
+        self.act(f"[aria-label='{kind} from server {sender} to server {receiver}']", "Deliver")
+
     def _write(self, number, key, value):
-        self.choose(target=f"server {number}")
+        self.choose_in_menu(f"#server-{number}", "Call")
         inputs = self.browser.find_elements("css selector", "#request input:enabled")
         for field, text in zip(inputs, (key, f"{value}\n"), strict=True):
             field.clear()
             field.send_keys(text)
+
+    def roles(self):
+        return self.text(".server .role")
+
+    def place_of(self, selector):
+        box = self.value(f"document.querySelector({selector!r}).getBoundingClientRect()")
+        return complex(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2)
+
+    def open_tab(self):
+        return self.text("#tabs [aria-expanded=true]")
+
+    def download(self, label, path):
+        downloads = {"behavior": "allow", "downloadPath": str(path.parent)}
+        self.browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
+        self.click(label)
+        wait_until(path.exists, path.name)
 
     def press(self, *keys):
         self.browser.switch_to.active_element.send_keys(*keys)
@@ -65,13 +103,13 @@ def keys():
 
 
 @pytest.mark.ci
-def test_four_clicks_split_a_vote_in_the_same_way_every_time(browser, step):
+def test_four_actions_split_a_vote_in_the_same_way_every_time(browser, step):
     texts = []
     for _ in range(2):
         page = SteppedPage(browser, step(plain_folder(6)))
         page.shows("#story", "Time stands still")
         page.perform(SPLIT_VOTE)
-        assert page.text("#state b") == "candidate candidate candidate"
+        assert page.roles() == "candidate candidate candidate"
         assert "Split vote in term 1" in page.text("#verdict")
         assert page.text("#rows .message summary").count("result=False") == 6
         texts.append(page.all_text())
@@ -87,10 +125,11 @@ def test_a_write_is_lost_by_figure_8_in_the_same_way_every_time(browser, step, t
         page = SteppedPage(browser, step(folder))
         page.perform(FIGURE_8[:11])
         assert page.text("#reply").endswith("SetVal(x, 1) at server 0: success=True")
-        assert page.text("#state .box") == "term 1 x 1 term 1 x 1 term 2 x 2"
-        assert page.text("#state .box.solid") == "term 1 x 1"
+        assert page.text("#logs .box") == "term 1 x 1 term 1 x 1 term 2 x 2"
+        assert page.text("#logs .box.solid") == "term 1 x 1"
+        assert page.open_tab() == "Finding"
         page.perform(FIGURE_8[11:])
-        assert page.text("#state .box") == "term 2 x 2 term 2 x 2 term 2 x 2"
+        assert page.text("#logs .box") == "term 2 x 2 term 2 x 2 term 2 x 2"
         found = page.text("#findings summary")
         assert "R4 of lab 6b is broken: server 0 has committed entry 1 of term 1 (x=1)" in found
         assert "SetVal reply success=True" in page.text("#findings .message summary")
@@ -108,19 +147,97 @@ def test_five_logs_fit_and_have_marks_at_the_leader_s_indexes(browser, step):
     assert page.value(f"[...document.querySelectorAll('.match')].map({column})") == list("1222")
 
 
-def test_in_a_narrow_window_no_button_covers_the_state(browser, step):
+@pytest.mark.ci
+def test_the_exercise_of_lab_6_is_played_in_the_picture(browser, step):
     page = SteppedPage(browser, step(plain_folder(6)))
-    for width in 400, 1000, 1366:
+    page.perform(SPLIT_VOTE[:2])
+    page.deliver("RequestVote", 1, 2)
+    page.deliver("RequestVote reply", 2, 1)
+    assert page.roles() == "candidate leader follower"
+    for _ in range(2):
+        before = page.index
+        page.click("Back")
+        wait_until(lambda before=before: page.index < before)
+    page.deliver("RequestVote", 0, 2)
+    page.deliver("RequestVote reply", 2, 0)
+    assert page.roles() == "leader candidate follower"
+
+
+def test_a_message_moves_towards_its_receiver_and_a_timer_shrinks(browser, step):
+    page = SteppedPage(browser, step(plain_folder(6)))
+    page.perform([("time out", 0)])
+    message = "[aria-label='RequestVote from server 0 to server 1']"
+    arc = "getComputedStyle(document.getElementById('server-1'), '::before').backgroundImage"
+
+    def distance_and_arc():
+        degrees = float(re.search(r"([\d.]+)deg", page.value(arc))[1])
+        return abs(page.place_of(message) - page.place_of("#server-1")), degrees
+
+    distance, degrees = distance_and_arc()
+    page.run.do("go", seconds=0.003)
+    page.shows("#clock", "0.019")
+    later_distance, later_degrees = distance_and_arc()
+    assert later_distance < 0.7 * distance
+    assert degrees - later_degrees == pytest.approx(360 * 0.003 / 0.3, abs=0.1)
+
+
+def test_a_link_is_cut_one_way_and_healed_in_its_menu(browser, step):
+    page = SteppedPage(browser, step(plain_folder(6)))
+    page.act("#link-0-2", "Cut only 2 → 0")
+    assert page.value(
+        "[...document.querySelectorAll('.link:not(.up)')].map((e) => e.className)"
+    ) == ["link cut-back"]
+    page.perform([("time out", 2), ("deliver all",)])
+    assert page.text(".server .term") == "term 0 term 1 term 1"
+    page.act("#link-0-2", "Heal")
+    page.act("#link-0-1", "Delay")
+    assert page.text("#faults p") == "300 ms delay between server 0 and server 1 Heal"
+
+
+def test_the_page_opens_with_the_picture_and_a_tab_opens_and_closes(browser, step):
+    page = SteppedPage(browser, step("-n", 5))
+    shown = browser.find_element("tag name", "body")
+    assert "addresses" not in shown.text and not page.open_tab()
+    page.click("Variables")
+    assert "addresses" in shown.text
+    page.click("Variables")
+    assert "addresses" not in shown.text
+
+
+@pytest.mark.ci
+def test_a_finding_opens_its_tab_until_the_run_goes_back_and_is_saved_as_a_test(
+    browser, step, tmp_path
+):
+    run = step(planted(tmp_path, CASES["l6b-figure-8"]))
+    run.perform(FIGURE_8[:10])
+    page = SteppedPage(browser, run)
+    page.click("Servers")
+    page.perform([("deliver all",)])
+    assert page.open_tab() == "Finding"
+    page.click("Back")
+    wait_until(lambda: page.open_tab() == "Servers")
+    saved = tmp_path / "test_a_leader_counts_copies_only_in_its_own_term.py"
+    page.download("Save as test", saved)
+    assert "cluster.isolate(2)" in saved.read_text()
+    page.shows("#status", f"pytest {saved.name}")
+
+
+def test_in_a_narrow_window_the_picture_and_its_menus_fit(browser, step):
+    page = SteppedPage(browser, step(plain_folder(6)))
+    for width in 400, 1000:
         chromium.look(browser, width, 768)
-        state = page.value("document.querySelector('#state > table').getBoundingClientRect()")
-        buttons = page.value("document.querySelector('#programs').getBoundingClientRect()")
-        assert buttons["left"] >= state["right"] - 1 or buttons["top"] >= state["bottom"]
+        browser.find_element("id", "server-1").click()
+        for part in "#circle", ":popover-open":
+            box = page.value(f"document.querySelector('{part}').getBoundingClientRect()")
+            assert 0 <= box["left"] < box["right"] <= width
+        page.value("document.querySelector(':popover-open').hidePopover()")
 
 
 def test_keys_do_what_the_buttons_do(browser, step, keys):
     page = SteppedPage(browser, step(plain_folder(6)))
+    page.press("1")
+    page.shows("#server-1", "candidate")
     moves = [
-        (("Time out", "server 1"), ["1"]),
         (("Next",), [keys.RIGHT]),
         (("Deliver all",), ["d"]),
         (("Skip heartbeats »",), [keys.SHIFT, keys.RIGHT]),
@@ -136,6 +253,7 @@ def test_keys_do_what_the_buttons_do(browser, step, keys):
         return page.all_text()
 
     clicked = [after(page.click, button) for button, _ in moves]
+    after(page.press, ["1"])
     assert [after(page.press, pressed) for _, pressed in moves] == clicked
 
 
@@ -144,7 +262,7 @@ def test_play_moves_time_at_the_chosen_speed_until_it_is_paused(browser, step):
     page.press("f", "f")
     assert page.text("#speed :checked") == "real time"
     page.press("p")
-    page.shows("#state", "leader")
+    page.shows("#circle", "leader")
     page.click("Pause")
     pass_time(0.5)
     stopped = page.all_text()
@@ -152,28 +270,42 @@ def test_play_moves_time_at_the_chosen_speed_until_it_is_paused(browser, step):
     assert page.all_text() == stopped
 
 
-def test_after_the_last_message_or_fault_the_focus_is_on_no_other_button(browser, step, keys):
+def test_the_keyboard_alone_reaches_a_server_a_message_and_their_actions(browser, step, keys):
     page = SteppedPage(browser, step(plain_folder(6)))
-    page.perform([("time out", 0), *[("deliver",)] * 4])
-    assert page.value("document.activeElement.id") == "flights"
-    page.press(keys.ENTER, "1")
-    page.shows("#count", "2")
-    page.press(keys.TAB, keys.ENTER)
-    page.shows("#story", "gets RequestVote from server 1")
-    assert not page.text("#faults")
+
+    def tab_to(start_of_id):
+        for _ in range(MOST_ACTIONS):
+            page.press(keys.TAB)
+            if page.value("document.activeElement.id").startswith(start_of_id):
+                return
+        pytest.fail(f"Tab does not reach {start_of_id}")
+
+    def choose_first_action():
+        before = page.index
+        page.press(keys.ENTER)
+        page.press(keys.ENTER)
+        wait_until(lambda: page.index > before)
+
+    tab_to("server-1")
+    choose_first_action()
+    assert page.value("document.activeElement.id") == "server-1"
+    tab_to("message-")
+    for _ in range(4):  # The focus passes on to the next message.
+        choose_first_action()
+    assert page.roles() == "follower leader follower"
+    assert page.value("document.activeElement.id") == "circle"
     page.perform([("isolate", 0), ("heal",)])
     assert page.value("document.activeElement.id") == "faults"
 
 
 def test_space_plays_and_pauses_and_does_not_press_the_focused_button(browser, step):
     page = SteppedPage(browser, step(plain_folder(6)))
-    for selector in "#network button", "#play", "#slider":
+    for selector in "#deliver-all", "#play", "#slider":
         page.value(f"document.querySelector('{selector}').focus()")
         for label in "Pause", "Play":
             page.press(" ")
             assert page.text("#play") == label
-    page.perform([("time out", 0)])
-    assert not page.text("#faults")
+    assert not page.text("#status")
 
 
 def test_a_question_mark_lists_the_keys_but_a_field_takes_any_key(browser, step, keys):
@@ -183,18 +315,20 @@ def test_a_question_mark_lists_the_keys_but_a_field_takes_any_key(browser, step,
         assert "0 to 2Time out" in page.text(":popover-open")
         page.press(closing_key)
         assert not page.text(":popover-open")
+    page.choose_in_menu("#server-0", "Call")
     field = browser.find_element("css selector", "#request input:enabled")
     field.send_keys("a b?")
     assert field.get_property("value") == "a b?"
-    assert page.text("#play, :popover-open") == "Play"
+    assert page.text("#play, #keys:popover-open") == "Play"
 
 
 def test_the_buttons_of_a_message_hold_deliver_and_drop_it(browser, step):
     page = SteppedPage(browser, step(plain_folder(6)))
+    page.click("Messages")
     page.perform([("time out", 0), ("hold",)])
     assert page.text("#flights .held").startswith("Deliver Release Drop server 0 →")
-    page.perform([("deliver",)])
-    assert page.text("#state b").count("follower") == 2
+    page.deliver("RequestVote", 0, page.text("#flights .held th")[-1])
+    assert page.roles().count("follower") == 2
     assert "voted_for" in page.text("#changes mark")
     page.perform([("drop",)])
     assert page.text("#count") == "1"
@@ -212,16 +346,15 @@ def test_a_reader_steps_through_the_saved_file_and_a_program_s_text_stays_text(
         f"server.start(); raft.note = {hostile!r}; print(raft.note)",
     )
     page = SteppedPage(browser, step(edited(tmp_path, "6b", prints)))
-    parts = "#story, #clock, #state, #changes, #variables, #rows .latest, #count"
+    parts = (
+        "#story, #clock, .server, .dot, #logs, #state, #changes, #variables, #rows .latest, #count"
+    )
     live = []
     for action in [*FIGURE_8[:2], ("write", 0, HOSTILE, "1"), *FIGURE_8[:2]]:
         page.perform([action])
         live.append(page.text(parts))
-    downloads = {"behavior": "allow", "downloadPath": str(tmp_path)}
-    browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
-    page.click("Save")
     saved = tmp_path / "lab-run.html"
-    wait_until(saved.exists)
+    page.download("Save page", saved)
     page.run.script.interrupt()
     browser.get(saved.as_uri())
     for expected in reversed(live):

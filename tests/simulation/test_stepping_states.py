@@ -1,4 +1,4 @@
-"""The role, term and log on the page of `labs simulate --watch`, whatever their names."""
+"""The role, term, log and timer on the page of `labs simulate --watch`, whatever their names."""
 
 import re
 
@@ -39,13 +39,15 @@ def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(
 
 
 @slow
-@pytest.mark.ci
-def test_a_leader_with_the_names_of_the_paper_is_shown_to_step_down(step, tmp_path):
-    run = step(Program("paper6b").plant(tmp_path))
-    run.elect(0)
-    assert run.roles()[0] == "leader 1"
-    run.elect(1)
-    assert run.roles() == ["follower 2", "leader 2", "follower 2"]
+@pytest.mark.parametrize(
+    "design", [pytest.param("paper6b", marks=pytest.mark.ci), "aio6c", "actor6c", "polling6b"]
+)
+def test_the_timer_of_any_design_runs_out_when_the_page_says(step, tmp_path, design):
+    run = step(Program(design).plant(tmp_path))
+    first = min(map(float, re.findall(r"--due:([\d.]+)", run.html("circle"))))
+    while not run.messages():
+        run.do("go", to="next")
+    assert run.do("view")["time"] == pytest.approx(first, abs=0.03)
 
 
 @slow

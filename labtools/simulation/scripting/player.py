@@ -20,7 +20,7 @@ from labtools.simulation.stepping.stepper import Stepper
 from labtools.simulation.world.chance import Seed
 
 _Run = TypeVar("_Run", bound=ScriptedRun)
-_SHRINKING = 10.0  # real s for a transcript
+_TRANSCRIBING = 10.0  # real s to find a transcript, and to shorten it
 _DIGITS = 3, 4, 6, 9  # to which the seconds of a script are rounded, if its run stays the same
 _MARGIN = 0.5  # s that a script runs on at least after the time of its finding
 
@@ -42,7 +42,7 @@ class _Recording(NamedTuple):
     """A run of the page."""
 
     actions: list[Action]  # the user's, with the exact seconds between them
-    events: list[Event]
+    events: list[Event]  # that lead to its finding; none if no actions can bring that about
     end: Snapshot
 
 
@@ -114,7 +114,8 @@ class Player(Stepper):
                 is_restart = action.name == "restart"
                 actions.append(Action("restart", action.arguments[:1]) if is_restart else action)
             start = run.scheduler.now
-        return _Recording(actions, transcribing.without_idle_heartbeats(run.events), run.snapshot())
+        events = run.events if run.rule and not run.is_stuck else []
+        return _Recording(actions, events, run.snapshot())
 
     def _time_of_start(self, run: ScriptedRun, first_move: Position) -> float:
         """Run until a test would begin, unless the user has acted before that."""
@@ -124,18 +125,24 @@ class Player(Stepper):
 
     def _transcribed(self, plan: Plan, recording: _Recording) -> Script | None:
         """Return a script without the seed and without time, if one breaks the same rule."""
-        if not recording.end.rule:
+        if not recording.events:
             return None
         unseeded = replace(plan, seed=Seed(0), mix=Mix(size=plan.mix.size), allowed=None)
 
-        def follow(events: list[Event]) -> Transcript:
-            return Follower(self._started(unseeded, ScriptedRun)).follow(events)
+        stopwatch = Stopwatch()
 
-        whole = follow(recording.events)
+        def has_time() -> bool:
+            return stopwatch.read() < _TRANSCRIBING
+
+        def follow(events: list[Event]) -> Transcript:
+            return Follower(self._started(unseeded, ScriptedRun)).follow(events, has_time)
+
+        whole = follow(transcribing.without_idle_heartbeats(recording.events))
+        if whole.rule != recording.end.rule:
+            whole = follow(recording.events)
         if whole.rule != recording.end.rule:
             return None
-        stopwatch = Stopwatch()
-        short = transcribing.shortest(whole, follow, lambda: stopwatch.read() < _SHRINKING)
+        short = transcribing.shortest(whole, follow, has_time)
         return self._played_script(unseeded, short.actions)
 
     def _played_script(self, plan: Plan, actions: list[Action]) -> Script:

@@ -7,6 +7,7 @@ misses a finding that needs one of these.
 """
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
@@ -14,6 +15,7 @@ from labtools.records.batch import CLIENT
 from labtools.records.methods import path_of
 from labtools.rules.task import APPEND
 from labtools.simulation.cluster.calls import Call
+from labtools.simulation.judging.findings import Finding
 from labtools.simulation.scripting.playing import ScriptedRun
 from labtools.simulation.search.delta_debugging import Shrinker
 from labtools.simulation.stepping.choices import Choice, kind_of
@@ -32,9 +34,14 @@ class What(Enum):
     IS_LOST = auto()
     DIES = auto()
     RESTARTS = auto()
+    FAILS = auto()  # If no message has made it fail, its timer may have.
 
 
-class Event(NamedTuple):
+_ACTIONS = {What.DIES: "kill", What.RESTARTS: "restart", What.FAILS: "time_out"}
+
+
+@dataclass(eq=False)
+class Event:
     what: What
     lane: str  # at which it happens
     call: Call | None = None
@@ -47,6 +54,7 @@ class RecordedRun(ScriptedRun):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.events: list[Event] = []
+        self.is_stuck = False  # Its finding needs time, which no action lets pass.
         self._alive: list[Process] = []
 
     def record(self, packet: Packet) -> Call | None:
@@ -75,6 +83,11 @@ class RecordedRun(ScriptedRun):
             self._alive.remove(process)
             self._note(Event(What.DIES, process.name))
         super().catch_up()
+
+    def _find(self, finding: Finding) -> None:
+        self.is_stuck |= finding.is_hang and not self.rule
+        self._note(Event(What.FAILS, finding.lane))
+        super()._find(finding)
 
     def _note(self, event: Event) -> None:
         if not self.rule and not (event.call and event.call.is_copy):
@@ -116,10 +129,10 @@ class Follower:
         # By lane: the requests that it has sent during its last action, and that are no twins yet.
         self._fresh: dict[str, list[Message]] = {}
 
-    def follow(self, events: Iterable[Event]) -> Transcript:
+    def follow(self, events: Iterable[Event], has_time: Callable[[], bool]) -> Transcript:
         followed = []
         for event in events:
-            if self._run.rule or self._run.scheduler.is_stopped:
+            if self._run.rule or self._run.scheduler.is_stopped or not has_time():
                 break
             if self._imitate(event):
                 followed.append(event)
@@ -130,9 +143,9 @@ class Follower:
         call = event.call
         is_running = event.lane in self._run.running
         if not call:
-            if is_running != (event.what is What.DIES):
+            if is_running == (event.what is What.RESTARTS):
                 return False
-            self._do(event.lane, "kill" if is_running else "restart", event.lane)
+            self._do(event.lane, _ACTIONS[event.what], event.lane)
             return True
         if call.sender == CLIENT:
             if event.what is not What.ARRIVES or not is_running:

@@ -66,13 +66,14 @@ class Verdicts:
         """Return the time of the first event that shows a finding.
 
         That is the first of its calls. An earlier fault or request may only have shifted the run.
-        But a pause of the guilty server that still lasts then may be half of a race.
+        But a pause of the guilty server that still lasts then may be half of a race. Without
+        calls to go by, it is the first fault.
         """
-        if finding.is_hang:  # Its calls are only the last of many, and it shows no beginning.
+        if finding.is_hang or not finding.calls:  # The calls of a hang are only the last of many.
             faults = [fault for fault in self._faults.happened if fault.text]
             disturbing = [fault for fault in faults if fault.kind != REQUEST]
-            return min((fault.time for fault in disturbing or faults), default=0.0)
-        first = min((call.began for call in finding.calls), default=self._scheduler.now)
+            return min((fault.time for fault in disturbing or faults), default=self._scheduler.now)
+        first = min(call.began for call in finding.calls)
         own_pauses = (pause for pause in self._pauses if pause.lane == finding.lane)
         return min([first, *(pause.began for pause in own_pauses if pause.ends >= first - _LATELY)])
 

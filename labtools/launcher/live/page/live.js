@@ -199,7 +199,7 @@ function download(name, text, type) {
 
 async function saveTest() {
   $("save-test").disabled = true;
-  showStatus("Writing the test. For the finding of a seed, that takes up to 15 s.", true);
+  showStatus("Writing the test. For the finding of a seed, that can take 15 s.", true);
   try {
     const { name, source } = await inTurn(() => ask("save_test", {}));
     download(name, source, "text/x-python");

@@ -1,0 +1,94 @@
+"""The classic scenarios pass on right servers of any design, and each fails on its bug."""
+
+import functools
+
+import pytest
+
+from labtools.catalog import label, plain_folder
+from labtools.scenarios import lab6, lab6b, lab6c
+from tests.designs.catalog import right_programs
+from tests.grading.zoo import specimens
+from tests.simulation.bugs import all_bugs
+from tests.simulation.planted import edited, planted, with_asyncio
+from tests.simulation.test_right_programs import HABITS, RIGHT_CASES
+from tests.tools.commands import python
+
+slow = pytest.mark.slow
+MODULES = {"6": [lab6], "6b": [lab6, lab6b], "6c": [lab6, lab6b, lab6c]}
+IN_CI = "asyncio 6c", "actor6c.prevote", "l6b-one-entry-per-request"
+COUNTS_COPIES = "entries of earlier terms commit by counting"
+BUGS = [
+    (
+        lab6.test_a_split_vote_elects_nobody_and_a_later_term_does,
+        "a candidate does not note its own",
+    ),
+    (lab6.test_a_split_vote_elects_nobody_and_a_later_term_does, "a candidate that has lost never"),
+    (lab6b.test_the_write_of_a_deposed_leader_is_replaced, "keeps a conflicting entry"),
+    (lab6b.test_the_write_of_a_deposed_leader_is_replaced, "SetVal does not look whose entry"),
+    (lab6b.test_figure_8_with_three_servers, COUNTS_COPIES),
+    (lab6b.test_figure_8_with_five_servers, COUNTS_COPIES),
+    (lab6c.test_a_server_that_restarts_after_its_vote_does_not_vote_again, "a vote is not saved"),
+]
+
+
+def right_servers():
+    """Yield the name of each, its lab, and a function that writes it below a folder."""
+    for lab in MODULES:
+        yield f"asyncio {lab}", lab, functools.partial(with_asyncio, lab=lab)
+    for row in HABITS:
+        yield row["habit"], label(row["lab"]), functools.partial(specimens.plant, row)
+    for name, case in RIGHT_CASES.items():
+        yield name, case["lab"], functools.partial(planted, case=case)
+    for program in right_programs():
+        yield str(program), program.lab, program.plant
+
+
+def scenarios_of(lab):
+    members = (member for module in MODULES[lab] for member in vars(module).items())
+    return [scenario for name, scenario in members if name.startswith("test_")]
+
+
+def test_the_command_runs_the_scenarios_of_its_lab_and_passes_options_on():
+    result = python("-m", "labtools", "scenarios", plain_folder("6b"), "-k", "split")
+    assert result.returncode == 0
+    assert "1 passed, 4 deselected" in result.stdout
+
+
+@slow
+def test_the_command_names_a_folder_without_a_raft():
+    result = python("-m", "labtools", "scenarios", plain_folder(1))
+    assert result.returncode == 2
+    assert result.stderr.startswith("labs scenarios: cannot simulate this program")
+
+
+@slow
+@pytest.mark.parametrize(
+    ("lab", "plant"),
+    [
+        pytest.param(lab, plant, id=name, marks=[pytest.mark.ci] if name in IN_CI else [])
+        for name, lab, plant in right_servers()
+    ],
+)
+def test_a_right_server_passes_all_scenarios_of_its_lab(tmp_path, lab, plant):
+    folder = plant(tmp_path)
+    for scenario in scenarios_of(lab):
+        scenario(folder)
+
+
+@slow
+@pytest.mark.ci
+@pytest.mark.parametrize(("scenario", "title"), BUGS)
+def test_a_scenario_fails_on_its_bug_and_passes_without_it(tmp_path_factory, scenario, title):
+    bug = next(bug for bug in all_bugs() if bug.title.startswith(title))
+    scenario(bug.plant_original(tmp_path_factory.mktemp("right")))
+    with pytest.raises(AssertionError):
+        scenario(bug.plant(tmp_path_factory.mktemp("wrong")))
+
+
+@slow
+@pytest.mark.ci
+def test_a_leader_that_never_steps_down_fails_the_scenario_of_the_deposed_leader(tmp_path):
+    keeps_leading = 'if term > self.current_term and self.state != "leader":'
+    folder = edited(tmp_path, 6, ("server.py", "if term > self.current_term:", keeps_leading))
+    with pytest.raises(AssertionError, match="R3 of lab 6"):
+        lab6.test_a_deposed_leader_steps_down_when_it_is_back(folder)
