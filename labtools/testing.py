@@ -46,7 +46,7 @@ _Result = TypeVar("_Result")
 
 class Entry(NamedTuple):
     term: int
-    text: str  # its key and its value, as in "x 1"
+    text: str  # all its texts, such as its key and its value in "x 1"
 
 
 class Message(NamedTuple):
@@ -163,7 +163,11 @@ class Cluster:
 
     @property
     def servers(self) -> list[Server]:
-        """The servers, by their ids."""
+        """The servers, by their ids. Each action updates them.
+
+        Each has `is_running`, `role`, `term`, `voted_for`, `commit_index`, the lines that it has
+        `printed`, and a `log` of entries with a `term` and a `text`.
+        """
         return [self._servers[lane] for lane in self._snapshot.logs]
 
     @property
@@ -174,7 +178,11 @@ class Cluster:
 
     @property
     def messages(self) -> list[Message]:
-        """The messages in flight, the oldest first."""
+        """The `kind`, `sender` and `receiver` of each message in flight, the oldest first.
+
+        A kind is such as "RequestVote", "AppendEntries reply" or "PreVote". Of several messages
+        with the same three values, an action takes the oldest, or with `index=-1` the newest.
+        """
         return [
             Message(message.kind, id_of(message.sender), id_of(message.receiver))
             for message in self._snapshot.messages
@@ -203,7 +211,7 @@ class Cluster:
         """Put one server's clock forward until it acts. A leader sends its heartbeats."""
         self._do("time_out", self._lane(server))
 
-    # Messages. Of several with the same name, the index 0 is the oldest, and -1 the newest.
+    # Messages
 
     @_may_fail
     def deliver(
@@ -215,7 +223,7 @@ class Cluster:
         index: int = 0,
     ) -> None:
         """Let a message arrive now. Without arguments: all that are not held, and their replies."""
-        if (kind, sender, receiver) != (None, None, None):
+        if (kind, sender, receiver, index) != (None, None, None, 0):
             self._do("deliver", self._choice(kind, sender, receiver, index))
         elif not all(message.is_held for message in self._snapshot.messages):
             self._do("deliver_all")
@@ -295,6 +303,9 @@ class Cluster:
     def call(self, server: int, method: str, /, *values: object, **fields: object) -> Call:
         """Send a client's request, which arrives at once. The client waits 10 s for the reply.
 
+        Return an object whose `reply` and `error` are None until then. Its `succeeded` tells that
+        the reply has come, and says True.
+
         Args:
             values: for the first fields of the request, whatever the program calls them.
         """
@@ -337,6 +348,8 @@ class Cluster:
     def _choice(self, kind: str | None, sender: object, receiver: object, index: int) -> Choice:
         if not isinstance(kind, str) or sender is None or receiver is None:
             raise TypeError('a message has a kind, a sender and a receiver: "RequestVote", 0, 1')
+        if type(index) is not int:
+            raise TypeError(f"an index is a whole number, not {index!r}")
         name = kind.removesuffix(REPLY)
         if name != PRE_VOTE:
             method = self._method(name)
@@ -404,6 +417,11 @@ def _request(method: MethodDescriptor, values: tuple, fields: dict[str, object])
     known = method.input_type.fields_by_name
     if len(values) > len(known) or not fields.keys() <= set(known):
         raise TypeError(f"the request of {method.name} has these fields: {', '.join(known)}")
+    for count, value in enumerate(values):
+        # `fill` leaves out a value that fits no field. An empty one changes no request anyway.
+        without = fill(method.input_type, values[:count])
+        if value and without == fill(method.input_type, values[: count + 1]):
+            raise ValueError(f"{method.name} has no field that takes {value!r}")
     for name, value in fields.items():
         try:
             request.MergeFrom(type(request)(**{name: value}))

@@ -9,6 +9,7 @@ from pathlib import Path
 from labtools.testing import Cluster
 
 ROUNDS = 6  # of timeouts, which are enough for any server to win or to repair a short log
+MESSAGES = 30  # in a round of an election; some candidates ask again after each refusal
 
 
 def test_the_write_of_a_deposed_leader_is_replaced(folder: Path) -> None:
@@ -93,7 +94,9 @@ def elect(cluster: Cluster, candidate: int, voters: list[int]) -> bool:
 
     for _ in range(ROUNDS):
         cluster.time_out(candidate)
-        while cluster.messages and not has_won():
+        for _ in range(MESSAGES):
+            if has_won() or not cluster.messages:
+                break
             cluster.deliver(*cluster.messages[0])
         if has_won():
             return True

@@ -243,6 +243,8 @@ def test_a_wrong_argument_is_named_and_changes_nothing():
             "a share from 0.01 to 1": lambda: cluster.disturb(loss=30),
             "has these fields: key, value": lambda: cluster.call(0, "SetVal", name="x"),
             "does not take 1 as its value": lambda: cluster.call(0, "SetVal", value=1),
+            "no field that takes '5'": lambda: cluster.call(0, "Suspend", "5"),
+            "an index is a whole number": lambda: cluster.drop("RequestVote", 0, 1, index="a"),
             "seconds from 0 on": lambda: cluster.run(-1),
             "needs a function": lambda: cluster.run_until(cluster.leader == 0),
         }

@@ -6,8 +6,9 @@ import shutil
 import pytest
 
 from labtools.catalog import plain_folder
-from tests.simulation.planted import CASES, REPEATABLY, options_in, planted, simulate
+from tests.simulation.planted import CASES, REPEATABLY, edited, options_in, planted, simulate
 from tests.simulation.stepped import FIGURE_8
+from tests.support.edits import change
 
 pytestmark = pytest.mark.slow
 
@@ -47,8 +48,8 @@ def test_figure_8_is_saved_up_to_its_finding(step, tmp_path):
         play(saved["source"])
     mend(folder, case)
     play(saved["source"])
-    run.deliver_all()  # The page goes on where it was.
-    assert run.roles()[2] == "leader 4"
+    run.elect(1)  # The page goes on where it was.
+    assert run.roles()[1] == "leader 5"
 
 
 @pytest.mark.parametrize(
@@ -119,3 +120,21 @@ def test_a_page_without_any_action_is_a_test_to_fill_in(step):
     source = step(plain_folder(6)).do("save_test")["source"]
     assert "# Add what you expect" in source
     assert play(source).leader is None
+
+
+def test_healing_the_user_s_cut_leaves_the_cuts_of_a_seed(step):
+    run = step(plain_folder(6), "--seed", 1)
+    run.do("cut", one="server 0", other="server 1")
+    run.do("heal", fault="no calls between server 0 and server 1")
+    source = run.do("save_test")["source"]
+    assert calls_in(source) == ["cut(0, 1)", "heal(0, 1)"]
+    assert 'seed="1", faults="all", strict=False' in source
+
+
+def test_a_test_that_ends_unlike_the_page_comes_with_a_warning(step, tmp_path):
+    folder = edited(tmp_path, 6)
+    run = step(folder)
+    change(folder / "server.py", "self.current_term = 0", "self.current_term = 7")
+    run.perform([("press", "kill", 0), ("press", "restart", 0)])
+    saved = run.do("save_test")
+    assert "edited code" in saved["warning"] and "Warning" in saved["source"]

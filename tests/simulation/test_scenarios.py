@@ -17,6 +17,21 @@ slow = pytest.mark.slow
 MODULES = {"6": [lab6], "6b": [lab6, lab6b], "6c": [lab6, lab6b, lab6c]}
 IN_CI = "asyncio 6c", "actor6c.prevote", "l6b-one-entry-per-request"
 COUNTS_COPIES = "entries of earlier terms commit by counting"
+NAMES_ITS_COMMAND = (
+    (
+        "raft.proto",
+        "string key = 2; string value = 3;",
+        "string op = 2; string key = 3; string value = 4;",
+    ),
+    ("server.py", "pb.Entry(term=term, key", 'pb.Entry(term=term, op="set", key'),
+)
+ASKS_AGAIN = (
+    "election.py",
+    '        if is_granted and self.state == "candidate":',
+    '        if not is_granted and self.state == "candidate":\n'
+    "            self.request_vote(voter)\n"
+    '        if is_granted and self.state == "candidate":',
+)
 BUGS = [
     (
         lab6.test_a_split_vote_elects_nobody_and_a_later_term_does,
@@ -35,6 +50,8 @@ def right_servers():
     """Yield the name of each, its lab, and a function that writes it below a folder."""
     for lab in MODULES:
         yield f"asyncio {lab}", lab, functools.partial(with_asyncio, lab=lab)
+    yield "an entry names its command", "6b", lambda at: edited(at, "6b", *NAMES_ITS_COMMAND)
+    yield "a candidate asks again at once", "6b", lambda at: edited(at, "6b", ASKS_AGAIN)
     for row in HABITS:
         yield row["habit"], label(row["lab"]), functools.partial(specimens.plant, row)
     for name, case in RIGHT_CASES.items():

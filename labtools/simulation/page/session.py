@@ -107,7 +107,8 @@ class Session:
     def save_test(self, request: dict[str, Any]) -> dict[str, Any]:
         script = self._history.script()
         text = source.source_of(script, self._arguments, self._lab.methods)
-        return {"name": f"{source.name_of(script)}.py", "source": text}
+        warning = "" if script.is_faithful else source.UNFAITHFUL
+        return {"name": f"{source.name_of(script)}.py", "source": text, "warning": warning}
 
     def go(self, request: dict[str, Any]) -> dict[str, Any]:
         """Move in time: see steps.js."""

@@ -98,7 +98,9 @@ class Player(Stepper):
             script = self._played_script(plan, _rounded(recording, digits))
             if _outcome_of(script.snapshots[-1]) == _outcome_of(recording.end):
                 return script
-        return self._transcribed(plan, recording) or script._replace(is_faithful=False)
+        if not plan.mix.seconds and (transcribed := self._transcribed(plan, recording)):
+            return transcribed
+        return script._replace(is_faithful=False)
 
     def _record(self, plan: Plan, moves: list[Move], end: Position) -> _Recording:
         run = self._open(plan, RecordedRun)
@@ -109,10 +111,8 @@ class Player(Stepper):
             if run.scheduler.now > start:
                 actions.append(Action(RUN, (run.scheduler.now - start,)))
             if action:
+                actions += _as_in_a_test(action, run)
                 run.do(action)
-                # A test restarts the code that it has begun with.
-                is_restart = action.name == "restart"
-                actions.append(Action("restart", action.arguments[:1]) if is_restart else action)
             start = run.scheduler.now
         events = run.events if run.rule and not run.is_stuck else []
         return _Recording(actions, events, run.snapshot())
@@ -155,6 +155,18 @@ class Player(Stepper):
                 run.do(action)
             snapshots.append(run.snapshot())
         return Script(plan, actions, snapshots)
+
+
+def _as_in_a_test(action: Action, run: ScriptedRun) -> list[Action]:
+    """Return the nearest that a test can do to an action that the page is about to do."""
+    if action.name == "restart":  # A test restarts the code that it has begun with.
+        return [Action("restart", action.arguments[:1])]
+    if action.name == "heal" and (text := action.arguments[0]):
+        faults = run.flights.disturbances
+        if text not in faults or not faults[text].ends:  # A test heals by the ids that it gave.
+            others = (fault for fault in faults.values() if fault.text != text)
+            return [Action("heal", ("",)), *(Action("disturb", (fault,)) for fault in others)]
+    return [action]
 
 
 def _rounded(recording: _Recording, digits: int) -> list[Action]:

@@ -20,7 +20,7 @@ from labtools.simulation.stepping.frames import Action
 _WIDTH = 100
 _INDENT = " " * 8
 _WHERE = "Run pytest in the folder in which you have run `labs simulate`."
-_LENIENT = "With strict=False, a step is skipped if its message is no longer sent after your fix."
+_LENIENT = "With strict=False, a step is skipped if it is no longer possible after your fix."
 _OF_A_SEED = (
     "This test repeats the run of a seed. An edit can change that run while the bug is still there,"
     " so search again with `labs simulate` when the test passes."
@@ -29,9 +29,10 @@ _NO_ACTIONS = (
     "Timeouts, deliveries and restarts alone did not bring this finding about. It may need a paused"
     " thread, a repeated message, a power cut, or a long time."
 )
-_UNFAITHFUL = (
+UNFAITHFUL = (
     "Warning: when this test was saved, it did not end as the page did. That happens if you have"
-    " restarted a server with edited code, or have acted before all servers had started."
+    " restarted a server with edited code, have acted before all servers had started, or have healed"
+    " one of several cuts of a seed."
 )
 
 
@@ -55,7 +56,7 @@ def source_of(
     if not script.plan.mix.seconds:
         options = {"lab": options["lab"]} if "lab" in options else {}
         options["servers"] = script.plan.mix.size
-    if any(isinstance(each, Choice) for action in script.actions for each in action.arguments):
+    if any(_may_become_impossible(action, script) for action in script.actions):
         options["strict"] = False
     rows = [
         _docstring(script, options),
@@ -70,6 +71,13 @@ def source_of(
     return "\n".join(rows) + "\n"
 
 
+def _may_become_impossible(action: Action, script: Script) -> bool:
+    """After a fix, a message may not be sent, and a seed may crash a server at another time."""
+    if script.plan.mix.seconds:
+        return action.name != RUN
+    return any(isinstance(argument, Choice) for argument in action.arguments)
+
+
 def _docstring(script: Script, options: dict[str, object]) -> str:
     title = f"Fails while this rule is broken: {script.rule}" if script.rule else "A saved scenario"
     paragraphs = [f"{title}.", _WHERE]
@@ -78,13 +86,13 @@ def _docstring(script: Script, options: dict[str, object]) -> str:
     if "seed" in options:
         paragraphs.append(f"{_NO_ACTIONS} {_OF_A_SEED}" if script.rule else _OF_A_SEED)
     if not script.is_faithful:
-        paragraphs.append(_UNFAITHFUL)
+        paragraphs.append(UNFAITHFUL)
     paragraphs[0] = f'"""{paragraphs[0]}'
     return "\n\n".join(textwrap.fill(paragraph, _WIDTH) for paragraph in paragraphs) + '\n"""'
 
 
 def _body(script: Script, methods: Iterable[MethodDescriptor]) -> list[str]:
-    writer = _Writer(methods)
+    writer = _Writer(methods, has_seed=bool(script.plan.mix.seconds))
     lines = []
     for number, action in enumerate(script.actions):
         lines += [f"cluster.{call}" for call in writer.calls_for(action)]
@@ -114,7 +122,8 @@ def _remark(before: Snapshot, after: Snapshot) -> str:
 class _Writer:
     """Turns each action of a script, in their order, into calls of the methods of `Cluster`."""
 
-    def __init__(self, methods: Iterable[MethodDescriptor]) -> None:
+    def __init__(self, methods: Iterable[MethodDescriptor], has_seed: bool) -> None:
+        self._has_seed = has_seed  # Then `heal()` would also end the cuts of that seed.
         self._methods = {path_of(method): method for method in methods}
         self._in_force: list[Disturbance] = []
 
@@ -141,7 +150,8 @@ class _Writer:
         """The page ends one fault, but `heal` ends all that name its servers. Those begin again."""
         ended = [fault for fault in self._in_force if fault.text == text]
         self._in_force = [fault for fault in self._in_force if text not in ("", fault.text)]
-        ends = ended[0].ends if ended and self._in_force else frozenset()
+        has_others = self._in_force or self._has_seed
+        ends = ended[0].ends if ended and has_others else frozenset()
         again = [_disturbing(fault) for fault in self._in_force if ends <= fault.ends]
         return [_call("heal", *sorted(map(number_of, ends))), *again]
 

@@ -97,7 +97,7 @@ class RecordedRun(ScriptedRun):
 def without_idle_heartbeats(events: Iterable[Event]) -> list[Event]:
     """Leave out each AppendEntries that repeats one, with nothing but others of them between."""
     kept = []
-    recent = set()
+    recent: set[tuple] = set()
     idle = set()
     for event in events:
         call = event.call
@@ -139,7 +139,7 @@ class Follower:
         return Transcript(self._actions, followed, self._run.rule)
 
     def _imitate(self, event: Event) -> bool:
-        """Return whether that was possible."""
+        """Return whether the event has had an effect."""
         call = event.call
         is_running = event.lane in self._run.running
         if not call:
@@ -153,10 +153,13 @@ class Follower:
             self._do(event.lane, "send", event.lane, path_of(call.method), _short_request(call))
             return True
         if event.what is What.SENDS:
-            return is_running and self._find_twin(call)
+            if is_running:
+                self._find_twin(call)
+            return is_running
         return self._pass_twin(event, self._twins.get(call))
 
-    def _find_twin(self, call: Call) -> bool:
+    def _find_twin(self, call: Call) -> None:
+        """Time its sender out until it sends such a request. Even in vain, that changes it."""
         name = kind_of(call, is_reply=False), call.receiver
         for timeouts in range(_TIMEOUTS + 1):
             if timeouts and call.sender in self._run.running:
@@ -166,8 +169,7 @@ class Follower:
                 if (message.kind, message.receiver) == name:
                     fresh.remove(message)
                     self._twins[call] = message.call
-                    return True
-        return True
+                    return
 
     def _pass_twin(self, event: Event, twin: Call | None) -> bool:
         messages = self._run.flights.messages.values()

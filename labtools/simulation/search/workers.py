@@ -22,6 +22,7 @@ from typing import Any
 from labtools.simulation.world.watchdog import Watchdog
 
 _FILES = 10240  # open at once; macOS allows no more
+_LONGEST_EXIT = 2.0  # s
 _MAIN = f"import sys; sys.path[:] = sys.argv[2:]; import {__name__} as workers; workers.serve()"
 
 
@@ -71,6 +72,9 @@ class Workers:
             process.kill()
             process.wait()
         for connection in self._folders:
+            # In a venv on Windows, the process is only a launcher, and its Python ends just after it.
+            with contextlib.suppress(OSError):
+                connections.wait([connection], _LONGEST_EXIT)
             connection.close()
 
     @property

@@ -55,7 +55,7 @@ class LinkFault(NamedTuple):
 class Log(NamedTuple):
     """A server's log, or its end."""
 
-    entries: dict[int, tuple[int, str]]  # by index: the term, and the key and the value
+    entries: dict[int, tuple[int, str]]  # by index: the term, and the texts, as in "x 1"
     commit: int
 
 

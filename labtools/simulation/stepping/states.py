@@ -175,7 +175,7 @@ class States:
             term = fields_of(entry).get(self._known.term_in_entry)
             if type(term) is not int:
                 return None
-            by_index[index] = term, " ".join(list(_texts_in(entry))[:2])
+            by_index[index] = term, " ".join(_texts_in(entry))
         return Log(by_index, commit)
 
 
@@ -188,9 +188,11 @@ def _as_boxes(log: Log) -> LogView:
 
 
 def _texts_in(entry: object) -> Iterator[str]:
-    """Yield the texts of an entry in their order. The first two are likely its key and value."""
+    """Yield the texts of an entry in their order. Its key and its value are among them."""
     for value in fields_of(entry).values():
         if isinstance(value, str) and value:
             yield value
+        elif isinstance(value, bytes) and value:
+            yield value.decode(errors="replace")
         elif isinstance(value, Message | tuple | list | dict):
             yield from _texts_in(value)

@@ -201,9 +201,10 @@ async function saveTest() {
   $("save-test").disabled = true;
   showStatus("Writing the test. For the finding of a seed, that can take 15 s.", true);
   try {
-    const { name, source } = await inTurn(() => ask("save_test", {}));
+    const { name, source, warning } = await inTurn(() => ask("save_test", {}));
     download(name, source, "text/x-python");
-    showStatus(`Move ${name} from your downloads to where you ran this command, and run: pytest ${name}`, true);
+    const advice = `Move ${name} from your downloads to where you ran labs simulate, and run: pytest ${name}`;
+    showStatus(warning || advice, !warning);
   } catch (error) {
     showStatus(error.message);
   }
