@@ -17,23 +17,27 @@ import functools
 import math
 import os
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple, ParamSpec, TypeVar
+from typing import ParamSpec, TypeVar
 
-from google.protobuf import message_factory
 from google.protobuf.descriptor import MethodDescriptor
 from grpc import StatusCode
 
 from labtools.launcher.live import faults as network
 from labtools.records.batch import CLIENT
-from labtools.records.messages import fill
 from labtools.records.methods import path_of
-from labtools.rules.messages import agrees
 from labtools.rules.requests import number_of
 from labtools.simulation.commands.for_tests import Driver, Failed, driving
 from labtools.simulation.scripting.playing import RUN, STEP
 from labtools.simulation.scripting.snapshots import Snapshot
+from labtools.simulation.scripting.values import (
+    Call,
+    Message,
+    Server,
+    request_of,
+    update_call,
+    update_server,
+)
 from labtools.simulation.stepping.choices import PRE_VOTE, REPLY, Choice, id_of
 from labtools.simulation.stepping.frames import Action, Impossible
 
@@ -42,43 +46,6 @@ __tracebackhide__ = True  # pytest then points at the user's line.
 
 _Parameters = ParamSpec("_Parameters")
 _Result = TypeVar("_Result")
-
-
-class Entry(NamedTuple):
-    term: int
-    text: str  # all its texts, such as its key and its value in "x 1"
-
-
-class Message(NamedTuple):
-    kind: str  # such as "RequestVote" or "RequestVote reply"
-    sender: int | str  # Only the run of a seed has messages of a "client".
-    receiver: int | str
-
-
-@dataclass
-class Server:
-    """A server as it is now. Each action of its cluster updates it."""
-
-    is_running: bool = False
-    role: str | None = None  # "follower", "candidate" or "leader"; None if it is not known
-    term: int = 0
-    voted_for: int | None = None
-    log: list[Entry] = field(default_factory=list)
-    commit_index: int = 0
-    printed: list[str] = field(default_factory=list, repr=False)
-
-
-@dataclass
-class Call:
-    """A client's call. It has neither a reply nor an error while it waits."""
-
-    reply: Any = None  # a message of the program's .proto
-    error: str | None = None  # the name of a status of gRPC, such as "UNAVAILABLE"
-
-    @property
-    def succeeded(self) -> bool:
-        """Whether its reply has come, and says True."""
-        return agrees(self.reply)
 
 
 def _may_fail(method: Callable[_Parameters, _Result]) -> Callable[_Parameters, _Result]:
@@ -311,7 +278,7 @@ class Cluster:
         """
         lane = self._lane(server)
         descriptor = self._method(method)
-        request = _request(descriptor, values, fields)
+        request = request_of(descriptor, values, fields)
         if not self._servers[lane].is_running:
             return Call(error=StatusCode.UNAVAILABLE.name)
         call = Call()
@@ -386,48 +353,10 @@ class Cluster:
         snapshot = driver.snapshot
         self._last = snapshot
         for lane, server in self._servers.items():
-            _update_server(server, lane, snapshot)
-        for lane, line in snapshot.printed:
-            self._servers[lane].printed.append(line)
+            update_server(server, lane, snapshot)
         for (call, method), outcome in zip(self._calls, snapshot.outcomes, strict=True):
-            if outcome and outcome.code is not StatusCode.OK:
-                call.error = outcome.code.name
-            elif outcome and call.reply is None:
-                reply_class = message_factory.GetMessageClass(method.output_type)
-                call.reply = reply_class.FromString(outcome.data)
+            update_call(call, method, outcome)
         driver.judge()
-
-
-def _update_server(server: Server, lane: str, snapshot: Snapshot) -> None:
-    """A server that does not run keeps its last term, vote and log."""
-    view = snapshot.servers.get(lane)
-    server.is_running = view is not None
-    server.role = view.role or None if view else None
-    if not view:
-        return
-    entries, commit = snapshot.logs[lane]
-    server.term = max(view.term, 0)
-    server.voted_for = number_of(view.vote) if view.vote else None
-    server.log = [Entry(term, text) for term, text in entries.values()]
-    server.commit_index = commit
-
-
-def _request(method: MethodDescriptor, values: tuple, fields: dict[str, object]) -> Any:
-    request = fill(method.input_type, values)
-    known = method.input_type.fields_by_name
-    if len(values) > len(known) or not fields.keys() <= set(known):
-        raise TypeError(f"the request of {method.name} has these fields: {', '.join(known)}")
-    for count, value in enumerate(values):
-        # `fill` leaves out a value that fits no field. An empty one changes no request anyway.
-        without = fill(method.input_type, values[:count])
-        if value and without == fill(method.input_type, values[: count + 1]):
-            raise ValueError(f"{method.name} has no field that takes {value!r}")
-    for name, value in fields.items():
-        try:
-            request.MergeFrom(type(request)(**{name: value}))
-        except (TypeError, ValueError):
-            raise ValueError(f"{method.name} does not take {value!r} as its {name}") from None
-    return request
 
 
 def _seconds(seconds: float) -> float:

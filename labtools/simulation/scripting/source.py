@@ -31,8 +31,8 @@ _NO_ACTIONS = (
 )
 UNFAITHFUL = (
     "Warning: when this test was saved, it did not end as the page did. That happens if you have"
-    " restarted a server with edited code, have acted before all servers had started, or have healed"
-    " one of several cuts of a seed."
+    " restarted a server with edited code, have acted before all servers had started, or have"
+    " healed one of several cuts of a seed."
 )
 
 

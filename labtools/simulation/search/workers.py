@@ -72,7 +72,7 @@ class Workers:
             process.kill()
             process.wait()
         for connection in self._folders:
-            # In a venv on Windows, the process is only a launcher, and its Python ends just after it.
+            # In a venv on Windows, that process was a launcher, whose Python ends just after it.
             with contextlib.suppress(OSError):
                 connections.wait([connection], _LONGEST_EXIT)
             connection.close()

@@ -1,0 +1,95 @@
+"""What a test gives to a `Cluster` and gets from it. docs/scenarios.md promises their members."""
+
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from google.protobuf import message_factory
+from google.protobuf.descriptor import MethodDescriptor
+from grpc import StatusCode
+
+from labtools.records.messages import fill
+from labtools.rules.messages import agrees
+from labtools.rules.requests import number_of
+from labtools.simulation.scripting.snapshots import Snapshot
+from labtools.simulation.world.network import Outcome
+
+
+class Entry(NamedTuple):
+    term: int
+    text: str  # all its texts, such as its key and its value in "x 1"
+
+
+class Message(NamedTuple):
+    kind: str  # such as "RequestVote" or "RequestVote reply"
+    sender: int | str  # Only the run of a seed has messages of a "client".
+    receiver: int | str
+
+
+@dataclass
+class Server:
+    """A server as it is now. Each action of its cluster updates it."""
+
+    is_running: bool = False
+    role: str | None = None  # "follower", "candidate" or "leader"; None if it is not known
+    term: int = 0
+    voted_for: int | None = None
+    log: list[Entry] = field(default_factory=list)
+    commit_index: int = 0
+    printed: list[str] = field(default_factory=list, repr=False)
+
+
+@dataclass
+class Call:
+    """A client's call. It has neither a reply nor an error while it waits."""
+
+    reply: Any = None  # a message of the program's .proto
+    error: str | None = None  # the name of a status of gRPC, such as "UNAVAILABLE"
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether its reply has come, and says True."""
+        return agrees(self.reply)
+
+
+def update_server(server: Server, lane: str, snapshot: Snapshot) -> None:
+    """A server that does not run keeps its last term, vote and log."""
+    server.printed += [line for printer, line in snapshot.printed if printer == lane]
+    server.is_running = lane in snapshot.servers
+    if not server.is_running:
+        server.role = None
+        return
+    view = snapshot.servers[lane]
+    entries, commit = snapshot.logs[lane]
+    server.role = view.role or None
+    server.term = max(view.term, 0)
+    server.voted_for = number_of(view.vote) if view.vote else None
+    server.log = [Entry(term, text) for term, text in entries.values()]
+    server.commit_index = commit
+
+
+def update_call(call: Call, method: MethodDescriptor, outcome: Outcome | None) -> None:
+    if not outcome or call.reply is not None:
+        return
+    if outcome.code is StatusCode.OK:
+        call.reply = message_factory.GetMessageClass(method.output_type).FromString(outcome.data)
+    else:
+        call.error = outcome.code.name
+
+
+def request_of(method: MethodDescriptor, values: tuple, fields: dict[str, object]) -> Any:
+    """Return a request; raise TypeError or ValueError if it cannot have these values."""
+    request = fill(method.input_type, values)
+    known = method.input_type.fields_by_name
+    if len(values) > len(known) or not fields.keys() <= set(known):
+        raise TypeError(f"the request of {method.name} has these fields: {', '.join(known)}")
+    for count, value in enumerate(values):
+        # `fill` leaves out a value that fits no field. An empty one changes no request anyway.
+        without = fill(method.input_type, values[:count])
+        if value and without == fill(method.input_type, values[: count + 1]):
+            raise ValueError(f"{method.name} has no field that takes {value!r}")
+    for name, value in fields.items():
+        try:
+            request.MergeFrom(type(request)(**{name: value}))
+        except (TypeError, ValueError):
+            raise ValueError(f"{method.name} does not take {value!r} as its {name}") from None
+    return request
