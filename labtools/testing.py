@@ -1,4 +1,4 @@
-"""Test an unchanged Raft server with pytest, in a simulated cluster: docs/scenarios.md
+"""Test an unchanged Raft server with pytest, in a simulated cluster.
 
 from labtools.testing import Cluster
 
@@ -44,6 +44,7 @@ from labtools.simulation.stepping.frames import Action, Impossible
 __all__ = ["Cluster"]
 __tracebackhide__ = True  # pytest then points at the user's line.
 
+_ZERO_IS_FALSE = " It returns 0. For an id, write: cluster.leader is not None"
 _Parameters = ParamSpec("_Parameters")
 _Result = TypeVar("_Result")
 
@@ -133,7 +134,8 @@ class Cluster:
         """The servers, by their ids. Each action updates them.
 
         Each has `is_running`, `role`, `term`, `voted_for`, `commit_index`, the lines that it has
-        `printed`, and a `log` of entries with a `term` and a `text`.
+        `printed`, and its `log`. That is a dictionary of the entries by their index, from 1 on.
+        An entry has a `term`, and a `text` with its strings, as in "x 1".
         """
         return [self._servers[lane] for lane in self._snapshot.logs]
 
@@ -168,9 +170,10 @@ class Cluster:
         if not callable(condition):
             raise TypeError("run_until needs a function, as in: lambda: cluster.leader == 0")
         deadline = self._snapshot.time + _seconds(seconds)
-        while not condition():
+        while not (result := condition()):
             if self._snapshot.time >= deadline:
-                raise Failed(f"the condition is still false after {seconds:g} s.\n\n{self}")
+                hint = _ZERO_IS_FALSE if type(result) is int else ""
+                raise Failed(f"the condition is still false after {seconds:g} s.{hint}\n\n{self}")
             self._do(STEP, deadline)
 
     @_may_fail
@@ -270,8 +273,8 @@ class Cluster:
     def call(self, server: int, method: str, /, *values: object, **fields: object) -> Call:
         """Send a client's request, which arrives at once. The client waits 10 s for the reply.
 
-        Return an object whose `reply` and `error` are None until then. Its `succeeded` tells that
-        the reply has come, and says True.
+        Return an object whose `reply` and `error` are None until it `is_done`. Its `succeeded`
+        tells that the reply has come, with True in its first such field, as in `success`.
 
         Args:
             values: for the first fields of the request, whatever the program calls them.

@@ -1,5 +1,6 @@
 """Run the classic scenarios on a student's folder, with pytest: labs scenarios lab6b"""
 
+import argparse
 import os
 import sys
 from pathlib import Path
@@ -9,6 +10,7 @@ import pytest
 from labtools.common.arguments import Parser
 from labtools.simulation.commands.for_tests import driving
 from labtools.simulation.commands.options import LABS
+from labtools.simulation.judging.findings import CHECK_FIRST
 
 _HERE = Path(__file__).parent
 
@@ -32,7 +34,8 @@ def main(argv: list[str] | None = None) -> int:
         "lab6b -k figure_8",
     )
     parser.add_argument("folder", type=Path, help="the folder with your server.py")
-    args, for_pytest = parser.parse_known_args(argv)
+    parser.add_argument("options", nargs=argparse.REMAINDER, help="of pytest, such as -k or -x")
+    args = parser.parse_args(argv)
     try:
         with driving(args.folder) as driver:
             lab = driver.lab_name
@@ -45,5 +48,8 @@ def main(argv: list[str] | None = None) -> int:
     print(f"This is lab {lab}. The source of its scenarios is in {_HERE}", flush=True)
     # The settings of a project around this folder must not apply, and nothing is written there.
     alone = ["-c", os.devnull, f"--rootdir={_HERE}", "--noconftest", "-p", "no:cacheprovider"]
-    options = ["--verbose", "--no-header", *alone, *for_pytest]
-    return pytest.main([*files, *options], plugins=[_Folder(args.folder)])
+    options = ["--verbose", "--no-header", *alone, *args.options]
+    status = pytest.main([*files, *options], plugins=[_Folder(args.folder)])
+    if status == pytest.ExitCode.TESTS_FAILED:
+        print(CHECK_FIRST)
+    return status

@@ -124,4 +124,4 @@ def connect(cluster: Cluster, server: int, peers: list[int]) -> None:
 
 
 def has(cluster: Cluster, server: int, value: str) -> bool:
-    return any(value in entry.text for entry in cluster.servers[server].log)
+    return any(value in entry.text for entry in cluster.servers[server].log.values())

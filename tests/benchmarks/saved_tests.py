@@ -20,7 +20,7 @@ from labtools.simulation.page.history import History
 from labtools.simulation.scripting import source
 from labtools.simulation.scripting.player import Player
 from labtools.simulation.search import fixed_search
-from labtools.simulation.search.search import Search
+from labtools.simulation.search.search import CannotSimulate, Search
 from labtools.simulation.search.workers import Workers
 from tests.simulation.bugs import all_bugs, design_bugs
 
@@ -76,7 +76,8 @@ def main():
     for name, bugs in groups.items():
         tests = []
         for bug in bugs:
-            with tempfile.TemporaryDirectory() as spare:
+            # A bug that floods the simulation with threads has no finding.
+            with tempfile.TemporaryDirectory() as spare, contextlib.suppress(CannotSimulate):
                 tests += filter(None, [saved_test_of(bug, Path(spare))])
         lengths = [test.actions for test in tests if test.actions]
         right = sum(test.fails and test.passes_when_mended for test in tests)

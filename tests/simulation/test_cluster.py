@@ -62,17 +62,17 @@ def test_a_write_succeeds_only_at_a_leader_with_a_majority():
         cluster.time_out(0)
         cluster.run_until(lambda: cluster.leader == 0)
         kept = cluster.call(0, "SetVal", key="x", value="1")
-        assert (kept.reply, kept.error, kept.succeeded) == (None, None, False)
+        assert (kept.reply, kept.error, kept.is_done, kept.succeeded) == (None, None, False, False)
         cluster.run_until(lambda: follower.commit_index == 2)
         assert kept.succeeded
-        assert follower.log == [(1, ""), (1, "x 1")]
+        assert follower.log == {1: (1, ""), 2: (1, "x 1")}
         assert (follower.role, follower.term, follower.voted_for) == ("follower", 1, 0)
         assert "Voted for node 0" in follower.printed
 
         cluster.isolate(0)
         lost = cluster.call(0, "SetVal", key="x", value="2")
         cluster.run(seconds=2.5)
-        assert not lost.reply.success
+        assert lost.is_done and not lost.reply.success
         assert cluster.call(1, "GetVal", "x").reply.value == "1"
 
 
@@ -146,6 +146,8 @@ def test_a_message_is_held_until_its_release_and_a_dropped_one_never_arrives():
         cluster.release("RequestVote", 0, 1)
         cluster.run(seconds=0.02)
         assert cluster.leader == 0
+        with pytest.raises(AssertionError, match="It returns 0"):
+            cluster.run_until(lambda: cluster.leader, seconds=0)
 
 
 @slow

@@ -43,11 +43,14 @@ def test_figure_8_is_saved_up_to_its_finding(step, tmp_path):
         "deliver()",
         'call(0, "SetVal", key="x", value="1")',
     ]
-    assert saved["source"].endswith("cluster.deliver()  # The rule is broken here.\n")
+    assert "cluster.deliver()  # The rule is broken here.\n\n" in saved["source"]
     with pytest.raises(AssertionError, match="R4 of lab 6b"):
         play(saved["source"])
     mend(folder, case)
     play(saved["source"])
+    change(folder / "election.py", "if is_granted and", "if False and")
+    with pytest.raises(AssertionError, match="still false"):
+        play(saved["source"])
     run.elect(1)  # The page goes on where it was.
     assert run.roles()[1] == "leader 5"
 

@@ -82,10 +82,10 @@ class SteppedPage(Page):
     def open_tab(self):
         return self.text("#tabs [aria-expanded=true]")
 
-    def download(self, label, path):
+    def download(self, selector, path):
         downloads = {"behavior": "allow", "downloadPath": str(path.parent)}
         self.browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
-        self.click(label)
+        self.browser.find_element("css selector", selector).click()
         wait_until(path.exists, path.name)
 
     def press(self, *keys):
@@ -216,10 +216,15 @@ def test_a_finding_opens_its_tab_until_the_run_goes_back_and_is_saved_as_a_test(
     assert page.open_tab() == "Finding"
     page.click("Back")
     wait_until(lambda: page.open_tab() == "Servers")
+    page.click("Go there")
+    wait_until(lambda: page.open_tab() == "Finding")
     saved = tmp_path / "test_a_leader_counts_copies_only_in_its_own_term.py"
-    page.download("Save as test", saved)
+    page.click("Save as test")
+    page.shows("#test:popover-open", saved.name)
+    page.download("#download-test", saved)
     assert "cluster.isolate(2)" in saved.read_text()
-    page.shows("#status", f"pytest {saved.name}")
+    browser.find_element("id", "copy-test").click()
+    page.shows("#status", "clipboard|selected")
 
 
 def test_in_a_narrow_window_the_picture_and_its_menus_fit(browser, step):
@@ -294,7 +299,11 @@ def test_the_keyboard_alone_reaches_a_server_a_message_and_their_actions(browser
         choose_first_action()
     assert page.roles() == "follower leader follower"
     assert page.value("document.activeElement.id") == "circle"
-    page.perform([("isolate", 0), ("heal",)])
+    browser.find_element("id", "server-0").click()
+    page.press(keys.DOWN, keys.DOWN, " ")
+    page.shows("#faults", "no calls to or from server 0")
+    assert page.text("#play") == "Play"
+    page.perform([("heal",)])
     assert page.value("document.activeElement.id") == "faults"
 
 
@@ -354,7 +363,7 @@ def test_a_reader_steps_through_the_saved_file_and_a_program_s_text_stays_text(
         page.perform([action])
         live.append(page.text(parts))
     saved = tmp_path / "lab-run.html"
-    page.download("Save page", saved)
+    page.download("#save", saved)
     page.run.script.interrupt()
     browser.get(saved.as_uri())
     for expected in reversed(live):

@@ -58,6 +58,15 @@ class History:
             self._reached = None
         self.show(self._first_index)
 
+    def show_finding(self) -> None:
+        self.show(self._first_failure())
+
+    def _first_failure(self) -> int:
+        """Return the index of the first frame with a finding, or else that of the shown one."""
+        return next(
+            (index for index, frame in enumerate(self.frames) if frame.findings), self.index
+        )
+
     def back(self, skips_idle: bool) -> None:
         earlier = range(self.index - 1, 0, -1)
         stops = (index for index in earlier if self._counts(index, skips_idle))
@@ -126,8 +135,7 @@ class History:
         """Return the run as a script: up to its first finding, or else up to the shown frame."""
         if self.end:
             raise Impossible(self.end)
-        failed = (index for index, frame in enumerate(self.frames) if frame.findings)
-        frames = self.frames[: next(failed, self.index) + 1]
+        frames = self.frames[: self._first_failure() + 1]
         moves = [frame.move for frame in frames if frame.move]
         self._reached = None
         return self._workers.do(methodcaller("script_of", self.plan, moves, frames[-1].position))

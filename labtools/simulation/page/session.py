@@ -120,6 +120,8 @@ class Session:
                 history.back(skips_idle=bool(request.get("skips")))
             case {"to": "start"}:
                 history.start()
+            case {"to": "finding"}:
+                history.show_finding()
             case {"index": int(index)}:
                 history.show(index)
             case {"seconds": int(seconds) | float(seconds)} if seconds >= 0:

@@ -22,6 +22,7 @@ from labtools.simulation.world.chance import Seed
 _Run = TypeVar("_Run", bound=ScriptedRun)
 _TRANSCRIBING = 10.0  # real s to find a transcript, and to shorten it
 _DIGITS = 3, 4, 6, 9  # to which the seconds of a script are rounded, if its run stays the same
+_INSTANT = 1e-7  # s; even an action that is refused moves the clock a little
 _MARGIN = 0.5  # s that a script runs on at least after the time of its finding
 
 
@@ -108,7 +109,7 @@ class Player(Stepper):
         start = self._time_of_start(run, moves[0].position if moves else end)
         for position, action in [*moves, (end, None)]:
             run.go_to(position)
-            if run.scheduler.now > start:
+            if run.scheduler.now > start + _INSTANT:
                 actions.append(Action(RUN, (run.scheduler.now - start,)))
             if action:
                 actions += _as_in_a_test(action, run)

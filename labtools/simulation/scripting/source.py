@@ -66,7 +66,7 @@ def source_of(
         "",
         f"def {name_of(script)}():",
         f"    with {_call('Cluster', folder, **options)} as cluster:",
-        *(_INDENT + line for line in _body(script, methods)),
+        textwrap.indent("\n".join(_body(script, methods)), _INDENT),
     ]
     return "\n".join(rows) + "\n"
 
@@ -99,6 +99,9 @@ def _body(script: Script, methods: Iterable[MethodDescriptor]) -> list[str]:
         around = script.snapshots[number : number + 2]
         if len(around) == 2 and (remark := _remark(*around)):
             lines[-1] += f"  # {remark}"
+    if script.rule and not script.plan.mix.seconds:
+        lines += ["", "# A cluster that does nothing would break no rule either."]
+        lines += [f"cluster.{call}" for call in writer.recovery()]
     if not script.rule:
         lines.append("# Add what you expect, such as: assert cluster.leader == 0")
     if not script.actions:
@@ -126,6 +129,7 @@ class _Writer:
         self._has_seed = has_seed  # Then `heal()` would also end the cuts of that seed.
         self._methods = {path_of(method): method for method in methods}
         self._in_force: list[Disturbance] = []
+        self._dead: set[str] = set()
 
     def calls_for(self, action: Action) -> list[str]:
         match action.name, action.arguments:
@@ -144,7 +148,17 @@ class _Writer:
             case name, [seconds] if name == RUN:
                 return [_call("run", seconds=seconds)]
         [lane] = action.arguments
+        if action.name == "kill":
+            self._dead.add(lane)
+        elif action.name == "restart":
+            self._dead.discard(lane)
         return [_call(action.name, id_of(lane))]
+
+    def recovery(self) -> list[str]:
+        """Return the calls that end all faults so far, and wait for a leader."""
+        calls = [_call("heal")] if self._in_force else []
+        calls += [_call("restart", id_of(lane)) for lane in sorted(self._dead)]
+        return [*calls, "run_until(lambda: cluster.leader is not None)"]
 
     def _healing(self, text: str) -> list[str]:
         """The page ends one fault, but `heal` ends all that name its servers. Those begin again."""

@@ -10,6 +10,7 @@ from grpc import StatusCode
 from labtools.records.messages import fill
 from labtools.rules.messages import agrees
 from labtools.rules.requests import number_of
+from labtools.simulation.cluster.calls import brief
 from labtools.simulation.scripting.snapshots import Snapshot
 from labtools.simulation.world.network import Outcome
 
@@ -33,7 +34,7 @@ class Server:
     role: str | None = None  # "follower", "candidate" or "leader"; None if it is not known
     term: int = 0
     voted_for: int | None = None
-    log: list[Entry] = field(default_factory=list)
+    log: dict[int, Entry] = field(default_factory=dict)  # by index, from 1 on
     commit_index: int = 0
     printed: list[str] = field(default_factory=list, repr=False)
 
@@ -46,9 +47,18 @@ class Call:
     error: str | None = None  # the name of a status of gRPC, such as "UNAVAILABLE"
 
     @property
+    def is_done(self) -> bool:
+        return self.reply is not None or self.error is not None
+
+    @property
     def succeeded(self) -> bool:
-        """Whether its reply has come, and says True."""
+        """Whether its reply has come, with True in its first such field, as in `success`."""
         return agrees(self.reply)
+
+    def __repr__(self) -> str:
+        if self.reply is not None:
+            return f"<Call with the reply ({brief(self.reply)})>"
+        return f"<Call with the error {self.error}>" if self.error else "<Call that still waits>"
 
 
 def update_server(server: Server, lane: str, snapshot: Snapshot) -> None:
@@ -63,7 +73,7 @@ def update_server(server: Server, lane: str, snapshot: Snapshot) -> None:
     server.role = view.role or None
     server.term = max(view.term, 0)
     server.voted_for = number_of(view.vote) if view.vote else None
-    server.log = [Entry(term, text) for term, text in entries.values()]
+    server.log = {index: Entry(term, text) for index, (term, text) in entries.items()}
     server.commit_index = commit
 
 
@@ -91,5 +101,7 @@ def request_of(method: MethodDescriptor, values: tuple, fields: dict[str, object
         try:
             request.MergeFrom(type(request)(**{name: value}))
         except (TypeError, ValueError):
-            raise ValueError(f"{method.name} does not take {value!r} as its {name}") from None
+            is_text = known[name].type == known[name].TYPE_STRING
+            why = f"{method.name} does not take {value!r} as its {name}"
+            raise ValueError(f"{why}, which is a string" if is_text else why) from None
     return request

@@ -186,6 +186,7 @@ function openForm(lane) {
   chosen.target = lane;
   $("target").value = lane;
   $("call").dataset.owner = lane.replace(" ", "-");
+  for (const input of $("request").querySelectorAll("input")) input.value = "";
   $("call").showPopover();
   $("method").focus();
 }
@@ -197,14 +198,30 @@ function download(name, text, type) {
   link.click();
 }
 
+// Some browsers refuse to download a Python file, and some refuse the clipboard.
+async function copyTest(source) {
+  try {
+    await navigator.clipboard.writeText(source);
+    showStatus("The test is in the clipboard.", true);
+  } catch {
+    getSelection().selectAllChildren($("test-source"));
+    showStatus("The test is selected. Copy it with your keyboard.", true);
+  }
+}
+
 async function saveTest() {
   $("save-test").disabled = true;
   showStatus("Writing the test. For the finding of a seed, that can take 15 s.", true);
   try {
     const { name, source, warning } = await inTurn(() => ask("save_test", {}));
-    download(name, source, "text/x-python");
-    const advice = `Move ${name} from your downloads to where you ran labs simulate, and run: pytest ${name}`;
-    showStatus(warning || advice, !warning);
+    $("test-name").textContent = name;
+    $("test-source").textContent = source;
+    $("test-warning").textContent = warning;
+    $("test-warning").hidden = !warning;
+    $("download-test").onclick = () => download(name, source, "text/x-python");
+    $("copy-test").onclick = () => copyTest(source);
+    showStatus("");
+    $("test").showPopover();
   } catch (error) {
     showStatus(error.message);
   }

@@ -47,6 +47,7 @@ enableSteps(async (move) => {
   if ("seconds" in move) return playFor(move.seconds);
   if ("index" in move) show(move.index);
   else if (move.to === "start") show(0);
+  else if (move.to === "finding") show(steps.findLastIndex(({ findings }) => !findings) + 1);
   else stepBy(move.to === "next" ? 1 : -1, move.skips);
 });
 show(index);

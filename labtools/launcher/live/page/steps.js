@@ -8,8 +8,8 @@ const NARROW = 900; // px of a window in which a menu has no room beside its own
 let shownFindings = 0;
 let tabBeforeFinding = null;
 
-// `go` makes a move: {to: "next" | "back" | "start", skips}, {index} or {seconds}. Its promise
-// tells whether a run that plays may go on.
+// `go` makes a move: {to: "next" | "back" | "start" | "finding", skips}, {index} or {seconds}.
+// Its promise tells whether a run that plays may go on.
 export function enableSteps(go) {
   const play = document.getElementById("play");
   const speed = document.getElementById("speed");
@@ -52,6 +52,7 @@ export function enableSteps(go) {
     const isTyping = event.target.matches("input:not([type=range]), select");
     const isOver = document.body.classList.contains("is-over");
     if (isOver || isTyping || event.ctrlKey || event.altKey || event.metaKey) return;
+    if (event.target.closest(":popover-open") && isMenuKey(event)) return;
     const shift = event.shiftKey ? "Shift+" : "";
     const key = event.key.length === 1 ? event.key.toLowerCase() : shift + event.key;
     if (key === "s" || key === "f") return changeSpeed(key === "f" ? 1 : -1);
@@ -63,9 +64,9 @@ export function enableSteps(go) {
     if (!(event.repeat && (isMoving || !button.dataset.to))) button.click();
   }
 
-  for (const button of document.querySelectorAll("[data-to]")) {
-    button.onclick = () => move({ to: button.dataset.to, skips: "skips" in button.dataset });
-  }
+  document.addEventListener("click", ({ target: { dataset } }) => {
+    if (dataset.to) move({ to: dataset.to, skips: "skips" in dataset });
+  });
   play.onclick = () => (playing ? pause() : playOn());
   speed.onchange = () => speed.blur(); // The arrow keys are for time again.
   slider.oninput = () => {
@@ -75,6 +76,16 @@ export function enableSteps(go) {
   document.addEventListener("keydown", onKey);
   enableMenus(pause);
   enableTabs();
+}
+
+// In a menu, Space presses a button as usual, and the arrows up and down choose one.
+function isMenuKey(event) {
+  const direction = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  if (direction) {
+    const buttons = [...event.target.closest(":popover-open").querySelectorAll("button")];
+    buttons.at((buttons.indexOf(event.target) + direction) % buttons.length)?.focus();
+  }
+  return Boolean(direction) || event.key === " ";
 }
 
 // Open the menu of a server, a message or a link beside it, towards the middle of the window.
