@@ -92,22 +92,28 @@ class Runner:
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""
-        untraced = self.play(plan)  # It tells whose lines are needed, and to trace all is slow.
-        known = self.raft_variables(plan.habits) if untraced.rule else RaftVariables()
-        if untraced.rule:
-            self._survey_locks(plan.habits)
-        on_line = self._print if is_verbose else None
-
-        def kind(*arguments: Any) -> TracedRun:
-            trace = Trace(end=untraced.seconds)
-            return TracedRun(*arguments, trace=trace, lanes=untraced.suspects, on_line=on_line)
-
+        # The first run tells whose lines are needed, since to trace all is slow. It is also the one
+        # that the user follows, since there is no second one if the program hangs.
         with debugger.allowed(self._watchdog) if is_repeat else contextlib.nullcontext():
-            result, rows_by_race = self._explain(kind, plan, known)
+            first = self._play_aloud(plan) if is_verbose else self.play(plan)
+        if not first.rule or first.refusal:
+            return first
+        known = self.raft_variables(plan.habits)
+        self._survey_locks(plan.habits)
+
+        def traced(*arguments: Any) -> TracedRun:
+            return TracedRun(*arguments, trace=Trace(end=first.seconds), lanes=first.suspects)
+
+        result, rows_by_race = self._explain(traced, plan, known)
         for suspicion, rows in rows_by_race.items():
             if self._proves(suspicion, result):
                 return replace(result, rows=rows)
         return result
+
+    def _play_aloud(self, plan: Plan) -> Result:
+        printing = partial(TracedRun, trace=Trace(follows_data=False), on_line=self._print)
+        with self._played(printing, plan) as run:
+            return _result_of(run, plan)
 
     def raft_variables(self, habits: Habits) -> RaftVariables:
         """Find them at the first need. No other run may be open then."""
