@@ -9,6 +9,7 @@ from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.common.files import digest
 from labtools.simulation.commands.options import parse_args
+from labtools.simulation.search.shrinking import GIVEN_UP
 from tests.simulation.planted import (
     CASES,
     REPEATABLY,
@@ -98,7 +99,8 @@ def test_a_seed_alone_is_shrunk_to_a_command_with_its_faults(tmp_path):
     seed = variant.partition(".")[0]
     shrunk = simulate(folder, "--seed", seed)
     assert options_in(shrunk.stdout)[:3] == ["--seed", seed, "--faults"]
-    assert simulate(folder, *options_in(shrunk.stdout)).stdout == shrunk.stdout
+    again = simulate(folder, *options_in(shrunk.stdout))
+    assert again.stdout == shrunk.stdout.replace(f"{GIVEN_UP}\n", "")  # A repeat shrinks nothing.
     assert story(simulate(folder, "--seed", seed, "--faults", "all").stdout) != story(shrunk.stdout)
 
 

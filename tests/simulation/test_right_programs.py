@@ -82,7 +82,7 @@ def test_a_solution_survives_and_each_run_is_the_same_in_any_order_or_traced(tmp
     assert not accusations(results)
     last_in_reverse = list(reversed(results[-6:]))
     with searching(folder, tmp_path / "second") as search:
-        traced = [search.show(result.plan) for result in last_in_reverse]
+        traced = [search.show(result.plan, is_verbose=True) for result in last_in_reverse]
     assert courses(traced) == courses(last_in_reverse)
 
 

@@ -265,10 +265,11 @@ def test_a_split_vote_is_named_until_a_winner_and_also_when_the_terms_have_begun
 
 @slow
 def test_a_program_that_hangs_ends_the_simulation_but_keeps_the_steps(step, tmp_path):
-    hangs = "server.py", 'print(f"Sleeping for {request.period} seconds")', "sum(range(10**15))"
+    sleeps = 'print(f"Sleeping for {request.period} seconds")'
+    hangs = "server.py", sleeps, "sum(range(10**15 if request.period == 7 else 0))"
     run = step(edited(tmp_path, 6, hangs))
     run.time_out(0)
-    error = run.refuses("send", lane="server 1", method="Suspend", fields={"period": "1"})
+    error = run.refuses("send", lane="server 1", method="Suspend", fields={"period": "7"})
     assert re.search(r"server.py:\d+ has not returned", error)
     run.do("go", to="back")
     assert run.roles() == RESTING

@@ -10,7 +10,7 @@ import pytest
 
 from labtools.catalog import ROOT, plain_folder
 from labtools.course import kit
-from tests.simulation.planted import CASES, planted, simulate
+from tests.simulation.planted import CASES, edited, planted, simulate
 
 pytestmark = [pytest.mark.slow, pytest.mark.ci]
 LEAVES_NOTHING = """
@@ -52,6 +52,11 @@ def run(*words, cwd, typed=""):
     return subprocess.run(command, cwd=cwd, input=typed, capture_output=True, text=True)
 
 
+def example_in(page):
+    block = re.search(r"(?s)    from labtools.testing.*?\n\n(?=\S)", page.read_text("utf-8"))
+    return textwrap.dedent(block[0])
+
+
 def write_test(folder, source):
     labs = {"lab6": str(plain_folder(6)), "lab6c": str(plain_folder("6c"))}
     (folder / "test_own.py").write_text(source.format(**labs))
@@ -83,11 +88,15 @@ def test_a_kit_runs_the_scenarios_and_the_test_of_its_readme(tmp_path):
     scenarios = run("labtools", "scenarios", "lab6", cwd=folder)
     assert "2 passed" in scenarios.stdout and str(folder) in scenarios.stdout
 
-    example = re.search(
-        r"(?s)    from labtools.testing.*?\n\n(?=\S)", (folder / "README.md").read_text()
-    )
-    (folder / "lab6/test_my_raft.py").write_text(textwrap.dedent(example[0]))
+    (folder / "lab6/test_my_raft.py").write_text(example_in(folder / "README.md"))
     assert "1 passed" in run("pytest", cwd=folder).stdout
+
+
+def test_the_example_of_the_manual_passes(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    edited(tmp_path, "6b").rename(tmp_path / "lab6b")
+    (tmp_path / "test_my_raft.py").write_text(example_in(ROOT / "docs/scenarios.md"))
+    assert "1 passed" in run("pytest", "test_my_raft.py", cwd=tmp_path).stdout
 
 
 def test_a_test_in_the_folder_of_a_lab_changes_no_run(tmp_path):

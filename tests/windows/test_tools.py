@@ -59,6 +59,11 @@ def test_a_search_clears_an_asyncio_server_after_real_ones_have_worked(labs, tmp
     assert status(search) == 0 and "Nothing found" in search.transcript()
 
 
+def test_the_scenarios_pass(labs):
+    scenarios = labs("scenarios", plain_folder("6c"))
+    assert status(scenarios) == 0 and "6 passed" in scenarios.transcript()
+
+
 def test_both_pages_are_served_show_their_servers_and_act(labs):
     launcher = labs("watch", "-n", 1, "--port", free_port(count=7))
     ring, raft = (int(launcher.expect(r"Open http://[\d.]+:(\d+)", LONG)[1]) for _ in range(2))
