@@ -8,6 +8,7 @@ from labtools.simulation.stepping.flights import Flights, Message
 from labtools.simulation.stepping.frames import ChangeView, Frame, MessageView, Move
 from labtools.simulation.stepping.run import SteppedRun
 from labtools.simulation.stepping.story import fields_text, message_text
+from labtools.simulation.world.process import Process
 
 
 class Framer:
@@ -18,6 +19,7 @@ class Framer:
         self._controls = controls
         self._last: Frame | None = None
         self._was_blocked = False
+        self._turns: dict[Process, int] = {}  # of each, when its variables were last read
 
     def frame(self, move: Move | None = None) -> Frame:
         run = self._run
@@ -106,8 +108,9 @@ class Framer:
         views = []
         for lane, variables in self._run.states.variables.items():
             process = self._run.cluster.servers[lane]
-            if process.is_dead:
+            if process.is_dead or self._turns.get(process) == process.turns:
                 continue
+            self._turns[process] = process.turns
             is_starting = not variables.texts
             for name, old, new, statement in variables.update():
                 place = f"{statement.file}:{statement.line}" if statement else ""
