@@ -21,7 +21,7 @@ COMMANDS = {
     ),
     "scenarios": (
         "labtools.scenarios.cli",
-        "test your Raft in the classic scenarios: labs scenarios lab6b",
+        "play the classic scenarios on your Raft: labs scenarios lab6b",
     ),
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),
     "check": ("labtools.grading.commands.check_lab", "check your own solution: labs check 1 lab1"),

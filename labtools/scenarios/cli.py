@@ -29,7 +29,7 @@ class _Folder:
 def main(argv: list[str] | None = None) -> int:
     parser = Parser(
         "scenarios",
-        "Test your own lab 6, 6b or 6c in the classic scenarios of Raft. Options after the folder"
+        "Play the classic scenarios of Raft on your own lab 6, 6b or 6c. Options after the folder"
         " go to pytest.",
         "lab6b -k figure_8",
     )

@@ -33,6 +33,7 @@ ABOUT_USERS_FILES = {
     "authoring.md",
     "authoring-reference.md",
     "grading.md",
+    "scenarios.md",
     "platforms.md",
     "reports.md",
     "submissions.md",
