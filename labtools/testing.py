@@ -117,8 +117,8 @@ class Cluster:
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         self._stack.close()
-        is_news = not self._snapshot.rule and str(self) not in str(error)
-        if isinstance(error, Exception) and is_news:
+        has_failed_otherwise = isinstance(error, Exception) and not self._snapshot.rule
+        if has_failed_otherwise and str(self) not in str(error):
             print(self)  # pytest shows it below the failure.
 
     def __repr__(self) -> str:

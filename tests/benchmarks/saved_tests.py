@@ -23,6 +23,7 @@ from labtools.simulation.search import fixed_search
 from labtools.simulation.search.search import CannotSimulate, Search
 from labtools.simulation.search.workers import Workers
 from tests.simulation.bugs import all_bugs, design_bugs
+from tests.simulation.stepped import function_in
 
 RUNS = 150
 
@@ -35,9 +36,7 @@ class Saved(NamedTuple):
 
 def failure_of(text):
     """Run a saved test; return its error, if it has one."""
-    names = {}
-    exec(text, names)
-    [test] = [member for name, member in names.items() if name.startswith("test_")]
+    test = function_in(text)
     try:
         with contextlib.redirect_stdout(io.StringIO()):
             test()
@@ -63,7 +62,7 @@ def saved_test_of(bug, spare):
         seed = {"seed": str(result.plan.seed), "faults": faults_as_text(result.plan)}
         return failure_of(source.source_of(script, {"folder": str(folder), **seed}, lab.methods))
 
-    actions = 0 if script.plan.mix.seconds else len(script.actions)
+    actions = 0 if script.plan.has_seed else len(script.actions)
     return Saved(actions, result.rule in failure_in(wrong), not failure_in(right))
 
 

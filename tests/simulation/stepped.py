@@ -27,6 +27,14 @@ def renamed(folder):
     return folder
 
 
+def function_in(source):
+    """Return the one test in a file that "Save as test" has written."""
+    names = {}
+    exec(source, names)
+    [test] = [member for name, member in names.items() if name.startswith("test_")]
+    return test
+
+
 class Stepped(Served):
     def perform(self, actions):
         for name, *arguments in actions:

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import plain_folder
 from tests.simulation.planted import CASES, REPEATABLY, edited, options_in, planted, simulate
-from tests.simulation.stepped import FIGURE_8
+from tests.simulation.stepped import FIGURE_8, function_in
 from tests.support.edits import change
 
 pytestmark = pytest.mark.slow
@@ -15,9 +15,7 @@ pytestmark = pytest.mark.slow
 
 def play(source):
     """Run the test in a saved file; return its cluster."""
-    names = {}
-    exec(f"{source}        return cluster\n", names)
-    [test] = [member for name, member in names.items() if name.startswith("test_")]
+    test = function_in(f"{source}        return cluster\n")
     return test()
 
 

@@ -54,6 +54,11 @@ class Plan:
     most_faults: float = math.inf  # With more, the run ends without a verdict.
     is_hasty: bool = False  # A hang is judged too soon to be sure, which makes shrinking faster.
 
+    @property
+    def has_seed(self) -> bool:
+        """Whether its seed brings faults and clients. Otherwise only a user disturbs its run."""
+        return bool(self.mix.seconds)
+
 
 class Run(Observer, Router):
     """After `play`, it has a `finding`, or its world has a `refusal`, or neither."""

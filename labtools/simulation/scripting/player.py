@@ -67,7 +67,7 @@ class Player(Stepper):
         """End the test's run, and return the rows of the screen of its finding."""
         plan = self._test.plan
         end = self._test.scheduler.now
-        is_of_seed = self._test.has_seed and not self._test.is_touched
+        is_of_seed = plan.has_seed and not self._test.is_touched
         del self._test
         self._close()
         if is_of_seed and (rows := self.show(plan).rows):  # Only that screen can prove a race.
@@ -93,13 +93,13 @@ class Player(Stepper):
     def script_of(self, plan: Plan, moves: list[Move], end: Position) -> Script:
         """Return a script that ends as a run does, if that can be done without its seed."""
         recording = self._record(plan, moves, end)
-        if plan.mix.seconds and (transcribed := self._transcribed(plan, recording)):
+        if plan.has_seed and (transcribed := self._transcribed(plan, recording)):
             return transcribed
         for digits in _DIGITS:
             script = self._played_script(plan, _rounded(recording, digits))
             if _outcome_of(script.snapshots[-1]) == _outcome_of(recording.end):
                 return script
-        if not plan.mix.seconds and (transcribed := self._transcribed(plan, recording)):
+        if not plan.has_seed and (transcribed := self._transcribed(plan, recording)):
             return transcribed
         return script._replace(is_faithful=False)
 

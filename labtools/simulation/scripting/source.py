@@ -53,7 +53,7 @@ def source_of(
     """
     options: dict[str, object] = dict(arguments)
     folder = options.pop("folder")
-    if not script.plan.mix.seconds:
+    if not script.plan.has_seed:
         options = {"lab": options["lab"]} if "lab" in options else {}
         options["servers"] = script.plan.mix.size
     if any(_may_become_impossible(action, script) for action in script.actions):
@@ -73,7 +73,7 @@ def source_of(
 
 def _may_become_impossible(action: Action, script: Script) -> bool:
     """After a fix, a message may not be sent, and a seed may crash a server at another time."""
-    if script.plan.mix.seconds:
+    if script.plan.has_seed:
         return action.name != RUN
     return any(isinstance(argument, Choice) for argument in action.arguments)
 
@@ -92,14 +92,14 @@ def _docstring(script: Script, options: dict[str, object]) -> str:
 
 
 def _body(script: Script, methods: Iterable[MethodDescriptor]) -> list[str]:
-    writer = _Writer(methods, has_seed=bool(script.plan.mix.seconds))
+    writer = _Writer(methods, script.plan.has_seed)
     lines = []
     for number, action in enumerate(script.actions):
         lines += [f"cluster.{call}" for call in writer.calls_for(action)]
         around = script.snapshots[number : number + 2]
         if len(around) == 2 and (remark := _remark(*around)):
             lines[-1] += f"  # {remark}"
-    if script.rule and not script.plan.mix.seconds:
+    if script.rule and not script.plan.has_seed:
         lines += ["", "# A cluster that does nothing would break no rule either."]
         lines += [f"cluster.{call}" for call in writer.recovery()]
     if not script.rule:

@@ -99,12 +99,12 @@ class Runner:
         if not first.rule or first.refusal:
             return first
         known = self.raft_variables(plan.habits)
-        self._survey_locks(plan.habits)
+        locksets = self._surveyed_locks(plan.habits)
 
         def traced(*arguments: Any) -> TracedRun:
             return TracedRun(*arguments, trace=Trace(end=first.seconds), lanes=first.suspects)
 
-        result, rows_by_race = self._explain(traced, plan, known)
+        result, rows_by_race = self._explain(traced, plan, known, locksets)
         for suspicion, rows in rows_by_race.items():
             if self._proves(suspicion, result):
                 return replace(result, rows=rows)
@@ -122,13 +122,15 @@ class Runner:
                 self._known = survey.result()
         return self._known
 
-    def _survey_locks(self, habits: Habits) -> None:
+    def _surveyed_locks(self, habits: Habits) -> Locksets:
+        """Find them at the first need. No other run may be open then."""
         if not self._locksets:
             with self._played(LockSurvey, Plan(SEED, MIX, habits)) as survey:
                 self._locksets = survey.locksets
+        return self._locksets
 
     def _explain(
-        self, kind: Callable[..., TracedRun], plan: Plan, known: RaftVariables
+        self, kind: Callable[..., TracedRun], plan: Plan, known: RaftVariables, locksets: Locksets
     ) -> tuple[Result, dict[Suspicion, list[str]]]:
         """Return a result, and the rows that it is to have instead if a race is proven.
 
@@ -139,7 +141,7 @@ class Runner:
             if not run.finding:
                 return result, {}
             self._watchdog.rest()
-            run.locksets.add(self._locksets or Locksets())
+            run.locksets.add(locksets)
             screen = Screen(run, run.finding, known)
             result.rows = screen.with_lines()
             return result, screen.with_races()

@@ -177,10 +177,9 @@ class Controls:
         self._replies[rpc] = f"{rpc.method}({values}) at {call.receiver}: {text}"
 
     def _running(self, lane: str) -> Process:
-        process = self._run.cluster.servers.get(lane)
-        if not process or process.is_dead:
+        if lane not in self._run.running:
             raise Impossible(f"{lane} is not running")
-        return process
+        return self._run.cluster.servers[lane]
 
 
 def _shows_a_timeout(event: story.Passage | story.Fact) -> bool:

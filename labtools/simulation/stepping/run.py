@@ -54,16 +54,15 @@ class SteppedRun(Run):
         **options: Any,
     ) -> None:
         super().__init__(program, folder, task, methods, plan, **options)
-        self.has_seed = bool(plan.mix.seconds)
         self.inferred = Servers(plan.mix.size, lambda: self.scheduler.now)
         self.states = States(self.cluster.lanes, self.inferred, known)
         self.story = story.Story(self.scheduler, [CLIENT, *self.cluster.lanes], task.lab != "6")
-        self.flights = Flights(self.world.network, self, is_paced=not self.has_seed)
+        self.flights = Flights(self.world.network, self, is_paced=not self.plan.has_seed)
         self.verdicts = Verdicts(self.story, self.faults, self.scheduler)
         self.user = self.world.add(CLIENT, "user", [])  # the caller of the page's requests
         self.is_touched = False  # The user has acted.
         self._keep_alive = keep_alive
-        if self.has_seed:
+        if self.plan.has_seed:
             self.scheduler.after(SLICE, self._look)
 
     # State
@@ -263,7 +262,7 @@ class SteppedRun(Run):
     # The seed's faults, and findings
 
     def _begin_faults(self) -> None:
-        if self.has_seed:
+        if self.plan.has_seed:
             super()._begin_faults()
 
     def catch_up(self) -> None:

@@ -43,7 +43,7 @@ class Stepper(Runner):
         while not self._run.has_started:
             frames += self.advance(LONGEST_START, "step").frames
         started = len(frames) - 1
-        if self._run.has_seed and not verdicts.by_rule:
+        if plan.has_seed and not verdicts.by_rule:
             frames += self.advance(until, "finding").frames
         if not verdicts.by_rule:
             return frames, started

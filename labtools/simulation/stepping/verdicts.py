@@ -6,12 +6,11 @@ from typing import NamedTuple
 from labtools.common.words import capitalized
 from labtools.launcher.live.views import ViolationView
 from labtools.simulation.cluster.clients import REQUEST
+from labtools.simulation.explaining.steps import AT_ONCE
 from labtools.simulation.judging.findings import Finding
 from labtools.simulation.stepping.story import Story
 from labtools.simulation.world.chance import Faults
 from labtools.simulation.world.scheduler import Scheduler
-
-_LATELY = 0.002  # s; a thread that has gone on so recently has not waited since
 
 
 class _Pause(NamedTuple):
@@ -75,7 +74,7 @@ class Verdicts:
             return min((fault.time for fault in disturbing or faults), default=self._scheduler.now)
         first = min(call.began for call in finding.calls)
         own_pauses = (pause for pause in self._pauses if pause.lane == finding.lane)
-        return min([first, *(pause.began for pause in own_pauses if pause.ends >= first - _LATELY)])
+        return min([first, *(pause.began for pause in own_pauses if pause.ends >= first - AT_ONCE)])
 
 
 def _title_of(finding: Finding) -> str:
