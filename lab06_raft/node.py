@@ -36,17 +36,17 @@ LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for anot
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
 _RECOVERING = (
     "this server has lost its data, and will not vote until a leader has sent it a copy;"
-    ' see "A new disk" in docs/raft.md. If no server has the data any more, start over: stop all'
+    ' see "A new disk" in docs/labs/raft.md. If no server has the data any more, start over: stop all'
     " servers, empty all their data directories, and start them again"
 )
 _OTHER_CLUSTER = (
     "ignoring calls from a server that has the files of another cluster. Either that cluster's"
     " config.conf names this server, or the servers have files from different runs of recover.py;"
-    ' see "One good directory" in docs/raft.md'
+    ' see "One good directory" in docs/labs/raft.md'
 )
 _OTHER_HISTORY = (
     "the leader, server {}, lacks entries that count as committed here; perhaps a majority has"
-    ' forgotten them. The files are kept: see "Two histories" in docs/raft.md'
+    ' forgotten them. The files are kept: see "Two histories" in docs/labs/raft.md'
 )
 _COMMAND_FAILED = (
     "{}. The command is committed, so no server can get past it: mend its `apply` in"

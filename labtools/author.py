@@ -1,6 +1,6 @@
 """Everything that the checks of a lab need. Start with `Lab`, `check` and `Scene`.
 
-docs/authoring.md builds a lab step by step, and docs/authoring-reference.md sorts these names by
+docs/teachers/authoring.md builds a lab step by step, and docs/teachers/authoring.md sorts these names by
 purpose. HOST is "127.0.0.1". A lane is a column of the sequence diagram in a report, and GRADER is
 the grader's own lane. `can_be_ordered` explains FOREVER and IMPOSSIBLE.
 """

@@ -164,9 +164,9 @@ def unfiltered(data: bytes, width: int, height: int, size: int) -> list[list[tup
 PICTURES: dict[str, Callable] = {
     "lab05_chord/watch.png": chord,
     "lab06_raft/watch.png": raft,
-    "docs/cause.png": cause,
-    "docs/watch.png": watched,
-    "docs/steps.png": stepped,
+    "docs/teachers/cause.png": cause,
+    "docs/students/watch.png": watched,
+    "docs/students/steps.png": stepped,
 }
 
 

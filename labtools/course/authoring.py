@@ -1,6 +1,6 @@
 """Write a lab of your own: labs author new DIR, then labs author check DIR
 
-docs/authoring.md teaches it. Exit status of `check`: 0 if the lab is sound, 1 if not.
+docs/teachers/authoring.md teaches it. Exit status of `check`: 0 if the lab is sound, 1 if not.
 """
 
 import argparse

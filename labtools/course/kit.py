@@ -172,7 +172,7 @@ def write(args: argparse.Namespace) -> str:
             if known.get(lab).recipe:
                 print(
                     f"lab {label(lab)} needs more than Python: add its tools to setup.sh. It is not"
-                    " judged in a container without namespaces; see docs/sandbox.md",
+                    " judged in a container without namespaces; see docs/teachers/sandbox.md",
                     file=sys.stderr,
                 )
         write_zip(for_gradescope(labs, tests, simulated), args.out)

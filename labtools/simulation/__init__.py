@@ -1,4 +1,4 @@
-"""Run unchanged programs in virtual time, with a seed that decides everything: docs/simulation.md
+"""Run unchanged programs in virtual time, with a seed that decides everything: docs/students/simulation.md
 
 Each folder has one job. .importlinter lists them as layers, from commands/ down to world/.
 """

@@ -1,4 +1,4 @@
-"""Right Raft servers that do not look like our solutions, and edits of them: docs/testing.md
+"""Right Raft servers that do not look like our solutions, and edits of them: docs/project/testing.md
 
 Each folder here is one design, and its name ends with its lab. It has
 

@@ -58,7 +58,7 @@ def imports():
 
 
 @pytest.mark.parametrize(
-    "contract, page", [("tools", "docs/architecture.md"), ("grader", "docs/grading.md")]
+    "contract, page", [("tools", "docs/project/architecture.md"), ("grader", "docs/teachers/grading.md")]
 )
 def test_the_docs_show_the_layers_of_a_contract_in_their_order(contract, page):
     contracts = configparser.ConfigParser()
@@ -84,7 +84,7 @@ def test_our_code_uses_no_module_by_an_earlier_name():
 
 
 def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
-    page = (PACKAGE.parent / "docs/authoring-reference.md").read_text("utf-8")
+    page = (PACKAGE.parent / "docs/teachers/authoring.md").read_text("utf-8")
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
     assert {name for name in author.__all__ if f"`{name}`" not in page} == {"wait_for"}
     assert all(member.__doc__ for member in vars(author).values() if callable(member))

@@ -141,7 +141,7 @@ def test_a_delete_needs_little_space_and_the_manual_shrinks_an_older_file(tmp_pa
         before = size(data)
         disk.save(unsaved(first=10, compacted=Snapshot(9, 1, dict.fromkeys("abcd"))))
         assert size(data) - before < 200_000
-    manual = (ROOT / "docs/raft.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/labs/raft.md").read_text(encoding="utf-8")
     (command,) = re.findall(r'python3 -c "(.*VACUUM.*)"', manual)
     temporary = tmp_path / "tmp"
     temporary.mkdir()

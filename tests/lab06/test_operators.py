@@ -1,4 +1,4 @@
-"""Lab 6's `status`, and the procedures of docs/raft.md and docs/upgrading.md, with real servers."""
+"""Lab 6's `status`, and the procedures of docs/labs/raft.md and docs/upgrading.md, with real servers."""
 
 import os
 import shutil

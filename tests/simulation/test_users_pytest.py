@@ -95,7 +95,7 @@ def test_a_kit_runs_the_scenarios_and_the_test_of_its_readme(tmp_path):
 def test_the_example_of_the_manual_passes(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     edited(tmp_path, "6b").rename(tmp_path / "lab6b")
-    (tmp_path / "test_my_raft.py").write_text(example_in(ROOT / "docs/scenarios.md"))
+    (tmp_path / "test_my_raft.py").write_text(example_in(ROOT / "docs/students/scenarios.md"))
     assert "1 passed" in run("pytest", "test_my_raft.py", cwd=tmp_path).stdout
 
 

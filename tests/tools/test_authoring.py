@@ -1,4 +1,4 @@
-"""A teacher's own lab: the one that docs/authoring.md teaches, through every command."""
+"""A teacher's own lab: the one that docs/teachers/authoring.md teaches, through every command."""
 
 import inspect
 import json
@@ -22,7 +22,7 @@ from tests.support.edits import change
 from tests.tools.commands import labs, python, score
 from tests.tools.twice import solved
 
-PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
+PAGE = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
 WALK = textwrap.dedent(re.search(r"(?ms)^    from labtools.*?(?=^\S)", inspect.getdoc(Walk))[0])
 FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
 SECRET = "self.total += request.n"

@@ -56,7 +56,7 @@ class Walk:
     The model says which `Case` a step tries, and which answers the task allows. The driver starts
     the program, and takes a step with it. The world holds the model's state, and each of the plays
     is a function of the world that yields steps. `help("labtools.compat.walks.models")` describes
-    these parts. For the counter of docs/authoring.md, add this to checks.py:
+    these parts. For the counter of docs/teachers/authoring.md, add this to checks.py:
 
         from labtools.author import Case, Rule, Walk, Wording, Wrong, check
 

@@ -39,7 +39,7 @@ class Signs:
 
 
 class Variation:
-    """What a teacher's lab takes from one of ours: docs/authoring-reference.md has an example.
+    """What a teacher's lab takes from one of ours: docs/teachers/authoring.md has an example.
 
     The checks keep our names and milestones, so your gaps must have those milestones too. If you
     drop a feature such as deletes, drop its checks; the others then leave out the test cases that
@@ -190,7 +190,7 @@ def check(
 ) -> Callable[[_Function], _Function]:
     """Declare a check: a function that takes a `Scene`, and passes if it returns None.
 
-    Reports show the first paragraph of its docstring. docs/grading.md explains retries and the cap.
+    Reports show the first paragraph of its docstring. docs/teachers/grading.md explains retries and the cap.
 
     Args:
         points: with 0, a failure is only a remark.

@@ -1,4 +1,4 @@
-"""The reports: for the student, for the teacher, and for other programs. See docs/reports.md."""
+"""The reports: for the student, for the teacher, and for other programs. See docs/teachers/reports.md."""
 
 import json
 import os

@@ -1,6 +1,6 @@
 """Sandboxes for untrusted programs: one check runs in each, and all its processes end with it.
 
-The grader takes the first kind that works on its machine; docs/sandbox.md compares them.
+The grader takes the first kind that works on its machine; docs/teachers/sandbox.md compares them.
 """
 
 NAMESPACES = "namespaces"  # Linux: its own network, processes and view of the files

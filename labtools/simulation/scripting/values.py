@@ -1,4 +1,4 @@
-"""What a test gives to a `Cluster` and gets from it. docs/scenarios.md promises their members."""
+"""What a test gives to a `Cluster` and gets from it. docs/students/scenarios.md promises their members."""
 
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
