@@ -36,8 +36,8 @@ LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for anot
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
 _RECOVERING = (
     "this server has lost its data, and will not vote until a leader has sent it a copy;"
-    ' see "A new disk" in docs/labs/raft.md. If no server has the data any more, start over: stop all'
-    " servers, empty all their data directories, and start them again"
+    ' see "A new disk" in docs/labs/raft.md. If no server has the data any more, start over:'
+    " stop all servers, empty all their data directories, and start them again"
 )
 _OTHER_CLUSTER = (
     "ignoring calls from a server that has the files of another cluster. Either that cluster's"

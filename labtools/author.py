@@ -1,8 +1,8 @@
 """Everything that the checks of a lab need. Start with `Lab`, `check` and `Scene`.
 
-docs/teachers/authoring.md builds a lab step by step, and docs/teachers/authoring.md sorts these names by
-purpose. HOST is "127.0.0.1". A lane is a column of the sequence diagram in a report, and GRADER is
-the grader's own lane. `can_be_ordered` explains FOREVER and IMPOSSIBLE.
+docs/teachers/authoring.md builds a lab step by step, and then sorts these names by purpose.
+HOST is "127.0.0.1". A lane is a column of the sequence diagram in a report, and GRADER is the
+grader's own lane. `can_be_ordered` explains FOREVER and IMPOSSIBLE.
 """
 
 from labtools.common.waiting import pass_time

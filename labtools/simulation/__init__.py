@@ -1,4 +1,5 @@
-"""Run unchanged programs in virtual time, with a seed that decides everything: docs/students/simulation.md
+"""Run unchanged programs in virtual time, with a seed that decides everything.
 
-Each folder has one job. .importlinter lists them as layers, from commands/ down to world/.
+docs/students/simulation.md is the manual. Each folder has one job. .importlinter lists them as
+layers, from commands/ down to world/.
 """

@@ -60,7 +60,9 @@ def modules_in(folder):
 
 def shown_members(root):
     """Return the members that the text of the pages for authors names, as in `.heal()`."""
-    pages = "".join(page.read_text("utf-8") for page in root.glob("docs/authoring*.md"))
+    paths = sorted(root.glob("docs/**/authoring*.md"))  # Up to 1.9.0, docs/ had no folders.
+    assert paths, f"{root} has no page for authors"
+    pages = "".join(path.read_text("utf-8") for path in paths)
     text = re.sub(r"(?s)```.*?```", "", pages)
     code = " ".join(re.findall("`(.*?)`", text))
     found = re.findall(

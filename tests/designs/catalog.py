@@ -1,6 +1,7 @@
-"""Right Raft servers that do not look like our solutions, and edits of them: docs/project/testing.md
+"""Right Raft servers that do not look like our solutions, and edits of them.
 
-Each folder here is one design, and its name ends with its lab. It has
+docs/project/testing.md says what they are for. Each folder here is one design, and its name ends
+with its lab. It has
 
     program/      the server, without those of raft.proto and client.py that are the task's
     bugs.json     edits that can do harm, most with the report of such a bug in a real library

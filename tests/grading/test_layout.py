@@ -57,15 +57,14 @@ def imports():
     return found
 
 
-@pytest.mark.parametrize(
-    "contract, page", [("tools", "docs/project/architecture.md"), ("grader", "docs/teachers/grading.md")]
-)
-def test_the_docs_show_the_layers_of_a_contract_in_their_order(contract, page):
+@pytest.mark.parametrize("contract, place", [("tools", 0), ("grader", 1)])
+def test_the_docs_show_the_layers_of_a_contract_in_their_order(contract, place):
     contracts = configparser.ConfigParser()
     contracts.read(ROOT / ".importlinter")
     layers = contracts[f"importlinter:contract:{contract}"]["layers"].strip().splitlines()
-    text = (ROOT / page).read_text("utf-8")
-    rows = re.search(r"(?s)\| layer \|.*?\n(?:\n|$)", text)[0].strip().splitlines()[2:]
+    page = (ROOT / "docs/project/architecture.md").read_text("utf-8")
+    tables = re.findall(r"(?s)\| layer \|.*?\n(?:\n|$)", page)
+    rows = tables[place].strip().splitlines()[2:]
     shown = [re.findall(r"`(\w+)", row.split("|")[1]) for row in rows]
     assert shown == [re.findall(r"\w+", layer) for layer in layers]
 
@@ -84,12 +83,12 @@ def test_our_code_uses_no_module_by_an_earlier_name():
 
 
 def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
-    page = (PACKAGE.parent / "docs/teachers/authoring.md").read_text("utf-8")
+    page = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
     assert {name for name in author.__all__ if f"`{name}`" not in page} == {"wait_for"}
     assert all(member.__doc__ for member in vars(author).values() if callable(member))
     used = set(re.findall(r"\bscene\.([a-z]\w+)", code)) - {"waives"}  # It is for our own tasks.
-    section = re.search(r"(?s)## Members.*?\n## ", page)[0]
+    section = re.search(r"(?s)### Members.*?\n#", page)[0]
     listed = re.findall(r"`(?:scene)?\.(\w+)", section)
     helps = pydoc.plaintext.document(author.Scene) + pydoc.plaintext.document(Network)
     assert used <= set(listed) <= set(re.findall(r"(?m)(?:^ \| +|, )(\w+)(?=[(:,]|$)", helps))

@@ -1,4 +1,4 @@
-"""Lab 6's `status`, and the procedures of docs/labs/raft.md and docs/upgrading.md, with real servers."""
+"""Real servers of lab 6: `status`, and the procedures of docs/labs/raft.md and upgrading.md."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""Marks that choose the stage in which a test, or one case of it, runs: see docs/project/testing.md."""
+"""Marks that choose the stage of a test, or of one of its cases: see docs/project/testing.md."""
 
 import pytest
 

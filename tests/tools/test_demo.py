@@ -21,7 +21,8 @@ from tests.support.marks import one_now
 def test_the_demo_ends_with_a_line_for_each_lab_as_the_docs_show(spawn):
     demo = spawn(ROOT / "demo.py")
     assert demo.wait(120) == 0, demo.transcript()
-    shown = re.findall("^    (lab .: ok: .*)", (ROOT / "docs/labs/running.md").read_text(), re.MULTILINE)
+    page = (ROOT / "docs/labs/running.md").read_text("utf-8")
+    shown = re.findall("^    (lab .: ok: .*)", page, re.MULTILINE)
     assert [line[:9] for line in demo.lines[-6:]] == [f"lab {lab}: ok" for lab in range(1, 7)]
     printed = [re.sub("[0-9.]+", "#", line) for line in demo.lines[-6:]]
     documented = [re.sub("[0-9.]+", "#", line) for line in shown]

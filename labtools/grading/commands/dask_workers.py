@@ -74,7 +74,9 @@ def connect(scheduler: str) -> Client:
     try:
         # Without this check, Dask fails with a traceback after 40 s.
         if scheduler.startswith("tls://") and not Security().tls_ca_file:
-            raise ValueError("this shell has no key: set the DASK_ variables of docs/teachers/grading.md")
+            raise ValueError(
+                "this shell has no key: set the DASK_ variables of docs/teachers/dask.md"
+            )
         return Client(scheduler, timeout=20, set_as_default=False)
     except (OSError, ValueError, TypeError, RuntimeError) as error:
         raise Unusable(f"cannot use the scheduler {scheduler}: {error}") from error
@@ -91,7 +93,7 @@ def finishing(client: Client, tasks: list[Future], deadline: float) -> Iterator[
         with contextlib.suppress(OSError):
             has_workers = client.status != "running" or bool(client.nthreads())
         if had_workers and not has_workers:
-            how = "docs/teachers/grading.md shows how to start one"
+            how = "docs/teachers/dask.md shows how to start one"
             print(f"waiting: the scheduler has no worker; {how}", file=sys.stderr)
         had_workers = has_workers
         with contextlib.suppress(queue.Empty):

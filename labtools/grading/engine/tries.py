@@ -1,7 +1,7 @@
 """When a test case is tried again, and what its tries add up to.
 
-These rules are behind "A failed test case is run again" and "A safety violation caps the mark" in
-docs/teachers/grading.md. They apply to each scenario of a check, or to the check if it has no others.
+These rules are behind what docs/teachers/grading.md says of retries and of the cap. They apply to
+each scenario of a check, or to the check if it has no others.
 
   1. A failure is retried, up to TRIES tries in all, unless another try would tell nothing new.
   2. One pass is enough, unless the last try ends in a failure that is certain.

@@ -190,7 +190,8 @@ def check(
 ) -> Callable[[_Function], _Function]:
     """Declare a check: a function that takes a `Scene`, and passes if it returns None.
 
-    Reports show the first paragraph of its docstring. docs/teachers/grading.md explains retries and the cap.
+    Reports show the first paragraph of its docstring. docs/teachers/grading.md explains retries and
+    the cap.
 
     Args:
         points: with 0, a failure is only a remark.

@@ -1,4 +1,7 @@
-"""The reports: for the student, for the teacher, and for other programs. See docs/teachers/reports.md."""
+"""The reports: for the student, for the teacher, and for other programs.
+
+docs/teachers/reports.md describes them.
+"""
 
 import json
 import os

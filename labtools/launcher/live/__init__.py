@@ -1,4 +1,4 @@
-"""The page of `labs ring --watch` and `labs cluster --watch`: see docs/students/checking.md.
+"""The page of `labs ring --watch` and `labs cluster --watch`: see docs/students/watching.md.
 
 labtools/simulation/page/ shows a simulated cluster on a similar page. The two share page/,
 drawing.py, which fills its templates, and views.py, the data that these draw.

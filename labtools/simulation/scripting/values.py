@@ -1,4 +1,7 @@
-"""What a test gives to a `Cluster` and gets from it. docs/students/scenarios.md promises their members."""
+"""What a test gives to a `Cluster` and gets from it.
+
+docs/students/scenarios.md promises the members of these classes.
+"""
 
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
