@@ -15,6 +15,7 @@ _MOVED = {
     "arguments": "common.arguments",
     "catalog": "parse_labs=compat.single_names:parse_labs",
     "children": "launcher.children",
+    "course.gaps": "grading.loader.gaps",
     "demo": "demo.cli",
     "demo.__main__": "demo.cli",
     "grading.__main__": "grading.commands.grade_class",

@@ -6,9 +6,8 @@ import shutil
 import pytest
 
 from labtools.catalog import DURABILITY, REPLICATION, REQUIRED, ROOT, TASKS, label, plain_folder
-from labtools.course import gaps
 from labtools.grading.common.files import work_files
-from labtools.grading.loader import known
+from labtools.grading.loader import gaps, known
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
 from labtools.grading.submissions.folders import lab_in_name
 from tests.grading.samples import lab_files, put

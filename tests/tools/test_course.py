@@ -6,9 +6,9 @@ import pytest
 
 from labtools.__main__ import main
 from labtools.catalog import DURABILITY, OPTIONAL, REQUIRED, label
-from labtools.course import gaps
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
+from labtools.grading.loader import gaps
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 from tests.tools.commands import labs, score
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Any
 
-GAP = re.compile(r"NotImplementedError: milestone (\d)")  # a starter prints it; see course/gaps.py
+GAP = re.compile(r"NotImplementedError: milestone (\d)")  # a starter prints it; see loader/gaps.py
 NO_STEP = -1  # as `Failure.wrong_step`: none of the steps is known to be the wrong one
 _OUTPUT = re.compile(r"(?m)^(?=.*:\n\s)")  # where a text begins to quote a program
 _LAST_LINES = 4  # of a program's output, in a short account; a SyntaxError has so many

@@ -16,9 +16,8 @@ from typing import Any
 
 from labtools import catalog
 from labtools.catalog import LabId
-from labtools.course import gaps
 from labtools.grading import reports
-from labtools.grading.loader import known
+from labtools.grading.loader import gaps, known
 from labtools.grading.reports.pages import render
 from labtools.grading.term.basis import hashed
 from labtools.grading.term.comparable import bare_code, lines_of, reformatted, source_files

@@ -4,8 +4,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
 
-from labtools.course import gaps
-from labtools.grading.loader import known, languages
+from labtools.grading.loader import gaps, known, languages
 from labtools.grading.submissions import Found, Unusable, tables
 from labtools.grading.term.comparable import source_files
 

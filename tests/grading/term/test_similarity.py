@@ -8,10 +8,10 @@ import shutil
 import pytest
 
 from labtools.catalog import OPTIONAL, REQUIRED, ROOT, full_folder, plain_folder
-from labtools.course import gaps
 from labtools.course.starter import starter
 from labtools.grading.common import files
 from labtools.grading.common.results import LabResult
+from labtools.grading.loader import gaps
 from labtools.grading.submissions import Student
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.term import similarity

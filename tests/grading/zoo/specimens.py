@@ -29,8 +29,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.catalog import DURABILITY, full_folder, label, plain_folder
-from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED, LabResult
+from labtools.grading.loader import gaps
 from labtools.grading.reports.words import by_urgency
 from tests.designs.catalog import right_programs
 from tests.support.edits import change_once, copy_to_edit
