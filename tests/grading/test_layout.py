@@ -14,6 +14,7 @@ from labtools import author
 from labtools.catalog import LABS, PACKAGE, ROOT
 from labtools.grading.harness.network import Network
 from tests.support.marks import next_stage
+from tests.tools.commands import python
 
 pytestmark = pytest.mark.in_a_row
 
@@ -86,9 +87,10 @@ def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_lab
     page = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
     assert {name for name in author.__all__ if f"`{name}`" not in page} == {"wait_for"}
-    assert all(member.__doc__ for member in vars(author).values() if callable(member))
+    offered = [getattr(author, name) for name in author.__all__]
+    assert all(member.__doc__ for member in offered if callable(member))
     used = set(re.findall(r"\bscene\.([a-z]\w+)", code)) - {"waives"}  # It is for our own tasks.
-    section = re.search(r"(?s)### Members.*?\n#", page)[0]
+    section = re.search(r"(?s)# Members.*?\n#", page)[0]
     listed = re.findall(r"`(?:scene)?\.(\w+)", section)
     helps = pydoc.plaintext.document(author.Scene) + pydoc.plaintext.document(Network)
     assert used <= set(listed) <= set(re.findall(r"(?m)(?:^ \| +|, )(\w+)(?=[(:,]|$)", helps))
@@ -96,7 +98,30 @@ def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_lab
 
 
 def test_the_module_for_authors_offers_what_it_lists():
-    assert {name for name in vars(author) if not name.startswith("_")} == set(author.__all__)
+    public = {name for name in dir(author) if not name.startswith("_")}
+    assert public - {"importlib", "typing"} == set(author.__all__)
+    assert not hasattr(author, "never_there")
+
+
+def modules_after(statement):
+    """Return the modules of a new Python that has run a statement about `known`."""
+    imports = "import sys; from pathlib import Path; from labtools.grading.loader import known"
+    done = python("-c", f"{imports}; {statement}; print(*sys.modules)")
+    assert done.returncode == 0, done.stderr
+    return done.stdout.split()
+
+
+@next_stage
+def test_our_checks_load_nothing_of_the_walks():
+    modules = modules_after("known.every()")
+    assert "labtools.author" in modules
+    assert not [name for name in modules if name.startswith("labtools.compat.walks")]
+
+
+@next_stage
+def test_a_teacher_s_lab_has_the_walks_before_a_sandbox_can_hide_their_files():
+    modules = modules_after("known.load(Path('labtools/course/examples/nim'))")
+    assert {"labtools.compat.walks.models", "labtools.compat.walks.walk"} <= set(modules)
 
 
 @pytest.mark.parametrize(
