@@ -67,8 +67,8 @@ def main(argv: list[str] | None = None) -> int:
         say(*report.heading())
         for part in args.parts or MODULES:
             found = run_part(part, args.rounds, args.only, say)
-            if found:
-                draw(f"lab{part}" if part.isdigit() else part, found, say)
+            if drawable := [result for result in found if result.has_enough_rounds]:
+                draw(f"lab{part}" if part.isdigit() else part, drawable, say)
             results += found
             overview.write(results, RESULTS)
         say("", report.summary(results))
@@ -76,7 +76,7 @@ def main(argv: list[str] | None = None) -> int:
     if left := leftovers():
         print(f"processes are left behind: {left}", file=sys.stderr)
         return 1
-    return 0
+    return 1 if any(result.have_we_failed for result in results) else 0
 
 
 if __name__ == "__main__":

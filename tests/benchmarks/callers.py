@@ -1,8 +1,9 @@
-"""What the rows of labs 5 and 6 share: callers of a library, and piped commands."""
+"""What the rows of labs 4 to 6 share: callers in threads or of a library, and piped commands."""
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from labtools.common.processes import running
@@ -14,6 +15,15 @@ UNARY = "by unary calls"
 LIBRARY = "through the library"
 WITHIN = "with callers inside"
 PIPED = 1000  # commands
+
+
+def in_threads(caller: Callable, arguments: Sequence) -> list:
+    """Call with each argument in a thread of its own; return the results, or raise an error.
+
+    A plain thread only prints its error, and the work that it has not done would count as done.
+    """
+    with ThreadPoolExecutor(len(arguments)) as pool:
+        return list(pool.map(caller, arguments))
 
 
 def library_rate(client, operation: Callable[..., Awaitable], work: list, callers: int) -> float:

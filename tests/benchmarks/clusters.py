@@ -7,7 +7,7 @@ from pathlib import Path
 from labtools.common.ports import free_port
 from labtools.common.processes import Script, running
 from labtools.common.waiting import wait_until
-from tests.benchmarks.processes import folder, program
+from tests.benchmarks.processes import folder, program, watching
 from tests.lab06.cluster import Cluster
 
 ETCD = "etcd"
@@ -24,6 +24,11 @@ class Ours(Cluster):
         """Tell whether a server is in the latest term, and that term has a leader."""
         states = self.states()
         return ("leader", states[number][1]) in states
+
+    def undisturbed(self) -> contextlib.AbstractContextManager:
+        """Wait for a leader; then raise Failure if a server ends or an election begins."""
+        self.roles()
+        return watching(self.servers, "I am a candidate")
 
 
 def ours(stack: contextlib.ExitStack, size: int, *options, **more) -> Ours:
@@ -77,6 +82,10 @@ class Etcd:
 
         running = [n for n, server in enumerate(self.servers) if server.running]
         return max(running, key=lambda n: term(self.servers[n]))
+
+    def undisturbed(self) -> contextlib.AbstractContextManager:
+        """Raise Failure if a server ends or an election begins."""
+        return watching(self.servers, "became candidate")
 
     def elected(self, server: Script) -> int:
         return server.err.count("became leader at term")

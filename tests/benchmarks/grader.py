@@ -20,7 +20,7 @@ import psutil
 from labtools.catalog import REPLICATION, REQUIRED, ROOT, label
 from labtools.common.waiting import Failure
 from labtools.grading.common.simulations import SIMULATED_LABS
-from tests.benchmarks.measure import Goal, Row
+from tests.benchmarks.measure import Goal, Peer, Row
 from tests.benchmarks.processes import earlier_release, folder
 from tests.grading.zoo import specimens
 from tests.support.releases import LATEST
@@ -43,9 +43,10 @@ def compared(
 
     Each of the named limits is a further contestant, and it is a goal to be as good.
     """
+    no_servers = contextlib.ExitStack()
     contestants = {
         "ours": lambda: work(ROOT),
-        LATEST: lambda: work(earlier_release(LATEST)),
+        LATEST: Peer(no_servers, lambda _: functools.partial(work, earlier_release(LATEST))),
     }
     goals = []
     for name, limit in limits.items():
@@ -176,6 +177,6 @@ def graded_class(root: Path) -> Run:
     print(f"class, {'ours' if root == ROOT else LATEST}: points", *marks, flush=True)
     all_points = 100 * len(REQUIRED)
     wanted = [marks[0] if student % 3 == 0 else all_points for student in range(CLASS_SIZE)]
-    if root == ROOT and marks != wanted:
+    if marks != wanted:
         raise Failure("equal work has got different marks, so the time does not count")
     return run

@@ -11,8 +11,8 @@ from pathlib import Path
 from labtools.catalog import ROOT
 from labtools.common.processes import running
 from labtools.common.relay import UdpRelay
-from tests.benchmarks.measure import Contestant, Goal, Row, attempt, one_core
-from tests.benchmarks.processes import BARE, MEMORY, duration, folder, serving
+from tests.benchmarks.measure import Contestant, Goal, Peer, Row, one_core
+from tests.benchmarks.processes import BARE, MEMORY, duration, folder, serving, succeed
 from tests.benchmarks.tftp import SIZE, TFTP, rate
 from tests.support.harness import load
 
@@ -94,8 +94,8 @@ def uploads(place: Path, buf_size: int, blksize: int, what: str, goals: list[Goa
     source.write_bytes(random.Random(0).randbytes(SIZE))
     with contextlib.ExitStack() as stack:
         peers = {
-            name: attempt(functools.partial(peer, stack, place, source, blksize))
-            for name, peer in TFTP.items()
+            name: Peer(stack, functools.partial(start, place=place, source=source, blksize=blksize))
+            for name, start in TFTP.items()
         }
         contestants = {
             "ours": ours(stack, place, source, buf_size),
@@ -129,7 +129,9 @@ def ours(stack: contextlib.ExitStack, place: Path, source: Path, buf_size: int) 
 def upload(port: int, source: Path) -> float:
     """Return the MB/s that our client reports."""
     with running("lab01_udp/client.py", f"127.0.0.1:{port}", source, "ours") as client:
-        return float(client.expect(r"([\d.]+) MB/s")[1])
+        megabytes_per_second = float(client.expect(r"([\d.]+) MB/s")[1])
+        succeed(client)
+        return megabytes_per_second
 
 
 def bare(stack: contextlib.ExitStack, buf_size: int) -> Contestant:

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from labtools.catalog import ROOT
-from tests.benchmarks.measure import Contestant, Goal, Row, attempt, one_core
+from tests.benchmarks.measure import Contestant, Goal, Peer, Row, one_core
 from tests.benchmarks.processes import BARE, library, serving
 from tests.lab02.clients import PRIME_24, PRIME_150, ask, connected, pipelining
 from tests.support.harness import load
@@ -57,7 +57,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     for clients, number in ((50, PRIME_150), (200, PRIME_24)):
         what = f"{clients} clients that pipeline numbers of {len(number.strip())} digits"
         yield new_client(what, partial(pipelining, clients=clients, question=number))
-    yield from primality()
+    yield from primality(stack)
 
 
 # --- Requests ---
@@ -84,12 +84,18 @@ def round_trips(port: int, connections: int) -> tuple[list[float], float]:
         for sock in sockets:
             sock.send(REQUEST)
         for sock in itertools.islice(itertools.cycle(sockets), COUNT):
-            sock.recv(4096)
+            receive(sock)
             now = time.perf_counter()
             times.append(now - sent[sock])
             sent[sock] = now
             sock.send(REQUEST)
         return times, time.perf_counter() - begun
+
+
+def receive(sock: socket.socket) -> None:
+    """Wait for an answer. The end of the connection must not count as a fast one."""
+    if not sock.recv(4096):
+        raise ConnectionError("the server has closed the connection without an answer")
 
 
 def connect(port: int) -> socket.socket:
@@ -104,7 +110,7 @@ def connect_rate(port: int) -> float:
     for _ in range(CONNECTIONS):
         with connect(port) as sock:
             sock.send(REQUEST)
-            sock.recv(4096)
+            receive(sock)
     return CONNECTIONS / (time.perf_counter() - begun)
 
 
@@ -125,29 +131,29 @@ def new_client(what: str, crowd: Callable[[int], contextlib.AbstractContextManag
 # --- Primality ---
 
 
-def primality() -> Iterator[Row]:
+def primality(stack: contextlib.ExitStack) -> Iterator[Row]:
     chance = random.Random(0)
     is_prime = load(ROOT / "lab02_tcp_threads/primes.py").is_prime
     large = []
     while len(large) < 20:
         if is_prime(n := chance.randrange(2**63, 2**64)):
             large.append(n)
-    contestants = {"ours": test(is_prime, NUMBERS), **libraries(NUMBERS), DIVIDED: divided}
+    contestants = {"ours": test(is_prime, NUMBERS), **libraries(stack, NUMBERS), DIVIDED: divided}
     goals = [Goal(DIVIDED, 1e-4), Goal("sympy", 1.0)]
     yield Row(2, "primality of the 12 numbers, mean", "us", "lower", contestants, goals)
-    contestants = {"ours": test(is_prime, large), **libraries(large)}
+    contestants = {"ours": test(is_prime, large), **libraries(stack, large)}
     yield Row(2, "primality of 20 primes of 64 bits, mean", "us", "lower", contestants)
 
 
-def libraries(numbers: list[int]) -> dict[str, Contestant]:
+def libraries(stack: contextlib.ExitStack, numbers: list[int]) -> dict[str, Contestant]:
     """Return a contestant for the primality test of each other library."""
 
-    def start(name: str, function: str) -> Contestant:
+    def start(name: str, function: str, servers: contextlib.ExitStack) -> Contestant:
         library(name)
         return test(getattr(importlib.import_module(name), function), numbers)
 
     functions = {"sympy": "isprime", "gmpy2": "is_prime"}
-    return {name: attempt(partial(start, name, functions[name])) for name in functions}
+    return {name: Peer(stack, partial(start, name, functions[name])) for name in functions}
 
 
 def test(is_prime: Callable[[int], bool], numbers: list[int]) -> Contestant:

@@ -2,11 +2,11 @@
 
 import contextlib
 import statistics
-import threading
 import time
 from collections.abc import Callable, Iterator
 
 from labtools.catalog import ROOT
+from tests.benchmarks.callers import in_threads
 from tests.benchmarks.measure import Goal, Row
 from tests.benchmarks.processes import BARE_GRPC, serving
 from tests.support.harness import load
@@ -60,22 +60,17 @@ def stream_rate(port: int, clients: int) -> float:
 
 def at_once(port: int, clients: int, work: Callable) -> tuple[list, float]:
     """Let each client, with a channel of its own, do its work; return all of it, and the time."""
-    done: list = []
     with contextlib.ExitStack() as stack:
         stubs = []
         for _ in range(clients):
             channel = stack.enter_context(rpc.open_channel(f"127.0.0.1:{port}"))
             stubs.append(services.TextToolsStub(channel))
             call_once(stubs[-1])
-        threads = [
-            threading.Thread(target=lambda s=stub: done.extend(work(s, clients))) for stub in stubs
-        ]
         begun = time.perf_counter()
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        return done, time.perf_counter() - begun
+        shares = in_threads(lambda stub: work(stub, clients), stubs)
+        elapsed = time.perf_counter() - begun
+    done = [item for share in shares for item in share]
+    return done, elapsed
 
 
 def call(stub, clients: int) -> list[float]:

@@ -11,7 +11,6 @@ import math
 import random
 import socket
 import statistics
-import threading
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -22,8 +21,8 @@ from labtools.common.ports import free_port
 from labtools.common.processes import running
 from labtools.common.waiting import wait_until
 from tests.benchmarks import callers, overload, rings
-from tests.benchmarks.measure import Goal, Row, attempt
-from tests.benchmarks.processes import BARE_GRPC, library
+from tests.benchmarks.measure import Goal, Peer, Row
+from tests.benchmarks.processes import BARE_GRPC, library, watching
 from tests.support.harness import load
 
 FINDS = 200  # in a round
@@ -53,7 +52,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         yield Row(5, what, "ms", "lower", contestants)
     with contextlib.ExitStack() as servers:
         ring, bare = Ring(servers, 16, 6, (callers.INSIDE, "chord")), Bare(servers, 16)
-        kademlia = attempt(lambda: partial(rate_inside, Kademlia(servers, 16)))
+        kademlia = Peer(servers, lambda nodes: Kademlia(nodes, 16).rate)
         for clients in (1, CLIENTS):
             yield rate("sets", "save", ring, bare, kademlia, clients)
             yield rate("gets", "get", ring, bare, kademlia, clients)
@@ -171,12 +170,14 @@ class Ring:
 
     def finds(self) -> float:
         """Return the median time of a find, in ms."""
-        return median_time(lambda key, path: self.find(path[0], key), self.work)
+        with watching(self.nodes):
+            return median_time(lambda key, path: self.find(path[0], key), self.work)
 
     def rate(self, method: str, clients: int) -> float:
         """Return the operations per second of clients, each at a node of its own."""
         keys = self.keys(method)
-        return rate_of(lambda number, key: getattr(self, method)(number, key), keys, clients)
+        with watching(self.nodes):
+            return rate_of(getattr(self, method), keys, clients)
 
     def keys(self, method: str) -> list[str]:
         """Return new keys to save, or the last that were saved."""
@@ -188,12 +189,18 @@ class Ring:
         """Return the operations per second of tasks in this process."""
 
         async def operate(ring, key: str) -> None:
-            assert await (ring.save(key, "x") if method == "save" else ring.get(key))
+            if method == "save":
+                assert await ring.save(key, "x"), f"the save of {key!r} was refused"
+            else:
+                value = await ring.get(key)
+                assert value == "x", f"the get of {key!r} returned {value!r}"
 
         keys = self.keys(method)
         if scattered:
             keys = [hashlib.sha256(key.encode()).hexdigest()[:16] for key in keys]
-        return callers.library_rate(chord_client.AsyncClient(self.registry), operate, keys, clients)
+        client = chord_client.AsyncClient(self.registry)
+        with watching(self.nodes):
+            return callers.library_rate(client, operate, keys, clients)
 
     def piped_saves(self) -> list[str]:
         saves = [f'save "{key}" x' for key in new_keys(callers.PIPED)]
@@ -248,18 +255,25 @@ class Kademlia:
             node.expect("joined")
         self.saved = 0
 
+    def rate(self, method: str, clients: int) -> float:
+        """Return the operations per second."""
+        if method == "get" and not self.saved:  # The nodes have been started anew.
+            rate_inside(self, "save", clients)
+        return rate_inside(self, method, clients)
+
 
 def rate_inside(ring: Ring | Kademlia, method: str, clients: int) -> float:
     """Let so many nodes each do a share of the operations; return how many per second."""
     if method == "save":
         ring.saved += OPERATIONS
     share = OPERATIONS // clients
-    begun = time.perf_counter()
-    for number, node in enumerate(ring.nodes[:clients]):
-        node.send(f"{method} {ring.saved - OPERATIONS + number * share} {share}")
-    for node in ring.nodes[:clients]:
-        node.expect("done", timeout=60)
-    return OPERATIONS / (time.perf_counter() - begun)
+    with watching(ring.nodes):
+        begun = time.perf_counter()
+        for number, node in enumerate(ring.nodes[:clients]):
+            node.send(f"{method} {ring.saved - OPERATIONS + number * share} {share}")
+        for node in ring.nodes[:clients]:
+            node.expect("done", timeout=60)
+        return OPERATIONS / (time.perf_counter() - begun)
 
 
 def rate_of(operation: Callable, work: list, clients: int) -> float:
@@ -269,12 +283,8 @@ def rate_of(operation: Callable, work: list, clients: int) -> float:
         for one in work[number::clients]:
             operation(number, one)
 
-    threads = [threading.Thread(target=client, args=(number,)) for number in range(clients)]
     begun = time.perf_counter()
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
+    callers.in_threads(client, range(clients))
     return len(work) / (time.perf_counter() - begun)
 
 
@@ -282,7 +292,8 @@ def saves(ring: Ring, bare: Bare | None = None) -> float:
     """Return the median time of a save, or of its calls, in ms; the copies go out at once."""
     work = [(key, ring.path(key)) for key in new_keys(SAVES)]
     if not bare:
-        return median_time(lambda key, path: ring.save(path[0], key), work)
+        with watching(ring.nodes):
+            return median_time(lambda key, path: ring.save(path[0], key), work)
     others = [next(n for n in range(len(bare.stubs)) if n not in path) for _, path in work]
     return bare.calls([*path, other] for (_, path), other in zip(work, others, strict=True))
 

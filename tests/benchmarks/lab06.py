@@ -12,8 +12,8 @@ from labtools.common.processes import processor_time
 from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.benchmarks import elections, overload, store, writes
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
-from tests.benchmarks.measure import Goal, Row, attempt
-from tests.benchmarks.processes import MEMORY
+from tests.benchmarks.measure import Contestant, Goal, Peer, Row
+from tests.benchmarks.processes import MEMORY, watching
 
 KILLS = 10  # in a round
 FRESH = 6  # clusters in a round
@@ -42,10 +42,14 @@ def killing(size: int, goals: list[Goal]) -> Iterator[Row]:
     theory = statistics.median(elections.one_cluster(size, 5000))
     with contextlib.ExitStack() as stack:
         kills = KILLS if size == 3 else KILLS // 2
+
+        def start_etcd(servers: contextlib.ExitStack) -> Contestant:
+            return partial(kill_again_and_again, Etcd(servers, size, MEMORY), kills)
+
         contestants = {
             "ours": partial(kill_again_and_again, ours(stack, size), kills),
             THEORY: lambda: theory,
-            ETCD: attempt(lambda: partial(kill_again_and_again, Etcd(stack, size, MEMORY), kills)),
+            ETCD: Peer(stack, start_etcd),
         }
         what = f"from kill -9 of a leader to the next, {size} servers, again and again"
         yield Row(6, what, "ms", "lower", contestants, goals)
@@ -94,13 +98,14 @@ def kill_leader(cluster: Ours | Etcd) -> tuple[int, float]:
     pass_time(PAUSE + random.uniform(0, elections.HEARTBEAT / 1e3))
     others = [server for server in cluster.servers if server is not cluster.servers[number]]
     before = {server: cluster.elected(server) for server in others}
-    begun = time.perf_counter()
-    cluster.servers[number].signal(signal.SIGKILL)
-    while all(cluster.elected(server) == before[server] for server in others):
-        if time.perf_counter() - begun > TIMEOUT:
-            raise Failure(f"no new leader: {[server.transcript() for server in others]}")
-        time.sleep(0.0005)
-    gap = time.perf_counter() - begun
+    with watching(others):  # Only the leader is meant to end.
+        begun = time.perf_counter()
+        cluster.servers[number].signal(signal.SIGKILL)
+        while all(cluster.elected(server) == before[server] for server in others):
+            if time.perf_counter() - begun > TIMEOUT:
+                raise Failure(f"no new leader: {[server.transcript() for server in others]}")
+            time.sleep(0.0005)
+        gap = time.perf_counter() - begun
     cluster.servers[number].stop()
     return number, gap * 1e3
 
@@ -113,7 +118,7 @@ def idling() -> Iterator[Row]:
     with contextlib.ExitStack() as stack:
         contestants = {
             "ours": partial(load_of, ours(stack, 3)),
-            ETCD: attempt(lambda: partial(load_of, Etcd(stack, 3, MEMORY))),
+            ETCD: Peer(stack, lambda servers: partial(load_of, Etcd(servers, 3, MEMORY))),
             f"{IDLE_LIMIT:g} %": lambda: IDLE_LIMIT,
         }
         goals = [Goal(ETCD, 2.0), Goal(f"{IDLE_LIMIT:g} %", 1.0)]
@@ -122,7 +127,8 @@ def idling() -> Iterator[Row]:
 
 def load_of(cluster: Ours | Etcd) -> float:
     """Return how much of a core the leader needs, in percent."""
-    pid = cluster.servers[cluster.leader()].pid
-    before = processor_time(pid)
-    pass_time(IDLE)
-    return (processor_time(pid) - before) / IDLE * 100
+    with cluster.undisturbed():
+        pid = cluster.servers[cluster.leader()].pid
+        before = processor_time(pid)
+        pass_time(IDLE)
+        return (processor_time(pid) - before) / IDLE * 100

@@ -8,7 +8,7 @@ from functools import partial
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time
 from tests.benchmarks.measure import Goal, Row, one_core
-from tests.benchmarks.processes import folder
+from tests.benchmarks.processes import folder, watching
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
 
@@ -40,9 +40,11 @@ def _rate(lab: int, count: int) -> float:
     with folder() as place, spawning() as spawn:
         with one_core():
             if lab == 5:
-                port = Ring(spawn, 3).nodes[0].port
+                servers = Ring(spawn, 3).nodes
+                port = servers[0].port
             else:
                 cluster = Cluster(spawn, place, 3)
+                servers = cluster.servers
                 port = cluster.ports[cluster.leader()]
         with one_core(min):
             clients = [spawn(script, "--pipeline") for _ in range(count)]
@@ -59,7 +61,11 @@ def _rate(lab: int, count: int) -> float:
             keys = (secrets.token_hex(8) for _ in range(_WRITES // count))
             client.write("".join(f"{verb} {key} x\n" for key in keys))
             client.close_stdin()
-        while any(client.running for client in clients) and time.perf_counter() - begun < _LONGEST:
-            pass_time(0.05)
+        deadline = begun + _LONGEST
+        with watching(
+            servers
+        ):  # Elections and refused writes belong to overload; a crash does not.
+            while any(client.running for client in clients) and time.perf_counter() < deadline:
+                pass_time(0.05)
         done = sum(client.out.count("True") for client in clients)
         return max(done, 1) / (time.perf_counter() - begun)  # A ratio divides by it.

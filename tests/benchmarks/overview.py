@@ -4,7 +4,7 @@ import importlib.util
 from pathlib import Path
 
 from tests.benchmarks.measure import OPERATORS, Goal, Result
-from tests.benchmarks.report import number
+from tests.benchmarks.report import number, verdict
 
 Comparison = tuple[Result, Goal]
 TICKS = 0.125, 0.25, 0.5, 1, 2, 4, 8  # of the chart; longer bars are cut off
@@ -12,24 +12,34 @@ TICKS = 0.125, 0.25, 0.5, 1, 2, 4, 8  # of the chart; longer bars are cut off
 
 def write(results: list[Result], folder: Path) -> None:
     """Write overview.md, and overview.png if matplotlib is installed."""
-    known = []
-    for result in results:
-        known += [(result, goal) for goal in result.row.goals if goal.beside not in result.missing]
-    (folder / "overview.md").write_text(table(known), "utf-8")
+    comparisons = [(result, goal) for result in results for goal in result.row.goals]
+    known = [(result, goal) for result, goal in comparisons if has_ratio(result, goal)]
+    (folder / "overview.md").write_text(table(comparisons), "utf-8")
     if known and importlib.util.find_spec("matplotlib"):
         plot(known, folder / "overview.png")
 
 
+def has_ratio(result: Result, goal: Goal) -> bool:
+    return result.ratio(goal.beside) is not None
+
+
 def table(comparisons: list[Comparison]) -> str:
-    lines = ["| lab | work | figure | beside | ratio | goal |", "|---" * 6 + "|"]
+    lines = ["| lab | work | figure | beside | ratio | goal | rounds left out |", "|---" * 7 + "|"]
     for result, goal in comparisons:
+        if goal.beside in result.missing:
+            continue
         row = result.row
-        figure = f"{number(result.median(result.ours))} {row.unit}"
-        ratio = f"{result.ratio(goal.beside):.3g}"
+        figure = ""
+        ratio = ""
+        if has_ratio(result, goal):
+            figure = f"{number(result.median(result.ours))} {row.unit}"
+            ratio = f"{result.ratio(goal.beside):.3g}"
         wanted = f"{OPERATORS[row.better]} {goal.ratio:g}"
         if not result.met(goal):
-            wanted += ", missed"
-        lines.append(f"| {row.lab} | {row.what} | {figure} | {goal.beside} | {ratio} | {wanted} |")
+            wanted += f", {verdict(result, goal).lower()}"
+        left_out = f"{result.rounds_left_out} of {result.rounds}"
+        cells = [str(row.lab), row.what, figure, goal.beside, ratio, wanted, left_out]
+        lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 
 

@@ -4,9 +4,12 @@ python3 peers.py tftpy-server FOLDER
 python3 peers.py tftpy-client PORT BLKSIZE FILE NAME
 python3 peers.py kademlia-node PORT OTHER-PORT...
 python3 peers.py pysyncobj-node FOLDER PORT OTHER-PORT...
+
+A program ends at its first failure and says why, since a retry would count as its time.
 """
 
 import logging
+import os
 import sys
 import threading
 import time
@@ -14,10 +17,22 @@ import time
 HOST = "127.0.0.1"
 
 
+class ExitOnWarning(logging.Handler):
+    """Ends the process. Only its log tells that a library has waited for a timeout and gone on."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        print(record.getMessage(), file=sys.stderr, flush=True)
+        os._exit(1)  # sys.exit would end only the thread or the callback that logs
+
+
+def exit_on_warning() -> None:
+    logging.basicConfig(level=logging.WARNING, handlers=[ExitOnWarning()])
+
+
 def tftpy_server(folder: str) -> None:
     import tftpy
 
-    logging.disable()
+    exit_on_warning()
     server = tftpy.TftpServer(folder)
     threading.Thread(target=server.listen, args=(HOST, 0), daemon=True).start()
     server.is_running.wait()
@@ -28,7 +43,7 @@ def tftpy_server(folder: str) -> None:
 def tftpy_client(port: str, blksize: str, path: str, name: str) -> None:
     import tftpy
 
-    logging.disable()
+    exit_on_warning()
     client = tftpy.TftpClient(HOST, int(port), {"blksize": int(blksize)})
     begun = time.perf_counter()
     client.upload(name, path)
@@ -61,21 +76,21 @@ def kademlia_node(port: str, *others: str) -> None:
                 continue
             first, count = map(int, arguments)
             for i in range(first, first + count):
-                while not await carry_out(server, command, f"set {i}"):
-                    await join(server)  # on a busy machine it may lose all its neighbours
+                await carry_out(server, command, f"set {i}")
             print("done", flush=True)
 
     async def join(server: Server) -> None:
         await server.bootstrap([(HOST, int(other)) for other in others])
 
-    async def carry_out(server: Server, command: str, key: str) -> bool:
+    async def carry_out(server: Server, command: str, key: str) -> None:
         if command == "get":
-            return await server.get(key) == "x"
-        try:
-            return await server.set(key, "x")
-        except ValueError:  # of max(), when none of the neighbours that it knows has answered
-            return False
+            value = await server.get(key)
+            assert value == "x", f"the get of {key!r} returned {value!r}"
+        else:
+            is_stored = await server.set(key, "x")
+            assert is_stored, f"no node has stored {key!r}"
 
+    exit_on_warning()
     asyncio.run(serve())
 
 
@@ -123,18 +138,25 @@ def pysyncobj_node(*arguments: str) -> None:
         for i in numbers:
             assert store.compare_and_set(key, store.values.get(key), f"{i}", sync=True, timeout=5)
 
+    def leads_all() -> bool:
+        # With only one follower it would have less work than our cluster.
+        return store._isLeader() and all(map(store.isNodeConnected, store.otherNodes))
+
     store = pysyncobj_store(*arguments)
     for line in sys.stdin:
         count, threads = map(int, line.split()[:2])
-        # With only one follower it would have less work than our cluster.
-        if not (store._isLeader() and all(map(store.isNodeConnected, store.otherNodes))):
+        term = store.raftCurrentTerm
+        if not leads_all():
             print("not the leader", flush=True)
             continue
         begun = time.perf_counter()
         with ThreadPoolExecutor(threads) as pool:
             shares = [range(first, count, threads) for first in range(threads)]
             list(pool.map(swap if "cas" in line else write, shares))
-        print(f"in {time.perf_counter() - begun:.6f} s", flush=True)
+        seconds = time.perf_counter() - begun
+        assert store.raftCurrentTerm == term, "there was an election during the writes"
+        assert leads_all(), "the leader has lost a follower during the writes"
+        print(f"in {seconds:.6f} s", flush=True)
 
 
 PROGRAMS = {

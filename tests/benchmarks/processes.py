@@ -1,10 +1,11 @@
-"""Start the programs of a benchmark, and find those that are installed."""
+"""Start the programs of a benchmark, watch them, and find those that are installed."""
 
 import contextlib
 import importlib.util
+import re
 import shutil
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
@@ -55,15 +56,49 @@ def folder(parent: Path | None = None) -> Iterator[Path]:
         yield Path(name)
 
 
-def duration(client: Path | str, *arguments, **options) -> float:
+@contextlib.contextmanager
+def watching(servers: Iterable[Script], trouble: str | None = None) -> Iterator[None]:
+    """Raise Failure if a server has ended, or prints a match of `trouble`, during a measurement.
+
+    Clients retry, so they can finish their work without an error although a server has failed.
+    """
+    lengths = {server: (len(server.out), len(server.err)) for server in servers}
+    try:
+        yield
+    finally:
+        # Also after a client's error, since the server's trouble is the better explanation.
+        for server, (out_length, err_length) in lengths.items():
+            if not server.running:
+                raise Failure(ending_of(server))
+            if trouble:
+                reject(trouble, server.out[out_length:] + server.err[err_length:])
+
+
+def reject(trouble: str, output: str) -> None:
+    """Raise Failure if a line of a program's output has a match of `trouble`."""
+    if line := re.search(rf"^.*({trouble}).*", output, re.MULTILINE):
+        raise Failure(f"a process printed: {line[0]}")
+
+
+def ending_of(process: Script) -> str:
+    """Return how a process has ended. The reason comes first, since a table cuts off the rest."""
+    status = process.wait()
+    last_line = process.err.strip().rpartition("\n")[2]
+    return f"a process ended with status {status}: {last_line}\n{process.transcript()}"
+
+
+def duration(client: Path | str, *arguments, trouble: str | None = None, **options) -> float:
     """Run a client to its end; return the seconds that it prints."""
     with running(client, *arguments, **options) as process:
-        seconds = float(process.expect(r"in ([\d.]+) s")[1])
-        succeed(process)
-        return seconds
+        try:
+            return float(process.expect(r"in ([\d.]+) s")[1])
+        finally:
+            succeed(process, trouble)
 
 
-def succeed(process: Script) -> None:
-    """Wait for the end of a process; raise Failure unless its exit status is 0."""
+def succeed(process: Script, trouble: str | None = None) -> None:
+    """Wait for the end of a process; raise Failure if it fails, or prints a match of `trouble`."""
     if process.wait() != 0:
-        raise Failure(process.transcript())
+        raise Failure(ending_of(process))
+    if trouble:
+        reject(trouble, process.out + process.err)

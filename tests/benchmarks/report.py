@@ -4,14 +4,17 @@ import os
 import platform
 import shutil
 import subprocess
+import textwrap
 import time
 from collections.abc import Iterable
 from importlib import metadata
 from pathlib import Path
 
-from tests.benchmarks.measure import OPERATORS, Missing, Result
+from tests.benchmarks.measure import OPERATORS, Goal, Missing, Result
 
 WIDTH = 40  # characters of the longest bar
+REASON_WIDTH = 160  # characters
+VERDICTS = {True: "met", False: "MISSED", None: "unknown"}
 COLUMNS = "{:40} {:>10}  {:22} {:>10}  {:9} {}"
 PACKAGES = ("pyzmq", "grpcio", "protobuf")
 
@@ -66,28 +69,53 @@ def table(result: Result) -> list[str]:
     for name in row.contestants:
         if name in result.missing:
             lines.append(f"    {name}: left out: {result.missing[name]}")
-            continue
-        figures = result.figures[name]
-        span = f"{number(min(figures))} .. {number(max(figures))}"
-        ratio = goal = verdict = ""
-        if name != result.ours:
-            ratio = number(result.ratio(name))
-            if wanted := result.goal(name):
-                goal = f"{OPERATORS[row.better]} {wanted.ratio:,g}"
-                verdict = "met" if result.met(wanted) else "MISSED"
-        figure = number(result.median(name))
-        line = COLUMNS.format(f"    {name}", figure, span, ratio, goal, verdict)
-        lines.append(line.rstrip())
+        elif result.figures[name]:
+            lines.append(figures_line(result, name))
+    return lines + failure_lines(result)
+
+
+def figures_line(result: Result, name: str) -> str:
+    """Return the line of a contestant that has figures."""
+    figures = result.figures[name]
+    span = f"{number(min(figures))} .. {number(max(figures))}"
+    ratio = None if name == result.ours else result.ratio(name)
+    ratio_text = "" if ratio is None else number(ratio)
+    goal_text = ""
+    verdict_text = ""
+    if goal := result.goal(name):
+        goal_text = f"{OPERATORS[result.row.better]} {goal.ratio:,g}"
+        verdict_text = verdict(result, goal)
+    median = number(result.median(name))
+    return COLUMNS.format(f"    {name}", median, span, ratio_text, goal_text, verdict_text).rstrip()
+
+
+def verdict(result: Result, goal: Goal) -> str:
+    return "FAILED" if result.have_we_failed else VERDICTS[result.met(goal)]
+
+
+def failure_lines(result: Result) -> list[str]:
+    """Return how many rounds are left out, and why."""
+    if not result.failures:
+        return []
+    count = f"    {result.rounds_left_out} of {result.rounds} rounds left out"
+    lines = [f"{count}:" if result.has_enough_rounds else f"{count}, so there is no ratio:"]
+    for failure in result.failures:
+        verb = "FAILED" if failure.is_ours else "failed"
+        reason = textwrap.shorten(failure.reason, REASON_WIDTH)
+        lines.append(f"        round {failure.round_number}: {failure.name} {verb}: {reason}")
     return lines
 
 
-def summary(results: Iterable[Result]) -> str:
-    """Return how many goals are met, missed and unknown."""
+def summary(results: list[Result]) -> str:
+    """Return how many goals are met, missed and unknown, and what has failed."""
     verdicts = [result.met(goal) for result in results for goal in result.row.goals]
     line = f"{verdicts.count(True)} goals met, {verdicts.count(False)} missed"
     if unknown := verdicts.count(None):
-        line += f", {unknown} unknown for want of a peer"
-    return line
+        line += f", {unknown} unknown for want of a peer or of good rounds"
+    if left_out := sum(result.rounds_left_out for result in results):
+        line += f"; rounds left out: {left_out}"
+    failed = [f"FAILED: {result.row.title}" for result in results if result.have_we_failed]
+    return "\n".join([line, *failed])
 
 
 def text_chart(results: Iterable[Result]) -> list[str]:

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from labtools.common.processes import processor_time, spawning
 from labtools.common.waiting import pass_time, wait_until
 from tests.benchmarks.measure import Goal, Row
+from tests.benchmarks.processes import watching
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring, Rpc
 
@@ -93,7 +94,8 @@ class Scene:
             self.start_many()
         pids = [node.process.pid for node in self.ring.nodes]
         before = sum(map(processor_time, pids))
-        pass_time(IDLE)
+        with watching(self.ring.nodes):
+            pass_time(IDLE)
         return (sum(map(processor_time, pids)) - before) / len(pids) / IDLE * 100
 
     def load_of_pages(self) -> float:

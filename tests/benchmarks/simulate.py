@@ -24,7 +24,7 @@ from labtools.simulation.search.workers import Workers
 from labtools.simulation.world.chance import Seed
 from tests.benchmarks import search as search_of_bugs
 from tests.benchmarks.measure import Goal, Row, one_core
-from tests.benchmarks.processes import folder
+from tests.benchmarks.processes import folder, watching
 from tests.simulation.stepped import stepping
 from tests.support.plain import compiled
 
@@ -149,7 +149,8 @@ def real_speed(lab: str) -> float:
         for server in servers:
             server.expect("Term: [1-9]")
         before = processor_time()
-        time.sleep(REAL_TIME)
+        with watching(servers):
+            time.sleep(REAL_TIME)
         return REAL_TIME / (processor_time() - before)
 
 

@@ -7,14 +7,14 @@ between two contestants' turns distorts the ratio of that round.
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from functools import cache, partial
 
 from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from tests.benchmarks.callers import LIBRARY
-from tests.benchmarks.clusters import ETCD, Etcd, ours
-from tests.benchmarks.measure import Goal, Row, attempt
+from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
+from tests.benchmarks.measure import Contestant, Goal, Peer, Row
 from tests.benchmarks.processes import earlier_release, library
 from tests.benchmarks.writes import CLIENTS, PySyncObj
 from tests.lab06.cluster import SERVER
@@ -83,15 +83,20 @@ def list_ten(cluster) -> float:
 
 
 def compare(command: str, on_disk: bool, goals: list[Goal]) -> Iterator[Row]:
+    def start_release(servers: contextlib.ExitStack) -> Contestant:
+        return start_ours(servers, command, on_disk, earlier_release(LATEST))
+
+    def start_pysyncobj(servers: contextlib.ExitStack) -> Contestant:
+        return partial(PySyncObj(servers, WRITES, journal=on_disk).rate, command)
+
+    starts = {
+        BEFORE: start_release,
+        PYSYNCOBJ: start_pysyncobj,
+        ETCD: partial(start_etcd, command=command),
+    }
     with contextlib.ExitStack() as stack:
-        starts = {
-            "ours": lambda: start_ours(stack, command, on_disk, ROOT),
-            BEFORE: lambda: start_ours(stack, command, on_disk, earlier_release(LATEST)),
-            PYSYNCOBJ: lambda: partial(PySyncObj(stack, WRITES, journal=on_disk).rate, command),
-            ETCD: lambda: start_etcd(stack, command),
-        }
-        names = ["ours", *(goal.beside for goal in goals)]
-        contestants = {name: attempt(starts[name]) for name in names}
+        peers = {goal.beside: Peer(stack, starts[goal.beside]) for goal in goals}
+        contestants = {"ours": start_ours(stack, command, on_disk, ROOT), **peers}
         work = "committed writes" if command == "set" else "compare-and-sets on separate keys"
         storage = "on disk" if on_disk else "in memory"
         what = f"{work}, {CLIENTS} clients, {storage}, {LIBRARY}"
@@ -101,13 +106,12 @@ def compare(command: str, on_disk: bool, goals: list[Goal]) -> Iterator[Row]:
 def start_ours(stack, command: str, on_disk: bool, root) -> Callable[[], float]:
     options = ["--data-dir", "data"] if on_disk else []
     cluster = ours(stack, 3, *options, script=root / SERVER)
-    cluster.roles()
 
     async def run() -> float:
         async with client_of(cluster) as client:
             return await rate(command, client.set, client.compare_and_set)
 
-    return lambda: asyncio.run(run())
+    return partial(undisturbed, cluster, run)
 
 
 def start_etcd(stack, command: str) -> Callable[[], float]:
@@ -123,7 +127,13 @@ def start_etcd(stack, command: str) -> Callable[[], float]:
         async with aetcd.Client("127.0.0.1", cluster.ports[cluster.leader()]) as client:
             return await rate(command, with_texts(client.put), with_texts(client.replace))
 
-    return lambda: asyncio.run(run())
+    return partial(undisturbed, cluster, run)
+
+
+def undisturbed(cluster: Ours | Etcd, run: Callable[[], Coroutine]) -> float:
+    """Measure a round; raise Failure if a server ends or an election begins meanwhile."""
+    with cluster.undisturbed():
+        return asyncio.run(run())
 
 
 async def rate(command: str, write: Callable, swap: Callable) -> float:

@@ -12,9 +12,10 @@ from labtools.common.ports import free_port
 from labtools.common.processes import Script, running
 from labtools.common.waiting import wait_until
 from tests.benchmarks.measure import Contestant, Missing
-from tests.benchmarks.processes import PEERS, duration, library, program, serving, succeed
+from tests.benchmarks.processes import PEERS, duration, library, program, succeed, watching
 
 SIZE = 30_000_000  # bytes of the file
+RETRY = "Timeout waiting|timeout: retrying"  # as curl and atftp report a timeout
 
 
 def rate(client: Path, *arguments, **options) -> float:
@@ -23,8 +24,14 @@ def rate(client: Path, *arguments, **options) -> float:
 
 
 def tftpy(stack: contextlib.ExitStack, place: Path, source: Path, blksize: int) -> Contestant:
-    port = serving(stack, library("tftpy"), "tftpy-server", place)
-    return lambda: rate(PEERS, "tftpy-client", port, blksize, source, "tftpy")
+    server = stack.enter_context(running(library("tftpy"), "tftpy-server", place))
+    port = server.port()
+
+    def measured() -> float:
+        with watching([server]):
+            return rate(PEERS, "tftpy-client", port, blksize, source, "tftpy")
+
+    return measured
 
 
 def py3tftp(stack: contextlib.ExitStack, place: Path) -> int:
@@ -81,10 +88,11 @@ def is_bound(port: int) -> bool:
 
 
 def curl(port: int, source: Path, blksize: int, name: str) -> Contestant:
-    options = ["--silent", "--show-error", "--tftp-blksize", blksize, "--upload-file", source]
+    options = ["--silent", "--show-error", "--verbose"]  # Only then does it report a timeout.
+    options += ["--tftp-blksize", blksize, "--upload-file", source]
     options += ["--write-out", "in %{time_total} s\n", f"tftp://127.0.0.1:{port}/{name}"]
     path = program("curl")
-    return lambda: rate(path, *options, interpreter=())
+    return lambda: rate(path, *options, trouble=RETRY, interpreter=())
 
 
 def atftp(port: int, source: Path, blksize: int, name: str) -> Contestant:
@@ -95,7 +103,7 @@ def atftp(port: int, source: Path, blksize: int, name: str) -> Contestant:
     def measured() -> float:
         begun = time.perf_counter()
         with running(path, *options, interpreter=()) as process:
-            succeed(process)
+            succeed(process, RETRY)
             return SIZE / 1e6 / (time.perf_counter() - begun)
 
     return measured

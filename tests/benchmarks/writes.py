@@ -6,6 +6,7 @@ import itertools
 import statistics
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -15,8 +16,8 @@ from labtools.common.processes import resident, running
 from labtools.common.waiting import PATIENCE, wait_until
 from tests.benchmarks import callers
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
-from tests.benchmarks.measure import Goal, Row, attempt
-from tests.benchmarks.processes import BARE_GRPC, MEMORY, folder, library
+from tests.benchmarks.measure import Goal, Peer, Row
+from tests.benchmarks.processes import BARE_GRPC, MEMORY, folder, library, watching
 from tests.lab06.cluster import messages, rpc, services
 from tests.support.harness import load
 
@@ -54,25 +55,25 @@ def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
     place = "in memory" if memory else "on disk"
     with contextlib.ExitStack() as stack:
         options = [] if memory else ["--data-dir", "data"]
-        targets: dict[str, Callable[[], Target]] = {
-            "ours": ready(our_target(ours(stack, 3, *options))),
-            ETCD: attempt(lambda: ready(etcd_target(stack, memory))),
-        }
-        alone, together = dict(targets), dict(targets)
-        together[BATCHES] = ready(bare_target(stack, 2, "grpc-fan-out", CLIENTS))
+        target = our_target(ours(stack, 3, *options))
+        etcd = Peer(stack, lambda servers: partial(undisturbed, etcd_target(servers, memory)))
+        # Each of these is called with the function that measures, and the number of writes.
+        alone = {"ours": partial(undisturbed, target), ETCD: etcd}
+        together = dict(alone)
+        together[BATCHES] = partial(undisturbed, bare_target(stack, 2, "grpc-fan-out", CLIENTS))
         if memory:
-            alone[CALLS] = ready(bare_target(stack, 1, "grpc-chain"))
-            alone[FAN_OUT] = ready(bare_target(stack, 2, "grpc-fan-out", 1))
-            together[ECHO] = ready(bare_target(stack, 0, "grpc-fan-out", 1))
+            alone[CALLS] = partial(undisturbed, bare_target(stack, 1, "grpc-chain"))
+            alone[FAN_OUT] = partial(undisturbed, bare_target(stack, 2, "grpc-fan-out", 1))
+            together[ECHO] = partial(undisturbed, bare_target(stack, 0, "grpc-fan-out", 1))
         else:
             unsaved = ours(stack, 3, 0, *options, script=SERVER)
-            together[UNSAVED] = ready(our_target(unsaved))
-        contestants = {n: lambda t=t: p50(t(), one) for n, t in alone.items()}
+            together[UNSAVED] = partial(undisturbed, our_target(unsaved))
+        contestants = {name: partial(run, p50, one) for name, run in alone.items()}
         goals = [Goal(FAN_OUT, 1.15)] if memory else []
         yield Row(6, f"p50 of a committed write, {place}", "ms", "lower", contestants, goals)
-        contestants = {n: lambda t=t: rate(t(), many) for n, t in together.items()}
+        contestants = {name: partial(run, rate, many) for name, run in together.items()}
         if memory:
-            contestants["PySyncObj"] = attempt(lambda: PySyncObj(stack, many).rate)
+            contestants["PySyncObj"] = Peer(stack, lambda servers: PySyncObj(servers, many).rate)
         goals = [Goal(ECHO, 0.9), Goal(ETCD, 0.5)] if memory else [Goal(ETCD, 0.7)]
         what = f"committed writes, {CLIENTS} clients, {place}, {callers.UNARY}"
         yield Row(6, what, "1/s", "higher", contestants, goals)
@@ -83,10 +84,13 @@ def without_unary_calls(count: int) -> Iterator[Row]:
     with contextlib.ExitStack() as stack:
         cluster = ours(stack, 3, script=callers.INSIDE)
         addresses = [f"127.0.0.1:{port}" for port in cluster.ports]
-        peer = attempt(lambda: PySyncObj(stack, count).rate)
+        peer = Peer(stack, lambda servers: PySyncObj(servers, count).rate)
 
         def inside() -> float:
-            return count / wait_until(lambda: write_inside(cluster.servers, count), "a leader")
+            with cluster.undisturbed():
+                seconds = write_inside(cluster.servers, count)
+            assert seconds, "the leader has not committed all writes"
+            return count / seconds
 
         def setvals() -> list[str]:
             lines = [f"setval key{i % 100} {i}" for i in range(callers.PIPED)]
@@ -103,7 +107,9 @@ def with_snapshots() -> Iterator[Row]:
         cluster = ours(stack, 3, SNAPSHOT_AFTER, script=SERVER)
         plain = ours(stack, 3, 10**9, script=SERVER)
         targets = {"ours": our_target(cluster, sessions=True), PLAIN: our_target(plain)}
-        contestants = {n: lambda t=t: rate(t, WRITES[1]) for n, t in targets.items()}
+        contestants = {
+            name: partial(undisturbed, target, rate, WRITES[1]) for name, target in targets.items()
+        }
         what = f"committed writes with sessions, a snapshot each {SNAPSHOT_AFTER} entries"
         yield Row(6, what, "1/s", "higher", contestants, [Goal(PLAIN, 0.97)])
 
@@ -125,10 +131,13 @@ class Target(NamedTuple):
 
     port: Callable[[], int]  # of the server that leads now
     writer: Callable[[Any], Callable[[int], Any]]
+    watch: Callable[[], contextlib.AbstractContextManager]  # raises Failure if its servers fail
 
 
-def ready(target: Target) -> Callable[[], Target]:
-    return lambda: target
+def undisturbed(target: Target, measured: Callable[[Target, int], float], count: int) -> float:
+    """Measure so many writes; raise Failure if a server ends or an election begins meanwhile."""
+    with target.watch():
+        return measured(target, count)
 
 
 def our_target(cluster: Ours, sessions: bool = False, keys: range = range(100)) -> Target:
@@ -149,7 +158,7 @@ def our_target(cluster: Ours, sessions: bool = False, keys: range = range(100)) 
 
         return write
 
-    return Target(lambda: cluster.ports[cluster.leader()], writer)
+    return Target(lambda: cluster.ports[cluster.leader()], writer, cluster.undisturbed)
 
 
 def etcd_target(stack: contextlib.ExitStack, memory: Path | None) -> Target:
@@ -166,7 +175,7 @@ def etcd_target(stack: contextlib.ExitStack, memory: Path | None) -> Target:
 
         return write
 
-    return Target(lambda: cluster.ports[cluster.leader()], writer)
+    return Target(lambda: cluster.ports[cluster.leader()], writer, cluster.undisturbed)
 
 
 def bare_target(stack: contextlib.ExitStack, followers: int, *program) -> Target:
@@ -180,7 +189,7 @@ def bare_target(stack: contextlib.ExitStack, followers: int, *program) -> Target
         request = text_messages.ReverseRequest(text=addresses)
         return lambda number: stub.reverse(request, timeout=TIMEOUT)
 
-    return Target(lambda: first, writer)
+    return Target(lambda: first, writer, partial(watching, servers))
 
 
 def p50(target: Target, count: int) -> float:
@@ -244,9 +253,10 @@ class PySyncObj:
 
     def rate(self, command: str = "") -> float:
         """Return the writes per second: plain ones, or with the command "cas"."""
-        return self.count / wait_until(
-            lambda: write_inside(self.nodes, self.count, command), "a leader"
-        )
+        with watching(self.nodes):
+            # A node that does not lead answers before its clock starts, so this retry is not timed.
+            seconds = wait_until(lambda: write_inside(self.nodes, self.count, command), "a leader")
+        return self.count / seconds
 
 
 def write_inside(nodes: list, count: int, command: str = "") -> float | None:
