@@ -79,11 +79,11 @@ def capped(lab: LabResult, is_whole: bool = True) -> str:
     if not cause:
         return ""
     harm = cause.failure.harm or cause.test.outcome or "a violation of safety"
-    percent = cause.test.cap or 0
-    most = number(lab.most * percent / 100)
+    percent = number(cause.test.cap or 0)
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
-    share = f" ({number(percent)}%)" if lab.most != 100 else ""
-    limit = f"{most} points{share}" if is_whole else f"{number(percent)}% of the points"
+    # After `labs check --only`, a share of the few points that were at stake would mislead.
+    is_out_of_100 = is_whole and lab.most == 100
+    limit = f"{percent} points" if is_out_of_100 else f"{percent}% of the points"
     text = f"At most {limit}, because the checks have seen {harm} ({where})."
     if is_cap_intermittent(lab):
         return f"{text} It shows only in some runs, as a race does, so a repeat may pass."
