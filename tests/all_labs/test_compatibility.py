@@ -1,5 +1,6 @@
 """What the releases offer is still there: names, flags, RPCs, routes and make targets."""
 
+import ast
 import contextlib
 import functools
 import http.client
@@ -208,3 +209,20 @@ def test_a_live_page_keeps_its_routes(spawn, tmp_path, lab, actions):
 @pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b", "6c"])
 def test_a_plain_solution_keeps_its_old_path(lab):
     assert (ROOT / f"labtools/course/plain/lab{lab}").resolve() == plain_folder(lab)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", since("1.1.0"))  # the first two had no docs/
+def test_the_pages_that_the_messages_of_a_release_name_are_still_there(release):
+    named = set()
+    for path in unpacked(release).glob("lab*/**/*.py"):
+        source = path.read_text("utf-8")
+        if "docs/" not in source:
+            continue
+        nodes = list(ast.walk(ast.parse(source)))
+        docstrings = [node.value for node in nodes if isinstance(node, ast.Expr)]
+        for node in nodes:
+            if isinstance(node, ast.Constant) and node not in docstrings:
+                named.update(re.findall(r"docs/[\w/-]+\.md", str(node.value)))
+    assert named
+    assert [page for page in named if not (ROOT / page).exists()] == []

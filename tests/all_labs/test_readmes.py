@@ -21,21 +21,23 @@ from labtools.common.waiting import wait_until
 from tests.lab06.cluster import settled
 from tests.support.edits import copy_to_edit
 from tests.support.harness import load
+from tests.support.links import broken_links
 from tests.support.machine import needs_programs
 from tests.support.marks import one_now
 
-READMES = [
+PAGES = [
     path
-    for pattern in ("*.md", "lab0*/*.md", "docs/*.md", "tests/*.md")
+    for pattern in ("*.md", "lab0*/*.md", "docs/**/*.md", "tests/*.md")
     for path in ROOT.glob(pattern)
 ]
+# The tutorial's reader makes the files that it names; tests/tutorial/ replays its commands.
+READMES = [path for path in PAGES if path.parent.name != "tutorial"]
 ABOUT_USERS_FILES = {
     "authoring.md",
-    "authoring-reference.md",
     "grading.md",
-    "scenarios.md",
-    "platforms.md",
+    "installing.md",
     "reports.md",
+    "scenarios.md",
     "submissions.md",
     "upgrading.md",
 }
@@ -208,13 +210,14 @@ def test_every_test_that_make_test_short_names_is_there():
 
 
 def test_every_link_in_a_readme_leads_to_a_file_and_a_heading():
-    for page, link, anchor in found_in_readmes(r"\]\((?!\w+://)([^)#]*)#?([^)]*)\)"):
-        target = (ROOT / page).parent / link if link else ROOT / page
-        assert target.exists(), f"{page}: {link}"
-        if anchor:
-            headings = re.findall("^#+ (.*)", target.read_text().lower(), re.M)
-            anchors = [re.sub(r"[^\w -]", "", each).replace(" ", "-") for each in headings]
-            assert anchor in anchors, f"{page}: {link}#{anchor}"
+    assert {page: links for page in PAGES if (links := broken_links(page))} == {}
+
+
+def test_the_front_page_of_the_docs_leads_to_every_page():
+    front_page = (ROOT / "docs/README.md").read_text("utf-8")
+    pages = [path.relative_to(ROOT / "docs").as_posix() for path in ROOT.glob("docs/*/*.md")]
+    assert pages
+    assert [page for page in pages if f"({page})" not in front_page] == []
 
 
 def test_every_file_in_a_readme_is_there():
