@@ -55,7 +55,8 @@ def is_for_unix(path: Path) -> bool:
 
 
 def pytest_collect_directory(path, parent):
-    if MISSING & TOOLS and path.name in ("designs", "grading", "simulation", "tools", "windows"):
+    need_tools = "designs", "grading", "simulation", "tools", "tutorial", "windows"
+    if MISSING & TOOLS and path.name in need_tools:
         return NeedsTools.from_parent(parent, path=path)
     return None
 

@@ -1,10 +1,12 @@
 """Draw the pictures of the READMEs and docs: make pictures
 
 Each shows the live page of a lab or a report, with real processes behind it and a fault or two.
+`python -m tests.pictures PATH ...` draws only some.
 """
 
 import base64
 import contextlib
+import functools
 import struct
 import sys
 import tempfile
@@ -12,9 +14,10 @@ import zlib
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.catalog import ROOT
+from labtools.catalog import REPLICATION, ROOT
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
+from labtools.course.tutorial import CHAPTERS, SOURCE
 from labtools.grading.commands import check_lab
 from tests.grading.zoo.specimens import plant, read
 from tests.lab05.page import Page
@@ -24,6 +27,7 @@ from tests.simulation.planted import CASES, planted
 from tests.simulation.stepped import FIGURE_8, stepping
 from tests.support.chromium import browsing, look
 from tests.tools.watched import VOTES_TWICE, plain, watching
+from tests.tutorial.reader import Reader, as_in_a_clone
 
 WIDTH = 860  # pixels
 
@@ -110,6 +114,23 @@ def stepped(spawn, folder: Path, browser) -> bytes:
         return clip(browser, "body")
 
 
+def of_chapter(lab: int, spawn, folder: Path, browser) -> bytes:
+    """Return what the reader of a chapter of the tutorial sees where it has its picture."""
+    pictures = []
+
+    def draw(name: str) -> None:
+        if lab == 1:
+            look(browser, WIDTH)
+            browser.get((folder / "try1/report.html").as_uri())
+            browser.find_element("css selector", ".diagram .fold summary").click()
+            pictures.append(clip(browser, ".test[open] .diagram"))
+        else:
+            pictures.append(clip(browser, "body"))
+
+    Reader(folder, spawn, browser, as_in_a_clone(folder)).follow(SOURCE / CHAPTERS[lab], draw)
+    return pictures[0]
+
+
 # --- Smaller files: a palette instead of 24 bits for each pixel ---
 
 
@@ -167,16 +188,20 @@ PICTURES: dict[str, Callable] = {
     "docs/teachers/cause.png": cause,
     "docs/students/watch.png": watched,
     "docs/students/steps.png": stepped,
+    "docs/tutorial/lost-ack.png": functools.partial(of_chapter, 1),
+    "docs/tutorial/ring.png": functools.partial(of_chapter, 5),
+    "docs/tutorial/race.png": functools.partial(of_chapter, 6),
+    "docs/tutorial/figure-8.png": functools.partial(of_chapter, REPLICATION),
 }
 
 
 def main() -> int:
-    for path, draw in PICTURES.items():
+    for path in sys.argv[1:] or PICTURES:
         with contextlib.ExitStack() as stack:
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
             browser = stack.enter_context(browsing(folder / "profile"))
             spawn = stack.enter_context(spawning())
-            picture = with_palette(draw(spawn, folder, browser))
+            picture = with_palette(PICTURES[path](spawn, folder, browser))
         (ROOT / path).write_bytes(picture)
         print(f"{path}: {len(picture)} bytes")
     return 0

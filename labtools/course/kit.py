@@ -9,13 +9,12 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-import jinja2
-
 from labtools.catalog import OPTIONAL, PACKAGE, REQUIRED, ROOT, LabId, label, order, slug
 from labtools.common.arguments import Parser
-from labtools.course import rubric
+from labtools.course import rubric, tutorial
 from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter, with_checks
+from labtools.course.templates import render
 from labtools.grading.commands import cli
 from labtools.grading.common.results import Test
 from labtools.grading.common.simulations import RUNS
@@ -33,7 +32,6 @@ GRADER = (
     "common/*.py",
     "compat/**/*.py",
     "course/__init__.py",
-    "course/gaps.py",
     "demo/__init__.py",
     "grading/**/*.py",
     "grading/checks/*/about.txt",
@@ -47,12 +45,6 @@ GRADER = (
     "slicing/*.py",
 )
 NEED_THE_LABS = {"launcher/one_script.py"}
-TEMPLATES = jinja2.Environment(
-    loader=jinja2.PackageLoader("labtools.course"),
-    undefined=jinja2.StrictUndefined,
-    trim_blocks=True,
-    keep_trailing_newline=True,
-)
 
 
 def grader(tests: list[Test]) -> Files:
@@ -73,7 +65,7 @@ def grader(tests: list[Test]) -> Files:
 
 
 def for_students(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId] = ()) -> Files:
-    """Return the tasks, the starters, and the grader with the visible rows of a rubric."""
+    """Return the tasks, the starters, the tutorial, and the grader with a rubric's visible rows."""
     visible = [test for test in tests if test.visibility == "visible"]
     files = grader(visible)
     titles = {}
@@ -84,11 +76,17 @@ def for_students(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId
         task = task_for_kit(lab_files["TASK.md"], lab_tests)
         lab_files["TASK.md"] = task
         files |= {f"{slug(lab)}/{name}": text for name, text in lab_files.items()}
-        titles[label(lab)] = task.partition("\n")[0].removeprefix("# ")
+        titles[label(lab)] = _title(task)
         if lab_tests:
             checked.append(label(lab))
     if not checked:
         raise Unusable("the rubric hides every check, so students could check nothing")
+    chapters = {}  # their titles, by their paths
+    for path, content in tutorial.for_kit(labs, visible).items():
+        if path.endswith(".md"):
+            content = _with_kit_commands(content)
+            chapters[path] = _title(content)
+        files[path] = content
     folders = {label(lab): slug(lab) for lab in labs}
     by_teacher = [(label(test.lab), test.name) for test in visible if test.reference]
     searched = [label(lab) for lab in simulated]
@@ -98,6 +96,7 @@ def for_students(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId
             titles=titles,
             first=checked[0],
             folders=folders,
+            chapters=chapters,
             by_teacher=by_teacher,
             searched=searched,
         ),
@@ -111,8 +110,16 @@ def for_students(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId
 
 def task_for_kit(task: str, tests: list[Test]) -> str:
     """Return a task with the kit's command, and with only these checks in its milestones."""
-    task = with_checks(task, tests, "none in this kit")
-    return re.sub(r"labs (?=check|ring|cluster|simulate|scenarios)", "python -m labtools ", task)
+    return _with_kit_commands(with_checks(task, tests, "none in this kit"))
+
+
+def _with_kit_commands(page: str) -> str:
+    """Return a page that calls the tools as a kit does, where `labs` is not installed."""
+    return re.sub(r"labs (?=check|ring|cluster|simulate|scenarios)", "python -m labtools ", page)
+
+
+def _title(page: str) -> str:
+    return page.partition("\n")[0].removeprefix("# ")
 
 
 def for_gradescope(labs: list[LabId], tests: list[Test], simulated: Sequence[LabId] = ()) -> Files:
@@ -122,10 +129,6 @@ def for_gradescope(labs: list[LabId], tests: list[Test], simulated: Sequence[Lab
     for script in ("setup.sh", "run_autograder"):
         files[script] = render(script, labs=chosen, simulates=bool(simulated))
     return files
-
-
-def render(name: str, **values: object) -> str:
-    return TEMPLATES.get_template(f"{name}.j2").render(values)
 
 
 def _rows(args: argparse.Namespace, lab: LabId, tests: list[Test]) -> list[Test]:

@@ -1,0 +1,14 @@
+"""The files that `labs kit` writes itself, as templates of Jinja."""
+
+import jinja2
+
+_TEMPLATES = jinja2.Environment(
+    loader=jinja2.PackageLoader("labtools.course"),
+    undefined=jinja2.StrictUndefined,
+    trim_blocks=True,
+    keep_trailing_newline=True,
+)
+
+
+def render(name: str, **values: object) -> str:
+    return _TEMPLATES.get_template(f"{name}.j2").render(values)

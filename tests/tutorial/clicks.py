@@ -1,0 +1,93 @@
+"""Carry out the tutorial's tables of clicks in a browser.
+
+A row's first cell has actions, joined by ", then". The page must then show each text that the
+second cell has in backticks.
+"""
+
+import re
+
+from labtools.common.waiting import wait_until
+from tests.support import chromium
+from tests.support.watch_page import Page
+
+# The list of calls is left out, since it still shows the results of earlier rows.
+CURRENT = "#reply, #verdict, #state, #story, #logs, #all-variables:not([hidden])"
+NODES = 6
+
+
+class TutorialPage(Page):
+    def __init__(self, browser, run):
+        chromium.look(browser, 1366, 768)
+        super().__init__(browser, run)
+        self._is_ring = not self.value("document.getElementById('slider')")
+        if self._is_ring:
+            wait_until(lambda: len(re.findall(r"node \d+", self.text("#programs"))) == NODES)
+            self._settle()
+        else:
+            self.shows("#clock", "s")
+
+    def follow(self, rows):
+        for row in rows.splitlines():
+            _, actions, results, _ = row.split("|")
+            for action in actions.strip().split(", then "):
+                self._act(action)
+            for result in re.findall("`(.*?)`", results):
+                try:
+                    self.shows(CURRENT, re.escape(result))
+                except AssertionError as error:
+                    raise AssertionError(f"{row}\nThe page shows: {self.text(CURRENT)}") from error
+
+    def saved_test(self):
+        self.click("Save as test")
+        self.shows("#test-source", "def test_")
+        self.click("Copy")
+        return self.value("document.getElementById('test-source').textContent")
+
+    def _act(self, action):
+        if found := re.fullmatch(r"Call `(\w+)` at (\w+ \d+), with (.*)", action):
+            method, program, fields = found.groups()
+            self._call(method, program, re.findall(r"(\w+) `(.*?)`", fields))
+        elif found := re.fullmatch(r"Press \*(\w+)\* at (node \d+)", action):
+            self.click(*found.groups())
+            self.shows("#programs tr.ended", found[2])
+        elif found := re.fullmatch(r"\*([\w ]+)\* at (server \d)", action):
+            self._step(lambda: self._choose_in_menu(found[2], found[1]))
+        elif action == "Press *Variables*":
+            self.click("Variables")
+        elif found := re.fullmatch(r"(?:Press )?\*([\w ]+)\*(?: (\d) times)?", action):
+            for _ in range(int(found[2] or 1)):
+                self._step(lambda: self.click(found[1]))
+        else:
+            assert action == "wait until the ring has settled", action
+            self._settle()
+
+    def _settle(self):
+        # Ask the server itself: the browser may not have drawn the note yet.
+        wait_until(lambda: "settling" not in self.run.text("verdict"), "a settled ring")
+
+    def _step(self, click):
+        """Click on the page of the simulation, and wait for the step that this takes."""
+        position = "document.getElementById('slider').valueAsNumber"
+        before = self.value(position)
+        click()
+        wait_until(lambda: self.value(position) > before, "the next step")
+
+    def _choose_in_menu(self, server, label):
+        name = server.replace(" ", "-")
+        self._click(f"//button[@id='{name}']")
+        self._click(f"//div[@id='menu-{name}']/button[.='{label}']")
+
+    def _call(self, method, program, fields):
+        if self._is_ring:
+            self.choose(target=program)
+        else:
+            self._choose_in_menu(program, "Call…")
+        self.choose(method=method)
+        for name, text in fields:
+            field = self.browser.find_element("css selector", f"[name={method}] [name={name}]")
+            field.clear()
+            field.send_keys(text)
+        if self._is_ring:
+            self.click("Send")
+        else:
+            self._step(lambda: self.click("Send"))
