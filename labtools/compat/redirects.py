@@ -16,6 +16,7 @@ _MOVED = {
     "catalog": "parse_labs=compat.single_names:parse_labs",
     "children": "launcher.children",
     "course.gaps": "grading.loader.gaps",
+    "course.kit": "TEMPLATES=course.templates:TEMPLATES",
     "demo": "demo.cli",
     "demo.__main__": "demo.cli",
     "grading.__main__": "grading.commands.grade_class",

@@ -60,7 +60,9 @@ def modules_in(folder):
 
 def shown_members(root):
     """Return the members that the text of the pages for authors names, as in `.heal()`."""
-    paths = sorted(root.glob("docs/**/authoring*.md"))  # Up to 1.9.0, docs/ had no folders.
+    # Up to 1.9.0, docs/ had no folders.
+    folder = root / "docs/teachers" if (root / "docs/teachers").exists() else root / "docs"
+    paths = sorted(folder.glob("authoring*.md"))
     assert paths, f"{root} has no page for authors"
     pages = "".join(path.read_text("utf-8") for path in paths)
     text = re.sub(r"(?s)```.*?```", "", pages)

@@ -220,9 +220,11 @@ def test_the_pages_that_the_messages_of_a_release_name_are_still_there(release):
         if "docs/" not in source:
             continue
         nodes = list(ast.walk(ast.parse(source)))
-        docstrings = [node.value for node in nodes if isinstance(node, ast.Expr)]
+        unprinted = [node.value for node in nodes if isinstance(node, ast.Expr)]  # docstrings
+        if path.name == "author.py":  # Teachers are told to read its docstrings with `help`.
+            unprinted = []
         for node in nodes:
-            if isinstance(node, ast.Constant) and node not in docstrings:
+            if isinstance(node, ast.Constant) and node not in unprinted:
                 named.update(re.findall(r"docs/[\w/-]+\.md", str(node.value)))
     assert named
     assert [page for page in named if not (ROOT / page).exists()] == []

@@ -2,7 +2,7 @@
 
 import jinja2
 
-_TEMPLATES = jinja2.Environment(
+TEMPLATES = jinja2.Environment(
     loader=jinja2.PackageLoader("labtools.course"),
     undefined=jinja2.StrictUndefined,
     trim_blocks=True,
@@ -11,4 +11,4 @@ _TEMPLATES = jinja2.Environment(
 
 
 def render(name: str, **values: object) -> str:
-    return _TEMPLATES.get_template(f"{name}.j2").render(values)
+    return TEMPLATES.get_template(f"{name}.j2").render(values)
