@@ -183,6 +183,7 @@ class Ring:
         """Return new keys to save, or the last that were saved."""
         if method == "save":
             self.saved += OPERATIONS
+        assert self.saved, "a row of gets needs the row of sets before it: add that to --only"
         return [f"set {i}" for i in range(self.saved - OPERATIONS, self.saved)]
 
     def library_rate(self, method: str, clients: int, scattered: bool = False) -> float:

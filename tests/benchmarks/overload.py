@@ -62,9 +62,8 @@ def _rate(lab: int, count: int) -> float:
             client.write("".join(f"{verb} {key} x\n" for key in keys))
             client.close_stdin()
         deadline = begun + _LONGEST
-        with watching(
-            servers
-        ):  # Elections and refused writes belong to overload; a crash does not.
+        # Elections and refused writes belong to overload; a crash does not.
+        with watching(servers):
             while any(client.running for client in clients) and time.perf_counter() < deadline:
                 pass_time(0.05)
         done = sum(client.out.count("True") for client in clients)
