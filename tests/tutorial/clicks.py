@@ -1,7 +1,7 @@
 """Carry out the tutorial's tables of clicks in a browser.
 
-A row's first cell has actions, joined by ", then". The page must then show each text that the
-second cell has in backticks.
+A row's first cell has actions, joined by ", then", and may end with ", until" and a goal. The page
+must then show each text that the second cell has in backticks.
 """
 
 import re
@@ -13,6 +13,7 @@ from tests.support.watch_page import Page
 # The list of calls is left out, since it still shows the results of earlier rows.
 CURRENT = "#reply, #verdict, #state, #story, #logs, #all-variables:not([hidden])"
 NODES = 6
+MOST_ROUNDS = 5
 
 
 class TutorialPage(Page):
@@ -29,8 +30,7 @@ class TutorialPage(Page):
     def follow(self, rows):
         for row in rows.splitlines():
             _, actions, results, _ = row.split("|")
-            for action in actions.strip().split(", then "):
-                self._act(action)
+            self._act_until(*actions.strip().split(", until "))
             for result in re.findall("`(.*?)`", results):
                 try:
                     self.shows(CURRENT, re.escape(result))
@@ -43,6 +43,20 @@ class TutorialPage(Page):
         self.click("Copy")
         return self.value("document.getElementById('test-source').textContent")
 
+    def _act_until(self, actions, goal=None):
+        """Take some actions once, or until a log has an entry, as in "server 1 has `x 1`"."""
+        for _ in range(MOST_ROUNDS):
+            for action in actions.split(", then "):
+                self._act(action)
+            if goal is None or self._has_entry(goal):
+                return
+        raise AssertionError(f"{actions}: never {goal}")
+
+    def _has_entry(self, goal):
+        server, entry = re.fullmatch(r"(server \d) has `(.*)`", goal).groups()
+        logs = [" ".join(row.split()) for row in chromium.texts(self.browser, "#logs tr")]
+        return any(log.startswith(server) and f" {entry}" in log for log in logs)
+
     def _act(self, action):
         if found := re.fullmatch(r"Call `(\w+)` at (\w+ \d+), with (.*)", action):
             method, program, fields = found.groups()
@@ -50,6 +64,8 @@ class TutorialPage(Page):
         elif found := re.fullmatch(r"Press \*(\w+)\* at (node \d+)", action):
             self.click(*found.groups())
             self.shows("#programs tr.ended", found[2])
+            if found[1] == "Leave":  # The judge learns of it a moment later.
+                self.run.shows("rows", "deregister")
         elif found := re.fullmatch(r"\*([\w ]+)\* at (server \d)", action):
             self._step(lambda: self._choose_in_menu(found[2], found[1]))
         elif action == "Press *Variables*":
@@ -62,8 +78,13 @@ class TutorialPage(Page):
             self._settle()
 
     def _settle(self):
-        # Ask the server itself: the browser may not have drawn the note yet.
-        wait_until(lambda: "settling" not in self.run.text("verdict"), "a settled ring")
+        """Wait until the page judges the ring, which it does once all nodes have fresh fingers."""
+
+        def has_settled():
+            # Ask the server itself: the browser may not have drawn a new note yet.
+            return "Nothing is judged" not in self.run.text("verdict")
+
+        wait_until(has_settled, "a settled ring")
 
     def _step(self, click):
         """Click on the page of the simulation, and wait for the step that this takes."""

@@ -99,7 +99,7 @@ def test_a_chapter_gives_away_only_a_few_lines_of_its_task(lab):
     assert len(quoted) <= MOST_LINES
 
 
-def test_a_broken_copy_that_is_handed_in_too_is_not_taken_for_the_lab(tmp_path):
+def test_a_chapter_s_copy_that_is_handed_in_too_is_not_taken_for_the_lab(tmp_path):
     for lab in CHAPTERS:
         copy_to_edit(plain_folder(lab), tmp_path / slug(lab))
         shutil.copytree(tmp_path / slug(lab), tmp_path / slug(lab).replace("lab", "try"))
