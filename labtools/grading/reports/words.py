@@ -73,7 +73,8 @@ def capped(lab: LabResult, is_whole: bool = True) -> str:
     """Return why a lab cannot have more points, if it has a cap.
 
     Args:
-        is_whole: `lab` has all of its checks. If not, the cap is given only as a percentage.
+        is_whole: `lab` has all of its checks. The cap is given in points only for such a lab, and
+            only if it is out of 100. Otherwise it is given as a percentage.
     """
     cause = lab.capped_by
     if not cause:
