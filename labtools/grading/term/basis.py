@@ -72,6 +72,13 @@ def task_edition_of(recorded: Basis) -> str:
     return recorded.get(TASK, "").partition("/")[0]
 
 
+def waives_same_rules(one: Basis, other: Basis) -> bool:
+    """Tell whether two tasks lack the same rules, whichever edition each of them states."""
+    _, _, lacking = one.get(TASK, "").partition("/")
+    _, _, other_lacking = other.get(TASK, "").partition("/")
+    return lacking == other_lacking
+
+
 def edition_of(recorded: Basis) -> str:
     """Return the edition that a basis names. Releases up to 1.4.0 did not store it."""
     return recorded.get(GRADER, "").rpartition("/")[0]

@@ -30,9 +30,11 @@ from labtools.grading.term.basis import (
     OVERRIDE,
     RUBRIC,
     SCORING,
+    TASK,
     Basis,
     edition_of,
     hashed,
+    waives_same_rules,
 )
 from labtools.grading.term.class_lists import ClassList
 
@@ -130,6 +132,8 @@ class Account:
             causes = [key for key in keys if last.basis.get(key, basis[key]) != basis[key]]
             if NEW_WORK in causes and OVERRIDE in causes and not self.current[entry.lab].rows:
                 causes.remove(OVERRIDE)  # The override is unchanged, but was for earlier work.
+            if RUBRIC in causes and TASK in causes and waives_same_rules(last.basis, basis):
+                causes.remove(TASK)  # One rubric may state the edition that the other implies.
             if KEPT in last.basis and KEPT not in basis and GRADER not in causes:
                 causes.append(GRADER)
             if self.mark(entry.lab).state == "absent":

@@ -48,6 +48,16 @@ def test_a_new_out_has_today_s_task_in_each_run(course):
         assert lacking(course) == []
 
 
+@pytest.mark.parametrize(
+    "edition, reasons", [(__version__, "(rubric)"), ("1.9.0", "(rubric, task edition)")]
+)
+def test_a_new_rubric_s_edition_is_a_reason_only_if_it_changes_the_rules(course, edition, reasons):
+    course.grade("subs")
+    row = f"3,server_passes_messages_on,20,{edition}"
+    course.write("rubric.csv", f"lab,test,points,task_edition\n{row}\n")
+    assert f"changed from 10 to 20 {reasons}" in course.grade("subs")
+
+
 @pytest.mark.slow
 def test_the_marks_of_another_lab_say_nothing(course):
     course.grade_with(V1_9, course.download("week1.zip", work("ann/")))
