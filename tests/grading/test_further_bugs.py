@@ -59,7 +59,10 @@ def test_an_excuse_that_can_have_raised_the_mark_is_listed_for_review():
     cheap = graded(6, {PRINTS: FAILED, VOTES: replace(FAILED, failure=Failure(set_up_by=[PRINTS]))})
     costly = graded(6, {VOTES: FAILED, PRINTS: replace(FAILED, failure=Failure(set_up_by=[VOTES]))})
     assert (cheap.score, costly.score) == (97, 93)
-    assert "may hide other bugs" in to_review(cheap) and not to_review(costly)
+    name = known.get(6).checks[PRINTS].name
+    worth = "is worth 3 points but excuses checks worth 7 points, so it may hide other bugs"
+    assert f'the failed check "{name}" {worth}' in to_review(cheap)
+    assert not to_review(costly)
 
 
 def test_of_two_checks_whose_set_ups_name_each_other_one_pays():

@@ -148,3 +148,9 @@ def test_each_gap_is_marked_and_a_full_screen_spends_no_rows_on_that(monkeypatch
     text = reports.terminal(lab(replace(WRONG, failure=failure)), 1)
     rows = [" ".join(row.split()) for row in text.splitlines()]
     assert "\n".join(rows).count("\n".join(shown)) == functions and len(rows) < 40
+
+
+@pytest.mark.parametrize("count, tally", [(1, "1 is excused"), (3, "3 are excused")])
+def test_the_closing_line_does_not_count_excused_checks_as_failures(count, tally):
+    excused = [result(f"later{number}", "excused", excused_by="acks") for number in range(count)]
+    assert console._tally(lab(WRONG, *excused)) == f"0 checks pass, 1 fails, {tally}"

@@ -185,6 +185,27 @@ def test_a_file_that_may_still_be_written_is_not_corrupt(
     assert isinstance(caught.value, Unsafe) == is_corrupt
 
 
+@pytest.mark.parametrize(
+    "found, seen",
+    [
+        (b"", "the file is empty"),
+        (b"xbcd", "the file has 4 bytes, and already the first byte is wrong"),
+        (b"abxd", "the file has 4 bytes, of which the first 2 are right"),
+    ],
+)
+def test_a_corrupt_file_is_described_by_where_it_goes_wrong(monkeypatch, found, seen):
+    def scenario(scene):
+        target = Target(scene, Server(scene).program, "a.txt", b"abcd")
+        world.files["a.txt"] = found
+        target.expect_saved()
+
+    world = World(monkeypatch)
+    monkeypatch.setattr(Target, "_is_done_with", lambda *_: True)
+    with pytest.raises(Unsafe) as caught:
+        world.run(scenario)
+    assert caught.value.seen.splitlines()[0] == seen
+
+
 def test_a_session_that_a_busy_grader_has_let_expire_blames_no_server(monkeypatch):
     def scenario(scene):
         client = FakeClient(Server(scene))

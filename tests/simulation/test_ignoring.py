@@ -168,6 +168,7 @@ def test_what_only_follows_from_the_ignored_bug_is_no_finding(tmp_path, lab, bug
     remark = " ".join(done.stdout.partition("These rules were ignored:")[2].split())
     assert ignored in remark and symptom.text in remark
     assert re.search(r"has disturbed [1-9]\d* of 30 runs", remark)
+    assert "After that bug, few or none of the other rules could be checked" in remark
     assert done.stdout.endswith(f"--start 31 --ignore '{ignored}'\n")
 
 

@@ -204,13 +204,14 @@ def _tally(lab: LabResult) -> str:
     count = Counter(result.status for result in lab.results)
     passed = count["passed"] + count["unsteady"]
     failed = count["failed"] + count["unsafe"]
+    excused = count["excused"]
     parts = ["1 check passes" if passed == 1 else f"{passed} checks pass"]
     if count["unsteady"]:
         parts.append(f"{count['unsteady']} of them only on a retry")
     if failed:
         parts.append("1 fails" if failed == 1 else f"{failed} fail")
-    if count["excused"]:
-        parts.append(f"{count['excused']} more only because of these")
+    if excused:
+        parts.append("1 is excused" if excused == 1 else f"{excused} are excused")
     return ", ".join(parts)
 
 

@@ -160,11 +160,17 @@ def _doubts_about_points(mark: Mark) -> Iterator[str]:
     if rule and not seen_rules.is_seen(lab, rule):
         shown = words.shorten(rule)
         yield f"the simulation has seen this rule broken, and no check has: {shown}"
-    cheap = [
-        result for result in lab.results if words.excused_points(lab, result) > result.test.points
-    ]
-    if names := _names(cheap):
-        yield f"excuses more points than it costs, so it may hide other bugs: {names}"
+    for result in lab.results:
+        excused = words.excused_points(lab, result)
+        if excused > result.test.points:
+            yield (
+                f'the failed check "{result.test.name}" is worth {_worth(result.test.points)} but'
+                f" excuses checks worth {_worth(excused)}, so it may hide other bugs"
+            )
+
+
+def _worth(points: float) -> str:
+    return "1 point" if points == 1 else f"{words.number(points)} points"
 
 
 def _races(lab: LabResult) -> Iterator[str]:

@@ -42,7 +42,7 @@ class Tally:
         if self.harmed_runs:
             remarks.append(
                 f"An ignored bug has disturbed {self.harmed_runs} of {counted(self.runs, 'run')}."
-                " From that moment on, such a run has judged few rules or none."
+                " After that bug, few or none of the other rules could be checked in such a run."
             )
         return remarks
 

@@ -72,7 +72,7 @@ class Target:
         same = common_length(self.data, found)
         # A file that is being written is a beginning of the data, perhaps in reserved space.
         if is_final or (self._older is None and same < len(found.rstrip(b"\0"))):
-            seen = f"the file has {len(found)} bytes, of which the first {same} are right"
+            seen = _describe_damage(len(found), same)
             again = self.data.find(found[same : same + _MATCH_LENGTH], 0, same)
             if self.out_of_order_step and again >= 0 and len(found) > same + _MATCH_LENGTH:
                 seen += f"; then those from {again} on come again: a duplicate was stored"
@@ -111,6 +111,15 @@ class Target:
         candidates = self._files_with_the_stem()
         paths = [path for path in candidates if path.name.strip() in (name, self.name)]
         return paths[0] if len(paths) == 1 else None
+
+
+def _describe_damage(size: int, right: int) -> str:
+    """Describe a file of `size` bytes that begins with `right` correct ones."""
+    if not size:
+        return "the file is empty"
+    if not right:
+        return f"the file has {size} bytes, and already the first byte is wrong"
+    return f"the file has {size} bytes, of which the first {right} are right"
 
 
 def _read(path: Path | None, most: int = _MOST_READ) -> bytes | None:
