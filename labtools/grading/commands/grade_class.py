@@ -34,9 +34,9 @@ from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages
-from labtools.grading.submissions import Overrides, Roster, Unusable
+from labtools.grading.submissions import DEFAULT_RUBRIC, Overrides, Roster, Unusable
 from labtools.grading.submissions.rubrics import labs_left_out, lost_caps
-from labtools.grading.term import columns, intake, migration, publishing, restoring
+from labtools.grading.term import columns, intake, migration, own_rubrics, publishing, restoring
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import STARTER, Run, Term
@@ -116,7 +116,8 @@ def _count_off(lines: Iterable[str], total: int) -> None:
     """Print each line with its number; on a terminal, above a bar with the time left."""
     form = "{n} of {total} |{bar}| {remaining} left"
     tqdm.monitor_interval = 0  # its thread would outlive the bar
-    with tqdm(total=total, disable=None, leave=False, smoothing=0, bar_format=form) as bar:
+    disable = None if total else True  # With None, only a terminal gets the bar.
+    with tqdm(total=total, disable=disable, leave=False, smoothing=0, bar_format=form) as bar:
         for done, line in enumerate(lines, 1):
             bar.update()
             bar.write(reports.plain(f"{done} of {total}: {line}"), sys.stderr)
@@ -140,6 +141,8 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
             run.facts.append(warning)
         if run.left_out:
             run.facts.append(run.left_out)
+        if args.rubric == DEFAULT_RUBRIC:  # Only before the grading does the record still tell.
+            run.notices += own_rubrics.warnings(hand_ins, options, args.packages)
         term.claim()
         if kept:
             place, count = migration.keep_older(args.out, kept), reports.submissions(len(kept))
@@ -159,7 +162,7 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         overview = publishing.publish(term, run)
         roster = term.roster()
         roster.strays = run.strays
-        return conclude(args, roster, term.graded(), term.overrides(), overview)
+        return conclude(args, roster, term.graded(), term.overrides(), overview, run.due)
 
 
 def _labs_with_tests(args: argparse.Namespace, options: Options) -> list[LabId]:
@@ -260,8 +263,13 @@ def conclude(
     graded: dict[str, list[LabResult]],
     overrides: Overrides,
     overview: Overview | None = None,
+    labs: list[LabId] | None = None,
 ) -> int:
-    """Say where the results are, what has changed and what they lack; return the exit status."""
+    """Say where the results are, what has changed and what they lack; return the exit status.
+
+    Args:
+        labs: those of this run, if `graded` also has the labs of earlier runs.
+    """
     overview = overview or Overview()
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     if roster.strays:
@@ -270,7 +278,8 @@ def conclude(
     for line in (*reversed(changes), *overview.facts, *overview.notices):
         say(line)
     for lab, summary in simulations.of_class(sheets).items():
-        say(f"the simulation of lab {label(lab)} has found {summary.describe()}")
+        if labs is None or lab in labs:
+            say(f"the simulation of lab {label(lab)} has found {summary.describe()}")
     print(f"{reports.describe_class(sheets)}: {args.out / 'index.html'}")
     if missing := list(undecided_packages(sheets)):
         names = " ".join([*args.packages, *missing])

@@ -24,6 +24,7 @@ class ClassSummary:
     not_simulated: int = 0
     broken_off: int = 0  # of those
     broken: Counter[str] = field(default_factory=Counter)  # the submissions, by rule
+    with_ignored_rules: int = 0  # of the simulated submissions
 
     def add(self, simulation: Simulation) -> None:
         if simulation.obstacle:
@@ -31,13 +32,19 @@ class ClassSummary:
             self.broken_off += not simulation.is_final
             return
         self.simulated += 1
+        self.with_ignored_rules += bool(simulation.ignored)
         if simulation.rule:
             # What follows a colon, such as the place of an exception, is each program's own.
             rule, _, _ = simulation.rule.partition(":")
             self.broken[rule] += 1
 
     def describe(self) -> str:
-        text = f"a bug in {self.broken.total()} of {counted(self.simulated, 'submission')}"
+        share = f"{self.broken.total()} of {counted(self.simulated, 'submission')}"
+        if self.with_ignored_rules:  # "A bug in 0" would deny the bugs that the checks have seen.
+            ignored = "the search has ignored what the checks have seen broken"
+            text = f"a further bug in {share} (in {self.with_ignored_rules}, {ignored})"
+        else:
+            text = f"a bug in {share}"
         if self.not_simulated:
             text += f"; {self.not_simulated} more not simulated"
         if self.broken_off:

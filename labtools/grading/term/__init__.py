@@ -2,6 +2,7 @@
 
 record       students, their submissions by lab, and every mark with its date and its reasons
 basis        what a mark depends on, and so when a submission is graded again
+own_rubrics  warns if a run without --rubric replaces the teacher's rubric
 violations   keeps a safety violation that a later run does not show
 migration    takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students

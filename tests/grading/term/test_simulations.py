@@ -90,6 +90,22 @@ def test_a_search_goes_past_the_rules_that_the_checks_have_seen_broken(teacher):
     assert column(teacher) == ["nothing in 200 runs"]
 
 
+def test_the_summary_does_not_deny_a_bug_that_the_search_has_ignored(teacher):
+    teacher.write("rubric.csv", f"{RUBRIC}6,old_terms_are_refused,90\n6,leader_stays,10\n")
+    teacher.download("week6.zip", raft("ann", "# leader_stays: no"), raft("bob"))
+    summary = "a further bug in 0 of 2 submissions (in 1, the search has ignored what the checks"
+    assert summary in search(teacher, NOTHING, NOTHING)
+    assert summary in teacher.section("simulation")
+
+
+def test_only_a_run_of_its_lab_prints_the_summary(teacher):
+    search(teacher, FINDING)
+    assert "the simulation of lab 6" in teacher.grade("week6.zip")
+    week1 = teacher.download("week1.zip", work("ann/"))
+    assert "the simulation of lab 6" not in teacher.grade(week1, "--labs", "1")
+    assert "a bug in 1 of 1 submission" in teacher.section("simulation")
+
+
 def test_a_finding_that_repeats_a_check_needs_no_review(teacher):
     teacher.write("rubric.csv", f"{RUBRIC}6,old_terms_are_refused,90\n6,leader_stays,10\n")
     teacher.download("week6.zip", raft("ann", "# leader_stays: no"))

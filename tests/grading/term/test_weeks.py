@@ -29,6 +29,16 @@ def test_a_second_week_adds_a_column_and_no_row(week1):
     assert "Needs review: nothing" in week1.section("review")
 
 
+def test_a_terminal_gets_a_progress_bar_only_if_there_is_work_to_grade(week1, monkeypatch):
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    assert "? left" not in week1.grade("week1.zip")
+    assert "? left" in week1.grade("week1.zip", "--seed", 7)
+
+
+def test_the_legend_says_what_absent_means(week1):
+    assert "the lab was not found, so the gradebook gets no mark" in week1.section("marks")
+
+
 def test_a_skipped_week_counts_in_the_total_and_gives_no_mark(week1):
     week1.grade(week1.download("week2.zip", canvas("ann_1", 20, 2), canvas("cy_3", 21, 2)))
     assert [row[4] for row in week1.table("summary.csv")] == ["most", "200", "200", "200"]
