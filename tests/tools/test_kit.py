@@ -60,7 +60,8 @@ def autograde(root):
 
 
 def texts(folder, pattern="**/*"):
-    return [path.read_text() for path in folder.glob(pattern) if path.is_file()]
+    files = [path for path in folder.glob(pattern) if path.is_file()]
+    return [path.read_text() for path in files if path.suffix != ".png"]
 
 
 def passages(sources):
