@@ -22,7 +22,8 @@ from tests.support.edits import change
 from tests.tools.commands import labs, python, score
 from tests.tools.twice import solved
 
-PAGE = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
+WHOLE_PAGE = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
+PAGE, _ = WHOLE_PAGE.split("\n## Reference for authors\n")  # the guide
 WALK = textwrap.dedent(re.search(r"(?ms)^    from labtools.*?(?=^\S)", inspect.getdoc(Walk))[0])
 FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
 SECRET = "self.total += request.n"
