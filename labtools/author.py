@@ -5,8 +5,7 @@ HOST is "127.0.0.1". A lane is a column of the sequence diagram in a report, and
 grader's own lane. `can_be_ordered` explains FOREVER and IMPOSSIBLE.
 """
 
-import importlib
-import typing
+import typing as _typing
 
 from labtools.common.waiting import pass_time
 from labtools.grading.common.files import sources
@@ -125,28 +124,13 @@ __all__ = [
     "wait_for",
 ]
 
-# None of our checks needs these classes, so they are imported on first use (PEP 562).
-_LAZY_MODULE_OF = {
-    "Case": "labtools.compat.walks.models",
-    "Rule": "labtools.compat.walks.models",
-    "Walk": "labtools.compat.walks.walk",
-    "Wording": "labtools.compat.walks.models",
-    "Wrong": "labtools.compat.walks.models",
-}
-
-if typing.TYPE_CHECKING:
+# None of our checks needs these classes, so they are imported on first use, by this module's row in
+# compat/redirects.py.
+if _typing.TYPE_CHECKING:
     from labtools.compat.walks.models import Case, Rule, Wording, Wrong
     from labtools.compat.walks.walk import Walk
-else:  # If mypy saw `__getattr__`, it would accept every misspelled name.
-
-    def __getattr__(name: str) -> type:
-        """Import a class of the walks."""
-        if name not in _LAZY_MODULE_OF:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        module = importlib.import_module(_LAZY_MODULE_OF[name])
-        return getattr(module, name)
 
 
 def __dir__() -> list[str]:
     """List the classes of the walks too, so that pydoc shows them."""
-    return [*globals(), *_LAZY_MODULE_OF]
+    return list({*globals(), *__all__})

@@ -13,6 +13,9 @@ from typing import Any, cast
 # have dots. A module on the right may have a row too, so a second move needs only one more row.
 _MOVED = {
     "arguments": "common.arguments",
+    "author": "Walk=compat.walks.walk:Walk Case=compat.walks.models:Case"
+    " Rule=compat.walks.models:Rule Wording=compat.walks.models:Wording"
+    " Wrong=compat.walks.models:Wrong",
     "catalog": "parse_labs=compat.single_names:parse_labs",
     "children": "launcher.children",
     "course.gaps": "grading.loader.gaps",
@@ -275,7 +278,8 @@ def _names_in(home: str) -> dict[str, Any]:
 
 def _lookup(module: ModuleType) -> Callable[[str], Any]:
     homes, single = _places(module.__name__.removeprefix(_TOP))
-    vars(module).get("__all__", []).extend(single)  # `import *` reads a module's own list first
+    exported = vars(module).get("__all__", [])  # `import *` reads a module's own list first
+    exported += [name for name in single if name not in exported]
 
     def is_submodule(name: str) -> bool:
         path = vars(module).get("__path__", [])
