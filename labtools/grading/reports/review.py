@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
+from labtools.common.words import counted
 from labtools.grading.common import seen_rules
 from labtools.grading.common.results import LOST, PASSED, LabResult, Result, Test
 from labtools.grading.reports import words
@@ -163,14 +164,11 @@ def _doubts_about_points(mark: Mark) -> Iterator[str]:
     for result in lab.results:
         excused = words.excused_points(lab, result)
         if excused > result.test.points:
+            worth = counted(result.test.points, "point")
             yield (
-                f'the failed check "{result.test.name}" is worth {_worth(result.test.points)} but'
-                f" excuses checks worth {_worth(excused)}, so it may hide other bugs"
+                f'the failed check "{result.test.name}" is worth {worth} but excuses checks worth'
+                f" {counted(excused, 'point')}, so it may hide other bugs"
             )
-
-
-def _worth(points: float) -> str:
-    return "1 point" if points == 1 else f"{words.number(points)} points"
 
 
 def _races(lab: LabResult) -> Iterator[str]:

@@ -4,6 +4,7 @@ The record does not name the file of a rubric. So the warning needs a sign that 
 built-in rubric can explain, and without such a sign there is none.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator
 
 from labtools.catalog import LabId, label
@@ -22,20 +23,21 @@ def warnings(hand_ins: list[HandIn], options: Options, packages: list[str]) -> I
     Args:
         options: of a run with the built-in rubric.
     """
-    labs = set()
+    graded_before: dict[LabId, list[Work]] = defaultdict(list)
     for hand_in in hand_ins:
         if hand_in.submission.fault:
             continue  # It is not graded, so it keeps its mark and its report.
         for account, work in hand_in.works:
-            last = _last_graded(account, work.lab)
-            if last and _had_own_rubric(last, options, packages):
-                labs.add(work.lab)
-    for lab in labs_in_order(labs):
-        yield (
-            f"Lab {label(lab)} was last graded with your own rubric, and this run has used the "
-            "built-in one, so its reports show all checks. If you meant yours, run again with "
-            "--rubric before you hand them out."
-        )
+            if last := _last_graded(account, work.lab):
+                graded_before[work.lab].append(last)
+    for lab in labs_in_order(graded_before):
+        today = basis.basis(lab, options, packages)
+        if any(_had_own_rubric(work, today, options.tests(lab)) for work in graded_before[lab]):
+            yield (
+                f"Lab {label(lab)} was last graded with your own rubric, and this run has used the "
+                "built-in one, so its reports show all checks. If you meant yours, run again with "
+                "--rubric before you hand them out."
+            )
 
 
 def _last_graded(account: Account, lab: LabId) -> Work | None:
@@ -44,12 +46,11 @@ def _last_graded(account: Account, lab: LabId) -> Work | None:
     return graded[-1] if graded else None
 
 
-def _had_own_rubric(work: Work, options: Options, packages: list[str]) -> bool:
-    today = basis.basis(work.lab, options, packages)
+def _had_own_rubric(work: Work, today: basis.Basis, built_in: list[Test]) -> bool:
     if work.basis.get(basis.RUBRIC) == today[basis.RUBRIC]:
         return False
     # In a kit, the built-in rubric has such cells too.
-    if _has_own_cells(work.tests) and not _has_own_cells(options.tests(work.lab)):
+    if _has_own_cells(work.tests) and not _has_own_cells(built_in):
         return True
     has_other_points = work.basis.get(basis.SCORING) != today[basis.SCORING]
     return has_other_points and _has_same_grader(work, today)
