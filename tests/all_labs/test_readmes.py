@@ -213,6 +213,13 @@ def test_every_link_in_a_readme_leads_to_a_file_and_a_heading():
     assert {page: links for page in PAGES if (links := broken_links(page))} == {}
 
 
+def test_a_link_to_no_file_or_to_no_heading_is_noticed(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("# A title\n[a](#a-title) [b](page.md#other) [c](gone.md) [d](page.md)\n")
+    assert broken_links(page) == ["page.md#other", "gone.md"]
+    assert ROOT / "docs/students/checking.md" in PAGES
+
+
 def test_the_front_page_of_the_docs_leads_to_every_page():
     front_page = (ROOT / "docs/README.md").read_text("utf-8")
     pages = [path.relative_to(ROOT / "docs").as_posix() for path in ROOT.glob("docs/*/*.md")]

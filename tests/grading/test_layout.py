@@ -84,7 +84,8 @@ def test_our_code_uses_no_module_by_an_earlier_name():
 
 
 def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
-    page = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
+    whole_page = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
+    _, page = whole_page.split("\n## Reference for authors\n")
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
     assert {name for name in author.__all__ if f"`{name}`" not in page} == {"wait_for"}
     offered = [getattr(author, name) for name in author.__all__]
@@ -99,7 +100,7 @@ def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_lab
 
 def test_the_module_for_authors_offers_what_it_lists():
     public = {name for name in dir(author) if not name.startswith("_")}
-    assert public - {"importlib", "typing"} == set(author.__all__)
+    assert sorted(public) == sorted(author.__all__)
     assert not hasattr(author, "never_there")
 
 

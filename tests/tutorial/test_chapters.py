@@ -18,7 +18,7 @@ from tests.support.marks import NEXT_STAGE
 from tests.tutorial.reader import Reader, as_in_a_clone
 
 BROWSER = chromium.needs_browser()
-MOST_LINES = 6  # of a task's solution, in one chapter
+MOST_LINES = 5  # of a task's solution in one chapter, as docs/teachers/course.md promises
 
 
 def browser_for(request, chapter):
