@@ -168,10 +168,9 @@ def test_a_failure_shows_only_the_steps_of_its_row(monkeypatch):
     ]
 
 
-@pytest.mark.parametrize("found, older, is_final, is_corrupt", WRONG_FILES)
-def test_a_file_that_may_still_be_written_is_not_corrupt(
-    monkeypatch, found, older, is_final, is_corrupt
-):
+def failure_at(monkeypatch, found, older=None, is_final=True):
+    """Return the failure of a check that expects a file with "abcd", and finds another."""
+
     def scenario(scene):
         world.files["a.txt"] = older
         target = Target(scene, Server(scene).program, "a.txt", b"abcd")
@@ -182,7 +181,15 @@ def test_a_file_that_may_still_be_written_is_not_corrupt(
     monkeypatch.setattr(Target, "_is_done_with", lambda *_: is_final)
     with pytest.raises(Failed) as caught:
         world.run(scenario)
-    assert isinstance(caught.value, Unsafe) == is_corrupt
+    return caught.value
+
+
+@pytest.mark.parametrize("found, older, is_final, is_corrupt", WRONG_FILES)
+def test_a_file_that_may_still_be_written_is_not_corrupt(
+    monkeypatch, found, older, is_final, is_corrupt
+):
+    failure = failure_at(monkeypatch, found, older, is_final)
+    assert isinstance(failure, Unsafe) == is_corrupt
 
 
 @pytest.mark.parametrize(
@@ -194,16 +201,9 @@ def test_a_file_that_may_still_be_written_is_not_corrupt(
     ],
 )
 def test_a_corrupt_file_is_described_by_where_it_goes_wrong(monkeypatch, found, seen):
-    def scenario(scene):
-        target = Target(scene, Server(scene).program, "a.txt", b"abcd")
-        world.files["a.txt"] = found
-        target.expect_saved()
-
-    world = World(monkeypatch)
-    monkeypatch.setattr(Target, "_is_done_with", lambda *_: True)
-    with pytest.raises(Unsafe) as caught:
-        world.run(scenario)
-    assert caught.value.seen.splitlines()[0] == seen
+    failure = failure_at(monkeypatch, found)
+    assert isinstance(failure, Unsafe)
+    assert failure.seen.splitlines()[0] == seen
 
 
 def test_a_session_that_a_busy_grader_has_let_expire_blames_no_server(monkeypatch):

@@ -30,21 +30,16 @@ class SteppedPage(Page):
         super().__init__(browser, run)
         self.shows("#clock", "s")
 
-    @property
-    def index(self):
-        return self.value("document.getElementById('slider').valueAsNumber")
-
     def perform(self, actions):
         """Do each action with the mouse, and wait for its step."""
         for name, *arguments in actions:
-            before = self.index
-            if name == "write":
-                self._write(*arguments)
-            elif arguments:
-                self.choose_in_menu(f"#server-{arguments[0]}", name.capitalize())
-            else:
-                self.click(name.capitalize())
-            wait_until(lambda before=before: self.index > before, name)
+            with self.next_step(name):
+                if name == "write":
+                    self._write(*arguments)
+                elif arguments:
+                    self.choose_in_menu(f"#server-{arguments[0]}", name.capitalize())
+                else:
+                    self.click(name.capitalize())
             assert not self.value(HIDDEN)
 
     def click(self, label):
@@ -58,9 +53,8 @@ class SteppedPage(Page):
         next(button for button in buttons if button.text.startswith(label)).click()
 
     def act(self, selector, label):
-        before = self.index
-        self.choose_in_menu(selector, label)
-        wait_until(lambda: self.index > before, label)
+        with self.next_step(label):
+            self.choose_in_menu(selector, label)
 
     def deliver(self, kind, sender, receiver):
         self.act(f"[aria-label='{kind} from server {sender} to server {receiver}']", "Deliver")

@@ -19,6 +19,14 @@ def change_once(path: Path, old: str, new: str) -> None:
     change(path, old, new)
 
 
+def sides_of(hunk: str) -> tuple[str, str]:
+    """Return the old and the new text of a hunk of a diff."""
+    lines = hunk.splitlines(keepends=True)
+    old = "".join(line[1:] for line in lines if not line.startswith("+"))
+    new = "".join(line[1:] for line in lines if not line.startswith("-"))
+    return old, new
+
+
 def copy_to_edit(source: Path, target: Path, **options) -> Path:
     """Do as shutil.copytree, but let the copy be written even if the checkout is read-only."""
     shutil.copytree(source, target, **options)

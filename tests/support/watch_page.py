@@ -1,5 +1,6 @@
 """The page of `--watch`, as its script and as a browser see it."""
 
+import contextlib
 import html
 import re
 
@@ -51,6 +52,18 @@ class Page:
 
     def value(self, expression):
         return self.browser.execute_script(f"return {expression}")
+
+    @property
+    def index(self):
+        """The step that the page of a simulated cluster shows."""
+        return self.value("document.getElementById('slider').valueAsNumber")
+
+    @contextlib.contextmanager
+    def next_step(self, what="the next step"):
+        """Wait for the step that the clicks in the with statement take."""
+        before = self.index
+        yield
+        wait_until(lambda: self.index > before, what)
 
     def click(self, label, row=""):
         """Click the button with this label; of a program, the one in the row with its name."""

@@ -18,7 +18,7 @@ from labtools.grading.common.files import Unusable
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import find, pack
-from tests.support.edits import change
+from tests.support.edits import change, sides_of
 from tests.tools.commands import labs, python, score
 from tests.tools.twice import solved
 
@@ -44,9 +44,7 @@ def add_the_crash(counter):
     """Apply the guide's diffs."""
     for file, diff in re.findall(r"(?s)Change `(\S+)`.*?```diff\n(.*?)```", PAGE):
         for hunk in diff.split("@@\n"):
-            lines = hunk.splitlines(keepends=True)
-            old = "".join(line[1:] for line in lines if not line.startswith("+"))
-            new = "".join(line[1:] for line in lines if not line.startswith("-"))
+            old, new = sides_of(hunk)
             change(counter / file, old, new)
 
 

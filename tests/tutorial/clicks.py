@@ -67,12 +67,14 @@ class TutorialPage(Page):
             if found[1] == "Leave":  # The judge learns of it a moment later.
                 self.run.shows("rows", "deregister")
         elif found := re.fullmatch(r"\*([\w ]+)\* at (server \d)", action):
-            self._step(lambda: self._choose_in_menu(found[2], found[1]))
+            with self.next_step():
+                self._choose_in_menu(found[2], found[1])
         elif action == "Press *Variables*":
             self.click("Variables")
         elif found := re.fullmatch(r"(?:Press )?\*([\w ]+)\*(?: (\d) times)?", action):
             for _ in range(int(found[2] or 1)):
-                self._step(lambda: self.click(found[1]))
+                with self.next_step():
+                    self.click(found[1])
         else:
             assert action == "wait until the ring has settled", action
             self._settle()
@@ -85,13 +87,6 @@ class TutorialPage(Page):
             return "Nothing is judged" not in self.run.text("verdict")
 
         wait_until(has_settled, "a settled ring")
-
-    def _step(self, click):
-        """Click on the page of the simulation, and wait for the step that this takes."""
-        position = "document.getElementById('slider').valueAsNumber"
-        before = self.value(position)
-        click()
-        wait_until(lambda: self.value(position) > before, "the next step")
 
     def _choose_in_menu(self, server, label):
         name = server.replace(" ", "-")
@@ -111,4 +106,5 @@ class TutorialPage(Page):
         if self._is_ring:
             self.click("Send")
         else:
-            self._step(lambda: self.click("Send"))
+            with self.next_step():
+                self.click("Send")

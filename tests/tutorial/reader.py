@@ -19,7 +19,7 @@ import sys
 from labtools.catalog import LABS, ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.support.edits import change_once, copy_to_edit
+from tests.support.edits import change_once, copy_to_edit, sides_of
 from tests.support.watch_page import Served
 from tests.tutorial.clicks import TutorialPage
 
@@ -129,7 +129,5 @@ def with_free_ports(text):
 
 
 def edit(file, diff):
-    lines = diff.splitlines(keepends=True)
-    old = "".join(line[1:] for line in lines if not line.startswith("+"))
-    new = "".join(line[1:] for line in lines if not line.startswith("-"))
+    old, new = sides_of(diff)
     change_once(file, f"\n{old}", f"\n{new}")
