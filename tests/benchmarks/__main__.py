@@ -1,38 +1,93 @@
 """Measure the labs and other programs: python -m tests.benchmarks, or with the labs 1 3
 
 Each module lab0N.py, grader.py and simulate.py has a generator `rows(stack)`, which yields the Rows
-to measure. It may start servers before a row and end them after it; servers for the whole lab go
-onto the stack. The table and the charts go to bench-results/.
+to measure. It also runs for the rows that --only leaves out, so it must start nothing itself: it
+wraps its servers in a Lazy or a Peer, and ends them after their last row. Servers for the whole lab
+go onto the stack. The table and the charts go to bench-results/.
 """
 
 import argparse
 import contextlib
 import importlib
-import itertools
 import sys
+import traceback
+from collections.abc import Callable, Generator, Iterator
 
 from labtools.catalog import ROOT
 from labtools.common.processes import leftovers
 from tests.benchmarks import overview, report, startup
-from tests.benchmarks.measure import Missing, Result, measure
+from tests.benchmarks.measure import Missing, Result, Row, describe, measure
 
 RESULTS = ROOT / "bench-results"
 ROUNDS = 5
 MODULES = {lab: f"lab0{lab}" for lab in "123456"} | {"grader": "grader", "simulate": "simulate"}
 
 
-def run_part(part: str, rounds: int, only: str, say) -> list[Result]:
-    """Measure the rows of a part whose names contain `only`, and print each result at once."""
-    module = importlib.import_module(f"tests.benchmarks.{MODULES[part]}")
-    results = []
-    with contextlib.ExitStack() as stack:
-        rows = stack.enter_context(contextlib.closing(module.rows(stack)))
-        for row in itertools.chain(rows, startup.rows(int(part)) if part.isdigit() else ()):
-            if not any(text in row.what for text in only.split("|")):
-                continue
-            results.append(measure(row, rounds))
-            say("", *report.table(results[-1]))
-    return results
+class Run:
+    """One run of the command: its results, its failures outside any row, and its table."""
+
+    def __init__(self, rounds: int, only: str) -> None:
+        self.rounds = rounds
+        self.wanted = only.split("|")
+        self.results: list[Result] = []
+        self.failures: list[str] = []  # lines of the summary
+        self.heading = report.heading()
+        self.table: list[str] = []
+
+    def measure_part(self, part: str) -> None:
+        """Measure the wanted rows of a part, and draw its charts."""
+        name = f"lab {part}" if part.isdigit() else part
+        module = f"tests.benchmarks.{MODULES[part]}"
+        first = len(self.results)
+        self.measure_rows(name, lambda stack: importlib.import_module(module).rows(stack))
+        if part.isdigit():
+            self.measure_rows(f"{name}, start of scripts", lambda stack: startup.rows(int(part)))
+        with self.reporting(f"{name}: charts"):
+            if drawable := [result for result in self.results[first:] if result.has_enough_rounds]:
+                draw(f"lab{part}" if part.isdigit() else part, drawable, self.say)
+            if self.table:
+                overview.write(self.results, RESULTS)
+
+    def measure_rows(
+        self, name: str, make_rows: Callable[[contextlib.ExitStack], Generator[Row, None, None]]
+    ) -> None:
+        """Measure the wanted rows of a generator, and print each result at once."""
+        stack = contextlib.ExitStack()
+        try:
+            with self.reporting(f"{name}: any remaining rows are skipped"):
+                rows = make_rows(stack)
+                stack.callback(rows.close)
+                for row in rows:
+                    if any(text in row.what for text in self.wanted):
+                        result = measure(row, self.rounds)
+                        self.results.append(result)
+                        self.say("", *report.table(result))
+        finally:
+            # Reported separately, or an error here would replace a Ctrl-C, and the run would go on.
+            with self.reporting(f"{name}: tear-down"):
+                stack.close()
+
+    @contextlib.contextmanager
+    def reporting(self, what: str) -> Iterator[None]:
+        """Report an error in the with statement as a failure, and go on after the statement."""
+        try:
+            yield
+        except KeyboardInterrupt:
+            raise
+        except BaseException as error:  # also sys.exit, and pytest.skip in the tests' helpers
+            traceback.print_exc()
+            line = report.failed_part(what, describe(error))
+            self.failures.append(line)
+            self.say("", line)
+
+    def say(self, *lines: str) -> None:
+        """Print and save lines of the table. An earlier run's table stays until the first call."""
+        if not self.table:
+            RESULTS.mkdir(exist_ok=True)
+            lines = (*self.heading, *lines)
+        self.table += lines
+        print(*lines, sep="\n", flush=True)
+        (RESULTS / "table.txt").write_text("\n".join(self.table) + "\n", "utf-8")
 
 
 def draw(stem: str, results: list[Result], say) -> None:
@@ -55,28 +110,17 @@ def main(argv: list[str] | None = None) -> int:
     args = parser.parse_args(argv)
     if wrong := set(args.parts) - set(MODULES):
         parser.error(f"no such lab: {min(wrong)}")
-    RESULTS.mkdir(exist_ok=True)
-    results = []
-    with (RESULTS / "table.txt").open("w") as file:
-
-        def say(*lines: str) -> None:
-            for line in lines:
-                print(line, flush=True)
-                print(line, file=file, flush=True)
-
-        say(*report.heading())
-        for part in args.parts or MODULES:
-            found = run_part(part, args.rounds, args.only, say)
-            if drawable := [result for result in found if result.has_enough_rounds]:
-                draw(f"lab{part}" if part.isdigit() else part, drawable, say)
-            results += found
-            overview.write(results, RESULTS)
-        say("", report.summary(results))
+    run = Run(args.rounds, args.only)
+    for part in args.parts or MODULES:
+        run.measure_part(part)
+    if not run.results and not run.failures:
+        parser.error(f"no row of these labs has {args.only!r} in its name: try a shorter --only")
+    run.say("", report.summary(run.results), *run.failures)
     print(f"The table and the charts are in {RESULTS}")
     if left := leftovers():
         print(f"processes are left behind: {left}", file=sys.stderr)
         return 1
-    return 1 if any(result.have_we_failed for result in results) else 0
+    return 1 if run.failures or any(result.have_we_failed for result in run.results) else 0
 
 
 if __name__ == "__main__":

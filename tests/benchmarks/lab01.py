@@ -5,13 +5,13 @@ import functools
 import os
 import random
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from labtools.catalog import ROOT
 from labtools.common.processes import running
 from labtools.common.relay import UdpRelay
-from tests.benchmarks.measure import Contestant, Goal, Peer, Row, one_core
+from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row, one_core
 from tests.benchmarks.processes import BARE, MEMORY, duration, folder, serving, succeed
 from tests.benchmarks.tftp import SIZE, TFTP, rate
 from tests.support.harness import load
@@ -37,13 +37,13 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     kind = "tmpfs" if memory else "the disk of temporary files"
     ahead = [Goal(name, 1.0) for name in TFTP]
     with one_core(), contextlib.ExitStack() as servers:
-        port = serving(servers, BARE, "udp-server")
+        port = Lazy(servers, serving, BARE, "udp-server")
         yield Row(
             1,
             "a message of 1024 bytes and its ack, without a socket or a file, one core",
             "us",
             "lower",
-            {"ours": protocol_time, BARE_NAME: lambda: bare_time(port)},
+            {"ours": protocol_time, BARE_NAME: lambda: bare_time(port())},
         )
     with one_core(), folder(memory) as place:
         goals = [Goal(FILES_NAME, 0.75), Goal("tftpy", 1.0)]
@@ -91,7 +91,11 @@ def bare_time(port: int) -> float:
 def uploads(place: Path, buf_size: int, blksize: int, what: str, goals: list[Goal]):
     """Yield the row of one datagram size."""
     source = place / SOURCE
-    source.write_bytes(random.Random(0).randbytes(SIZE))
+
+    @functools.cache
+    def write_source() -> None:
+        source.write_bytes(random.Random(0).randbytes(SIZE))
+
     with contextlib.ExitStack() as stack:
         peers = {
             name: Peer(stack, functools.partial(start, place=place, source=source, blksize=blksize))
@@ -104,14 +108,18 @@ def uploads(place: Path, buf_size: int, blksize: int, what: str, goals: list[Goa
             DISK_NAME: lambda: write_and_sync(source, place / "synced"),
             **peers,
         }
-        fresh = {name: afresh(place, contestant) for name, contestant in contestants.items()}
+        fresh = {
+            name: afresh(place, write_source, contestant)
+            for name, contestant in contestants.items()
+        }
         yield Row(1, f"upload of 30 MB, {what}, one core", "MB/s", "higher", fresh, goals)
 
 
-def afresh(place: Path, contestant: Contestant) -> Contestant:
+def afresh(place: Path, write_source: Callable[[], None], contestant: Contestant) -> Contestant:
     """Remove the copies of earlier rounds first, because replacing a file takes time."""
 
     def measured() -> float:
+        write_source()
         for file in place.iterdir():
             if file.name != SOURCE:
                 file.unlink()
@@ -122,8 +130,8 @@ def afresh(place: Path, contestant: Contestant) -> Contestant:
 
 def ours(stack: contextlib.ExitStack, place: Path, source: Path, buf_size: int) -> Contestant:
     arguments = [0, "--dir", place, "--buf-size", buf_size]
-    port = serving(stack, "lab01_udp/server.py", *arguments)
-    return lambda: upload(port, source)
+    port = Lazy(stack, serving, "lab01_udp/server.py", *arguments)
+    return lambda: upload(port(), source)
 
 
 def upload(port: int, source: Path) -> float:
@@ -135,16 +143,16 @@ def upload(port: int, source: Path) -> float:
 
 
 def bare(stack: contextlib.ExitStack, buf_size: int) -> Contestant:
-    port = serving(stack, BARE, "udp-server")
+    port = Lazy(stack, serving, BARE, "udp-server")
     payload = buf_size - len(b"d | 12345 | ")
-    return lambda: rate(BARE, "udp-client", port, -(-SIZE // payload), buf_size)
+    return lambda: rate(BARE, "udp-client", port(), -(-SIZE // payload), buf_size)
 
 
 def bare_with_files(stack: contextlib.ExitStack, place: Path, source: Path, buf_size: int):
     """Return a contestant that sends the same file in as many datagrams, and does nothing else."""
-    port = serving(stack, BARE, "udp-file-server", place / "bare")
+    port = Lazy(stack, serving, BARE, "udp-file-server", place / "bare")
     payload = buf_size - len(b"d | 12345 | ")
-    return lambda: rate(BARE, "udp-file-client", port, payload, source)
+    return lambda: rate(BARE, "udp-file-client", port(), payload, source)
 
 
 def write_and_sync(source: Path, target: Path) -> float:
@@ -168,15 +176,15 @@ def lossy(place: Path, loss: float, messages: int) -> Iterator[Row]:
 
     def ours() -> float:
         nonlocal lost
-        with LossyRelay(port, loss) as relay:
+        with LossyRelay(port(), loss) as relay:
             arguments = f"127.0.0.1:{relay.port}", source, "lossy"
             seconds = duration("lab01_udp/client.py", *arguments)
         lost = relay.lost
         return seconds
 
     arguments = [0, "--dir", place, "--buf-size", 1000 + len(b"d | 12345 | ")]
-    with running("lab01_udp/server.py", *arguments) as server:
-        port = server.port()
+    with contextlib.ExitStack() as stack:
+        port = Lazy(stack, serving, "lab01_udp/server.py", *arguments)
         yield Row(
             1,
             f"{messages} messages, {loss:.0%} lost each way",

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from labtools.catalog import ROOT
-from tests.benchmarks.measure import Contestant, Goal, Peer, Row, one_core
+from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row, one_core
 from tests.benchmarks.processes import BARE, library, serving
 from tests.lab02.clients import PRIME_24, PRIME_150, ask, connected, pipelining
 from tests.support.harness import load
@@ -35,17 +35,17 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         with contextlib.ExitStack() as pinned:
             if cores == "one core":
                 pinned.enter_context(one_core())
-            start = partial(serving, pinned)
+            server = partial(Lazy, pinned, serving)
             ports = {
-                "ours": start(OURS, 0),
-                BARE_NAME: start(BARE, "tcp-echo"),
-                "ours with one worker": start(OURS, 0, "--workers", 1),
-                "8 threads behind a queue, echoing": start(BARE, "tcp-queue-echo"),
+                "ours": server(OURS, 0),
+                BARE_NAME: server(BARE, "tcp-echo"),
+                "ours with one worker": server(OURS, 0, "--workers", 1),
+                "8 threads behind a queue, echoing": server(BARE, "tcp-queue-echo"),
             }
 
             def row(what: str, unit: str, measured: Callable, goals, cores=cores, ports=ports):
                 better = "lower" if unit == "us" else "higher"
-                contestants = {name: lambda p=port: measured(p) for name, port in ports.items()}
+                contestants = {name: lambda p=port: measured(p()) for name, port in ports.items()}
                 return Row(2, f"{what}, {cores}", unit, better, contestants, goals)
 
             yield row("1 connection, p50 of a request", "us", lambda p: p50(p, 1), P50)

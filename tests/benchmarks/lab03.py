@@ -10,7 +10,7 @@ import zmq
 from labtools.common.ports import free_port
 from labtools.common.processes import running
 from labtools.common.waiting import wait_until
-from tests.benchmarks.measure import Goal, Row, one_core
+from tests.benchmarks.measure import Goal, Lazy, Row, one_core
 from tests.benchmarks.processes import BARE, serving
 
 LINE = b"gcd 1071 462"
@@ -18,6 +18,7 @@ COUNT = 2000  # commands in a round
 CLIENTS = 10
 WINDOW = 200  # commands under way, of all clients: far fewer than a queue of zmq holds
 PAUSE = 50  # ms without an answer; then no more are on their way
+TIMEOUT = 10_000  # ms; zmq does not tell a client that its broker has ended
 MINIMAL = "minimal broker"
 
 
@@ -26,10 +27,12 @@ class Client:
 
     def __init__(self, context: zmq.Context, inputs: int, outputs: int | None):
         self.requests = context.socket(zmq.REQ)
+        self.requests.rcvtimeo = TIMEOUT
         self.requests.connect(f"tcp://127.0.0.1:{inputs}")
         self.answers = None
         if outputs:
             self.answers = context.socket(zmq.SUB)
+            self.answers.rcvtimeo = TIMEOUT
             self.answers.subscribe(b"")
             self.answers.connect(f"tcp://127.0.0.1:{outputs}")
 
@@ -62,17 +65,17 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
                 servers.enter_context(one_core())
             context = servers.enter_context(zmq.Context())  # with a thread, on these cores
             brokers = {
-                "ours": pipeline(servers, our_broker, our_worker),
-                MINIMAL: pipeline(servers, bare_broker, bare_worker),
-                "minimal broker, our worker": pipeline(servers, bare_broker, our_worker),
-                "our broker, echoing worker": pipeline(servers, our_broker, bare_worker),
-                "zmq.proxy, REQ/REP": (serving(servers, BARE, "zmq-proxy", free_port()), None),
-                "REQ/REP echo": (serving(servers, BARE, "zmq-echo"), None),
+                "ours": Lazy(servers, pipeline, our_broker, our_worker),
+                MINIMAL: Lazy(servers, pipeline, bare_broker, bare_worker),
+                "minimal broker, our worker": Lazy(servers, pipeline, bare_broker, our_worker),
+                "our broker, echoing worker": Lazy(servers, pipeline, our_broker, bare_worker),
+                "zmq.proxy, REQ/REP": Lazy(servers, proxy),
+                "REQ/REP echo": Lazy(servers, echo),
             }
 
             def contestants(measured: Callable, brokers=brokers, context=context) -> dict:
                 return {
-                    name: lambda ports=ports: measured(context, *ports)
+                    name: lambda ports=ports: measured(context, *ports())
                     for name, ports in brokers.items()
                 }
 
@@ -88,6 +91,14 @@ def pipeline(stack: contextlib.ExitStack, broker: Callable, worker: Callable) ->
     broker(stack, *ports)
     worker(stack, *ports[2:])
     return ports[0], ports[1]
+
+
+def proxy(stack: contextlib.ExitStack) -> tuple[int, None]:
+    return serving(stack, BARE, "zmq-proxy", free_port()), None
+
+
+def echo(stack: contextlib.ExitStack) -> tuple[int, None]:
+    return serving(stack, BARE, "zmq-echo"), None
 
 
 def our_broker(stack: contextlib.ExitStack, *ports: int) -> None:
@@ -117,6 +128,8 @@ def connected(context: zmq.Context, count: int, *ports: int | None) -> Iterator[
             while client.answers and client.answers.poll(PAUSE):
                 client.answers.recv()
         yield clients
+    except zmq.Again as error:
+        raise TimeoutError(f"no answer from the broker within {TIMEOUT / 1e3:g} s") from error
     finally:
         for client in clients:
             client.close()
@@ -147,7 +160,10 @@ def rate(context: zmq.Context, *ports: int | None) -> float:
             while idle and sent < COUNT and sent - heard // CLIENTS < WINDOW:
                 idle.pop().send(LINE)
                 sent += 1
-            for socket, _ in poller.poll():
+            readable = poller.poll(TIMEOUT)
+            if not readable:
+                raise zmq.Again
+            for socket, _ in readable:
                 socket.recv()
                 if socket.socket_type == zmq.REQ:
                     idle.append(socket)

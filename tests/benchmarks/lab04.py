@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 from labtools.catalog import ROOT
 from tests.benchmarks.callers import in_threads
-from tests.benchmarks.measure import Goal, Row
+from tests.benchmarks.measure import Goal, Lazy, Row
 from tests.benchmarks.processes import BARE_GRPC, serving
 from tests.support.harness import load
 
@@ -23,13 +23,15 @@ messages, services = rpc.compile_proto("service.proto")
 
 def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     servers = {
-        "ours": serving(stack, "lab04_grpc/server.py", 0),
-        BARE_NAME: serving(stack, BARE_GRPC, "grpc-server"),
-        "grpc.aio, echoing": serving(stack, BARE_GRPC, "grpc-aio-server"),
+        "ours": Lazy(stack, serving, "lab04_grpc/server.py", 0),
+        BARE_NAME: Lazy(stack, serving, BARE_GRPC, "grpc-server"),
+        "grpc.aio, echoing": Lazy(stack, serving, BARE_GRPC, "grpc-aio-server"),
     }
 
     def row(what: str, unit: str, measured: Callable, clients: int, goals: list[Goal]) -> Row:
-        contestants = {name: lambda p=port: measured(p, clients) for name, port in servers.items()}
+        contestants = {
+            name: lambda p=port: measured(p(), clients) for name, port in servers.items()
+        }
         better = "lower" if unit == "us" else "higher"
         what = f"{what}, {clients} client{'s' if clients > 1 else ''}"
         return Row(4, what, unit, better, contestants, goals)

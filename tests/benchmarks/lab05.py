@@ -21,10 +21,12 @@ from labtools.common.ports import free_port
 from labtools.common.processes import running
 from labtools.common.waiting import wait_until
 from tests.benchmarks import callers, overload, rings
-from tests.benchmarks.measure import Goal, Peer, Row
+from tests.benchmarks.measure import Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import BARE_GRPC, library, watching
 from tests.support.harness import load
 
+NODES = 16
+MANY_NODES = 64
 FINDS = 200  # in a round
 SAVES = 100  # in a round
 CLIENTS = 16
@@ -44,77 +46,85 @@ numbers = itertools.count()
 
 def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     with contextlib.ExitStack() as servers:
-        ring, bare = Ring(servers, 16, 6), Bare(servers, 16)
-        yield p50(ring, bare)
-        yield hops(ring)
-        what = f"p50 of a save, {len(ring.stubs)} nodes"
-        contestants = {"ours": lambda: saves(ring), CALLS: lambda: saves(ring, bare)}
+        ring = Lazy(servers, Ring, NODES, 6)
+        bare = Lazy(servers, Bare, NODES)
+        yield p50(ring, NODES, bare)
+        yield hops(ring, NODES)
+        what = f"p50 of a save, {NODES} nodes"
+        contestants = {"ours": lambda: saves(ring()), CALLS: lambda: saves(ring(), bare())}
         yield Row(5, what, "ms", "lower", contestants)
     with contextlib.ExitStack() as servers:
-        ring, bare = Ring(servers, 16, 6, (callers.INSIDE, "chord")), Bare(servers, 16)
-        kademlia = Peer(servers, lambda nodes: Kademlia(nodes, 16).rate)
+        ring = Lazy(servers, Ring, NODES, 6, (callers.INSIDE, "chord"))
+        bare = Lazy(servers, Bare, NODES)
+        kademlia = Peer(servers, lambda nodes: Kademlia(nodes, NODES).rate)
         for clients in (1, CLIENTS):
             yield rate("sets", "save", ring, bare, kademlia, clients)
             yield rate("gets", "get", ring, bare, kademlia, clients)
             yield from rates_without_unary_calls(ring, kademlia, clients)
-        yield callers.piped(5, "saves, 16 nodes", "lab05_chord/Client.py", ring.piped_saves)
+        what = f"saves, {NODES} nodes"
+        yield callers.piped(5, what, "lab05_chord/Client.py", lambda: ring().piped_saves())
     with contextlib.ExitStack() as servers:
-        ring = Ring(servers, 64, 8)
-        yield p50(ring)
-        yield hops(ring)
+        ring = Lazy(servers, Ring, MANY_NODES, 8)
+        yield p50(ring, MANY_NODES)
+        yield hops(ring, MANY_NODES)
     yield from rings.rows()
     yield from overload.rows(5)
 
 
-def p50(ring: "Ring", bare: "Bare | None" = None) -> Row:
-    contestants = {"ours": ring.finds}
+def p50(ring: Lazy["Ring"], nodes: int, bare: Lazy["Bare"] | None = None) -> Row:
+    contestants = {"ours": lambda: ring().finds()}
     if bare:
-        contestants[CALLS] = lambda: bare.calls(path for _, path in ring.work)
-    what = f"p50 of a find, {len(ring.stubs)} nodes"
+        contestants[CALLS] = lambda: bare().calls(path for _, path in ring().work)
+    what = f"p50 of a find, {nodes} nodes"
     return Row(5, what, "ms", "lower", contestants, [Goal(CALLS, 1.1)] if bare else [])
 
 
-def hops(ring: "Ring") -> Row:
-    most = math.log2(len(ring.stubs)) / 2 + 1
-    mean = statistics.mean(len(path) - 1 for _, path in ring.work)
-    contestants = {"ours": lambda: mean, "log2(n) / 2 + 1": lambda: most}
-    what = f"mean hops of a find, {len(ring.stubs)} nodes"
+def hops(ring: Lazy["Ring"], nodes: int) -> Row:
+    def mean() -> float:
+        return statistics.mean(len(path) - 1 for _, path in ring().work)
+
+    most = math.log2(nodes) / 2 + 1
+    contestants = {"ours": mean, "log2(n) / 2 + 1": lambda: most}
+    what = f"mean hops of a find, {nodes} nodes"
     return Row(5, what, "hops", "lower", contestants, [Goal("log2(n) / 2 + 1", 1.0)])
 
 
 def rate(
-    what: str, method: str, ring: "Ring", bare: "Bare", kademlia: Callable, clients: int
+    what: str, method: str, ring: Lazy["Ring"], bare: Lazy["Bare"], kademlia: Callable, clients: int
 ) -> Row:
     """Clients at as many nodes set keys, or get those that were set."""
     copies = REPLICAS if method == "save" else 0
     contestants = {
-        "ours": lambda: ring.rate(method, clients),
-        CALLS: lambda: bare.rate([path for _, path in ring.work], copies, clients),
+        "ours": lambda: ring().rate(method, clients),
+        CALLS: lambda: bare().rate([path for _, path in ring().work], copies, clients),
         KADEMLIA: lambda: kademlia(method, clients),
     }
     goals = [Goal(CALLS, 1.0)] if clients > 1 else []
-    return Row(5, title(what, ring, clients, callers.UNARY), "1/s", "higher", contestants, goals)
+    return Row(5, title(what, clients, callers.UNARY), "1/s", "higher", contestants, goals)
 
 
-def rates_without_unary_calls(ring: "Ring", kademlia: Callable, clients: int) -> Iterator[Row]:
+def rates_without_unary_calls(
+    ring: Lazy["Ring"], kademlia: Callable, clients: int
+) -> Iterator[Row]:
     """Adler-32 gives numbered keys neighbouring ids, so their calls share more messages."""
+    random_keys = f"{callers.LIBRARY}, random keys"
     ways = {
-        callers.LIBRARY: ring.library_rate,
-        f"{callers.LIBRARY}, random keys": partial(ring.library_rate, scattered=True),
-        callers.WITHIN: partial(rate_inside, ring),
+        callers.LIBRARY: lambda method: ring().library_rate(method, clients),
+        random_keys: lambda method: ring().library_rate(method, clients, scattered=True),
+        callers.WITHIN: lambda method: ring().inside_rate(method, clients),
     }
     for way, ours in ways.items():
         for what, method, goal in [("sets", "save", 1.5), ("gets", "get", 4.0)]:
             contestants = {
-                "ours": partial(ours, method, clients),
+                "ours": partial(ours, method),
                 KADEMLIA: partial(kademlia, method, clients),
             }
             goals = [Goal(KADEMLIA, goal if clients > 1 else 1.0)] if way != callers.WITHIN else []
-            yield Row(5, title(what, ring, clients, way), "1/s", "higher", contestants, goals)
+            yield Row(5, title(what, clients, way), "1/s", "higher", contestants, goals)
 
 
-def title(what: str, ring: "Ring", clients: int, way: str) -> str:
-    return f"{what}, {len(ring.stubs)} nodes, {clients} client{'s' if clients > 1 else ''}, {way}"
+def title(what: str, clients: int, way: str) -> str:
+    return f"{what}, {NODES} nodes, {clients} client{'s' if clients > 1 else ''}, {way}"
 
 
 class Ring:
@@ -133,6 +143,7 @@ class Ring:
         self.stubs = [services.NodeServiceStub(channel) for channel in channels]
         self.numbers = {address: number for number, address in enumerate(addresses)}
         self.saved = 0
+        self.are_last_keys_scattered = False
         wait_until(self.is_settled, "all nodes to agree")
         channel = stack.enter_context(text_rpc.open_channel(registry))
         ask = services.RegistryServiceStub(channel).populate_finger_table
@@ -179,12 +190,26 @@ class Ring:
         with watching(self.nodes):
             return rate_of(getattr(self, method), keys, clients)
 
-    def keys(self, method: str) -> list[str]:
-        """Return new keys to save, or the last that were saved."""
+    def inside_rate(self, method: str, clients: int) -> float:
+        """Return the operations per second of callers inside the nodes."""
+        self.prepare_keys(method, scattered=False)
+        return rate_inside(self, method, clients)
+
+    def prepare_keys(self, method: str, scattered: bool) -> None:
+        """Go on to new keys for saves. For gets, save keys if the row of sets was left out."""
         if method == "save":
             self.saved += OPERATIONS
-        assert self.saved, "a row of gets needs the row of sets before it: add that to --only"
-        return [f"set {i}" for i in range(self.saved - OPERATIONS, self.saved)]
+            self.are_last_keys_scattered = scattered
+        elif not self.saved or self.are_last_keys_scattered != scattered:
+            self.library_rate("save", CLIENTS, scattered)
+
+    def keys(self, method: str, scattered: bool = False) -> list[str]:
+        """Return new keys to save, or the last that were saved."""
+        self.prepare_keys(method, scattered)
+        keys = [f"set {i}" for i in range(self.saved - OPERATIONS, self.saved)]
+        if scattered:
+            return [hashlib.sha256(key.encode()).hexdigest()[:16] for key in keys]
+        return keys
 
     def library_rate(self, method: str, clients: int, scattered: bool = False) -> float:
         """Return the operations per second of tasks in this process."""
@@ -196,9 +221,7 @@ class Ring:
                 value = await ring.get(key)
                 assert value == "x", f"the get of {key!r} returned {value!r}"
 
-        keys = self.keys(method)
-        if scattered:
-            keys = [hashlib.sha256(key.encode()).hexdigest()[:16] for key in keys]
+        keys = self.keys(method, scattered)
         client = chord_client.AsyncClient(self.registry)
         with watching(self.nodes):
             return callers.library_rate(client, operate, keys, clients)
@@ -258,15 +281,15 @@ class Kademlia:
 
     def rate(self, method: str, clients: int) -> float:
         """Return the operations per second."""
-        if method == "get" and not self.saved:  # The nodes have been started anew.
-            rate_inside(self, "save", clients)
+        if method == "save":
+            self.saved += OPERATIONS
+        elif not self.saved:  # The nodes have been started anew.
+            self.rate("save", clients)
         return rate_inside(self, method, clients)
 
 
 def rate_inside(ring: Ring | Kademlia, method: str, clients: int) -> float:
     """Let so many nodes each do a share of the operations; return how many per second."""
-    if method == "save":
-        ring.saved += OPERATIONS
     share = OPERATIONS // clients
     with watching(ring.nodes):
         begun = time.perf_counter()

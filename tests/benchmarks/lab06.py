@@ -6,13 +6,13 @@ import signal
 import statistics
 import time
 from collections.abc import Iterator
-from functools import partial
+from functools import cache, partial
 
 from labtools.common.processes import processor_time
 from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.benchmarks import elections, overload, store, writes
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
-from tests.benchmarks.measure import Contestant, Goal, Peer, Row
+from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import MEMORY, watching
 
 KILLS = 10  # in a round
@@ -39,16 +39,17 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
 
 def killing(size: int, goals: list[Goal]) -> Iterator[Row]:
     """The leader of one cluster is killed again and again, and started again."""
-    theory = statistics.median(elections.one_cluster(size, 5000))
+    theory = cache(lambda: statistics.median(elections.one_cluster(size, 5000)))
     with contextlib.ExitStack() as stack:
+        cluster = Lazy(stack, ours, size)
         kills = KILLS if size == 3 else KILLS // 2
 
         def start_etcd(servers: contextlib.ExitStack) -> Contestant:
             return partial(kill_again_and_again, Etcd(servers, size, MEMORY), kills)
 
         contestants = {
-            "ours": partial(kill_again_and_again, ours(stack, size), kills),
-            THEORY: lambda: theory,
+            "ours": lambda: kill_again_and_again(cluster(), kills),
+            THEORY: theory,
             ETCD: Peer(stack, start_etcd),
         }
         what = f"from kill -9 of a leader to the next, {size} servers, again and again"
@@ -116,8 +117,9 @@ def kill_leader(cluster: Ours | Etcd) -> tuple[int, float]:
 def idling() -> Iterator[Row]:
     """Measure the processor time of a leader that only sends heartbeats."""
     with contextlib.ExitStack() as stack:
+        cluster = Lazy(stack, ours, 3)
         contestants = {
-            "ours": partial(load_of, ours(stack, 3)),
+            "ours": lambda: load_of(cluster()),
             ETCD: Peer(stack, lambda servers: partial(load_of, Etcd(servers, 3, MEMORY))),
             f"{IDLE_LIMIT:g} %": lambda: IDLE_LIMIT,
         }

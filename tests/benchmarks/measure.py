@@ -10,13 +10,15 @@ meets no goal.
 """
 
 import contextlib
+import functools
 import os
 import statistics
 import traceback
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from typing import Generic, NamedTuple, TypeVar
 
 Contestant = Callable[[], float]
+Started = TypeVar("Started")
 OPERATORS = {"lower": "<=", "higher": ">="}
 
 
@@ -26,6 +28,10 @@ class Missing(Exception):
 
 class PeerFailure(Exception):
     """A Peer has failed; the message says how."""
+
+
+class SetUpFailure(Exception):
+    """A Lazy has failed to start; the message says how."""
 
 
 class Goal(NamedTuple):
@@ -136,10 +142,40 @@ def measure(row: Row, rounds: int) -> Result:
     return Result(row, figures, missing, rounds, failures)
 
 
-def describe(error: Exception) -> str:
+def describe(error: BaseException) -> str:
     """Return an error as one line."""
     message = " ".join(str(error).split())
     return message or type(error).__name__
+
+
+class Lazy(Generic[Started]):
+    """Servers that start at the first call, so that a row which is left out starts nothing.
+
+    `start(servers, *arguments, **options)` starts them on that stack, and each call returns its
+    result. A contestant makes the call before it starts its clock. A failed start is not retried,
+    since it could wait for a timeout in every round of every row that needs these servers.
+    """
+
+    def __init__(
+        self,
+        stack: contextlib.ExitStack,
+        start: Callable[..., Started],
+        *arguments: object,
+        **options: object,
+    ) -> None:
+        self.servers = stack.enter_context(contextlib.ExitStack())
+        self.start_once = functools.cache(lambda: start(self.servers, *arguments, **options))
+        self.failure: str | None = None
+
+    def __call__(self) -> Started:
+        if self.failure:
+            raise SetUpFailure(self.failure)
+        try:
+            return self.start_once()
+        except Exception as error:
+            self.failure = f"set-up: {describe(error)}"
+            self.servers.close()
+            raise SetUpFailure(self.failure) from error
 
 
 class Peer:

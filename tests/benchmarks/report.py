@@ -106,6 +106,11 @@ def failure_lines(result: Result) -> list[str]:
     return lines
 
 
+def failed_part(what: str, reason: str) -> str:
+    """Return the line of a failure outside any row."""
+    return f"FAILED: {what}: {textwrap.shorten(reason, REASON_WIDTH)}"
+
+
 def summary(results: list[Result]) -> str:
     """Return how many goals are met, missed and unknown, and what has failed."""
     verdicts = [result.met(goal) for result in results for goal in result.row.goals]

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from labtools.common.processes import processor_time, spawning
 from labtools.common.waiting import pass_time, wait_until
-from tests.benchmarks.measure import Goal, Row
+from tests.benchmarks.measure import Goal, Lazy, Row
 from tests.benchmarks.processes import watching
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring, Rpc
@@ -26,21 +26,25 @@ TIMEOUT = 60.0  # s
 
 def rows() -> Iterator[Row]:
     with scene(0, m=8) as ring:
-        yield row("start of 64 nodes", "s", ring.start_many, 10.0)
-        yield row("an idle node's load of a core, 64 nodes", "%", ring.load_of_a_node, 0.5)
+        yield row("start of 64 nodes", "s", lambda: ring().start_many(), 10.0)
+        what = "an idle node's load of a core, 64 nodes"
+        yield row(what, "%", lambda: ring().load_of_a_node(), 0.5)
     with scene(8) as ring:
-        yield row("longest find while another node hangs, 8 nodes", "s", ring.hang, 0.4)
+        yield row("longest find while another node hangs, 8 nodes", "s", lambda: ring().hang(), 0.4)
     with scene(6) as ring:
-        yield row("a node's load of a core, ten live pages", "%", ring.load_of_pages, 3.0)
+        what = "a node's load of a core, ten live pages"
+        yield row(what, "%", lambda: ring().load_of_pages(), 3.0)
     with scene(1) as ring:
         what = f"{KEYS:,} keys, {NODES} nodes"
-        yield row(f"a join, {what}", "s", lambda: ring.join_and_leave().join, 2.0)
-        yield row(f"a leave, {what}", "s", lambda: ring.join_and_leave().leave, 2.0)
-        yield row(f"longest find meanwhile, {what}", "s", lambda: ring.join_and_leave().find, 0.3)
+        yield row(f"a join, {what}", "s", lambda: ring().join_and_leave().join, 2.0)
+        yield row(f"a leave, {what}", "s", lambda: ring().join_and_leave().leave, 2.0)
+        yield row(f"longest find meanwhile, {what}", "s", lambda: ring().join_and_leave().find, 0.3)
     with scene(NODES) as ring:
-        what = f"{LARGE_VALUES} values of {LARGE_SIZE // 1000} kB"
-        yield row(f"longest of {SMALL_KEYS:,} small saves after {what}", "s", ring.grow, 1.0)
-        yield row("longest find while these mixed sizes move", "s", ring.move_mixed, 0.5)
+        values = f"{LARGE_VALUES} values of {LARGE_SIZE // 1000} kB"
+        what = f"longest of {SMALL_KEYS:,} small saves after {values}"
+        yield row(what, "s", lambda: ring().grow(), 1.0)
+        what = "longest find while these mixed sizes move"
+        yield row(what, "s", lambda: ring().move_mixed(), 0.5)
 
 
 def row(what: str, unit: str, ours: Callable[[], float], limit: float) -> Row:
@@ -50,9 +54,14 @@ def row(what: str, unit: str, ours: Callable[[], float], limit: float) -> Row:
 
 
 @contextlib.contextmanager
-def scene(nodes: int, m: int = 6) -> Iterator["Scene"]:
-    with spawning() as spawn, contextlib.closing(Rpc()) as rpc:
-        yield Scene(spawn, rpc, nodes, m)
+def scene(nodes: int, m: int = 6) -> Iterator[Lazy["Scene"]]:
+    def start(servers: contextlib.ExitStack) -> Scene:
+        spawn = servers.enter_context(spawning())
+        rpc = servers.enter_context(contextlib.closing(Rpc()))
+        return Scene(spawn, rpc, nodes, m)
+
+    with contextlib.ExitStack() as stack:
+        yield Lazy(stack, start)
 
 
 class Moved:

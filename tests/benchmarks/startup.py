@@ -3,18 +3,21 @@
 import contextlib
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.processes import Script, running
 from labtools.common.waiting import wait_until
-from tests.benchmarks.measure import Goal, Row
+from tests.benchmarks.measure import Goal, Lazy, Row
 from tests.benchmarks.processes import folder, serving
 
 LIMIT = 0.3  # s
 LIBRARIES = {1: "pass", 2: "pass", 3: "import zmq", 4: "import grpc"}  # 5 and 6 as 4
-Start = tuple[str, list, str]  # the script, its arguments, what it prints when it is ready
+# The script, a function that starts any server it needs and returns its arguments, and what the
+# script prints when it is ready.
+Start = tuple[str, Callable[[], list], str]
 
 
 def rows(lab: int) -> Iterator[Row]:
@@ -28,7 +31,7 @@ def rows(lab: int) -> Iterator[Row]:
                 "s",
                 "lower",
                 {
-                    "ours": lambda start=(ROOT / script, arguments, ready): seconds(*start),
+                    "ours": partial(ours, script, arguments, ready),
                     f'python3 -c "{library}"': lambda: seconds(
                         Path("-c"), [f"{library}; print('Ready')"], "Ready"
                     ),
@@ -36,6 +39,10 @@ def rows(lab: int) -> Iterator[Row]:
                 },
                 [Goal(f"{LIMIT:g} s", 1.0)],
             )
+
+
+def ours(script: str, arguments: Callable[[], list], ready: str) -> float:
+    return seconds(ROOT / script, arguments(), ready)
 
 
 def seconds(path: Path, arguments: list, ready: str) -> float:
@@ -54,47 +61,52 @@ def seconds(path: Path, arguments: list, ready: str) -> float:
 
 def lab1(stack: contextlib.ExitStack) -> Iterator[Start]:
     place = stack.enter_context(folder())
-    yield "lab01_udp/server.py", [0, "--dir", place], "Listening on"
-    port = serving(stack, "lab01_udp/server.py", 0, "--dir", place)
+    yield "lab01_udp/server.py", lambda: [0, "--dir", place], "Listening on"
+    port = Lazy(stack, serving, "lab01_udp/server.py", 0, "--dir", place)
     (place / "empty").touch()
-    yield "lab01_udp/client.py", [f"127.0.0.1:{port}", place / "empty", "name"], "Sent"
+    yield "lab01_udp/client.py", lambda: [f"127.0.0.1:{port()}", place / "empty", "name"], "Sent"
 
 
 def lab2(stack: contextlib.ExitStack) -> Iterator[Start]:
-    yield "lab02_tcp_threads/server.py", [0], "Listening on"
-    port = serving(stack, "lab02_tcp_threads/server.py", 0)
-    yield "lab02_tcp_threads/client.py", [f"127.0.0.1:{port}"], "Connected to"
+    yield "lab02_tcp_threads/server.py", lambda: [0], "Listening on"
+    port = Lazy(stack, serving, "lab02_tcp_threads/server.py", 0)
+    yield "lab02_tcp_threads/client.py", lambda: [f"127.0.0.1:{port()}"], "Connected to"
 
 
 def lab3(stack: contextlib.ExitStack) -> Iterator[Start]:
-    yield "lab03_zmq/server.py", [0, 0, 0, 0], "Listening on"
-    inputs, outputs, worker_inputs, worker_outputs = (free_port() for _ in range(4))
-    ports = inputs, outputs, worker_inputs, worker_outputs
+    yield "lab03_zmq/server.py", lambda: [0, 0, 0, 0], "Listening on"
+    ports = Lazy(stack, broker)
+    yield "lab03_zmq/prime.py", lambda: ports()["worker"], "Ready for"
+    yield "lab03_zmq/gcd.py", lambda: ports()["worker"], "Ready for"
+    yield "lab03_zmq/client.py", lambda: ports()["client"], "^> "
+
+
+def broker(stack: contextlib.ExitStack) -> dict[str, list[int]]:
+    """Start lab 3's server; return the ports for a client and those for a worker."""
+    ports = [free_port() for _ in range(4)]
     stack.enter_context(running("lab03_zmq/server.py", *ports)).expect("Listening on")
-    yield "lab03_zmq/prime.py", [worker_inputs, worker_outputs], "Ready for"
-    yield "lab03_zmq/gcd.py", [worker_inputs, worker_outputs], "Ready for"
-    yield "lab03_zmq/client.py", [inputs, outputs], "^> "
+    return {"client": ports[:2], "worker": ports[2:]}
 
 
 def lab4(stack: contextlib.ExitStack) -> Iterator[Start]:
-    yield "lab04_grpc/server.py", [0], "Listening on"
-    port = serving(stack, "lab04_grpc/server.py", 0)
-    yield "lab04_grpc/client.py", [f"127.0.0.1:{port}"], "^> "
+    yield "lab04_grpc/server.py", lambda: [0], "Listening on"
+    port = Lazy(stack, serving, "lab04_grpc/server.py", 0)
+    yield "lab04_grpc/client.py", lambda: [f"127.0.0.1:{port()}"], "^> "
 
 
 def lab5(stack: contextlib.ExitStack) -> Iterator[Start]:
-    yield "lab05_chord/Registry.py", ["127.0.0.1:0", 5], "Registry listens on"
-    port = serving(stack, "lab05_chord/Registry.py", "127.0.0.1:0", 5)
-    yield "lab05_chord/Node.py", [f"127.0.0.1:{port}", "127.0.0.1:0"], "assigned node_id"
-    yield "lab05_chord/Client.py", [], "^> "
+    yield "lab05_chord/Registry.py", lambda: ["127.0.0.1:0", 5], "Registry listens on"
+    port = Lazy(stack, serving, "lab05_chord/Registry.py", "127.0.0.1:0", 5)
+    yield "lab05_chord/Node.py", lambda: [f"127.0.0.1:{port()}", "127.0.0.1:0"], "assigned node_id"
+    yield "lab05_chord/Client.py", lambda: [], "^> "
 
 
 def lab6(stack: contextlib.ExitStack) -> Iterator[Start]:
     place = stack.enter_context(folder())
     config = place / "config.conf"
     config.write_text(f"0 127.0.0.1 {free_port()}\n")
-    yield "lab06_raft/server.py", [0, "--config", config], "The server starts"
-    yield "lab06_raft/client.py", [], "^> "
+    yield "lab06_raft/server.py", lambda: [0, "--config", config], "The server starts"
+    yield "lab06_raft/client.py", lambda: [], "^> "
 
 
 SCRIPTS: dict[int, Callable[[contextlib.ExitStack], Iterator[Start]]] = {

@@ -8,13 +8,13 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Callable, Coroutine, Iterator
-from functools import cache, partial
+from functools import partial
 
 from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from tests.benchmarks.callers import LIBRARY
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
-from tests.benchmarks.measure import Contestant, Goal, Peer, Row
+from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import earlier_release, library
 from tests.benchmarks.writes import CLIENTS, PySyncObj
 from tests.lab06.cluster import SERVER
@@ -39,10 +39,11 @@ def rows() -> Iterator[Row]:
 
 def small_listings() -> Iterator[Row]:
     with contextlib.ExitStack() as stack:
-        filled = cache(partial(fill, stack))  # The keys are written only if the row is measured.
+        large = Lazy(stack, fill, KEYS)
+        small = Lazy(stack, fill, KEYS // 10)
         contestants = {
-            "ours": lambda: list_ten(filled(KEYS)),
-            FEWER: lambda: list_ten(filled(KEYS // 10)),
+            "ours": lambda: list_ten(large()),
+            FEWER: lambda: list_ten(small()),
         }
         what = f"small listings: {LISTERS} callers each list 10 of {KEYS:,} keys"
         yield Row(6, what, "ms", "lower", contestants, [Goal(FEWER, 2.0)], ROUNDS)
@@ -96,7 +97,13 @@ def compare(command: str, on_disk: bool, goals: list[Goal]) -> Iterator[Row]:
     }
     with contextlib.ExitStack() as stack:
         peers = {goal.beside: Peer(stack, starts[goal.beside]) for goal in goals}
-        contestants = {"ours": start_ours(stack, command, on_disk, ROOT), **peers}
+        started = Lazy(stack, start_ours, command, on_disk, ROOT)
+
+        def our_round() -> float:
+            measure_round = started()
+            return measure_round()
+
+        contestants = {"ours": our_round, **peers}
         work = "committed writes" if command == "set" else "compare-and-sets on separate keys"
         storage = "on disk" if on_disk else "in memory"
         what = f"{work}, {CLIENTS} clients, {storage}, {LIBRARY}"

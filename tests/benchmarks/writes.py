@@ -16,7 +16,7 @@ from labtools.common.processes import resident, running
 from labtools.common.waiting import PATIENCE, wait_until
 from tests.benchmarks import callers
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
-from tests.benchmarks.measure import Goal, Peer, Row
+from tests.benchmarks.measure import Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import BARE_GRPC, MEMORY, folder, library, watching
 from tests.lab06.cluster import messages, rpc, services
 from tests.support.harness import load
@@ -55,19 +55,17 @@ def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
     place = "in memory" if memory else "on disk"
     with contextlib.ExitStack() as stack:
         options = [] if memory else ["--data-dir", "data"]
-        target = our_target(ours(stack, 3, *options))
         etcd = Peer(stack, lambda servers: partial(undisturbed, etcd_target(servers, memory)))
         # Each of these is called with the function that measures, and the number of writes.
-        alone = {"ours": partial(undisturbed, target), ETCD: etcd}
+        alone = {"ours": lazy_target(stack, start_ours, *options), ETCD: etcd}
         together = dict(alone)
-        together[BATCHES] = partial(undisturbed, bare_target(stack, 2, "grpc-fan-out", CLIENTS))
+        together[BATCHES] = lazy_target(stack, bare_target, 2, "grpc-fan-out", CLIENTS)
         if memory:
-            alone[CALLS] = partial(undisturbed, bare_target(stack, 1, "grpc-chain"))
-            alone[FAN_OUT] = partial(undisturbed, bare_target(stack, 2, "grpc-fan-out", 1))
-            together[ECHO] = partial(undisturbed, bare_target(stack, 0, "grpc-fan-out", 1))
+            alone[CALLS] = lazy_target(stack, bare_target, 1, "grpc-chain")
+            alone[FAN_OUT] = lazy_target(stack, bare_target, 2, "grpc-fan-out", 1)
+            together[ECHO] = lazy_target(stack, bare_target, 0, "grpc-fan-out", 1)
         else:
-            unsaved = ours(stack, 3, 0, *options, script=SERVER)
-            together[UNSAVED] = partial(undisturbed, our_target(unsaved))
+            together[UNSAVED] = lazy_target(stack, start_ours, 0, *options, script=SERVER)
         contestants = {name: partial(run, p50, one) for name, run in alone.items()}
         goals = [Goal(FAN_OUT, 1.15)] if memory else []
         yield Row(6, f"p50 of a committed write, {place}", "ms", "lower", contestants, goals)
@@ -82,19 +80,19 @@ def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
 def without_unary_calls(count: int) -> Iterator[Row]:
     """Committed writes of callers inside the leader, and from a pipe."""
     with contextlib.ExitStack() as stack:
-        cluster = ours(stack, 3, script=callers.INSIDE)
-        addresses = [f"127.0.0.1:{port}" for port in cluster.ports]
+        cluster = Lazy(stack, ours, 3, script=callers.INSIDE)
         peer = Peer(stack, lambda servers: PySyncObj(servers, count).rate)
 
         def inside() -> float:
-            with cluster.undisturbed():
-                seconds = write_inside(cluster.servers, count)
+            with cluster().undisturbed():
+                seconds = write_inside(cluster().servers, count)
             assert seconds, "the leader has not committed all writes"
             return count / seconds
 
         def setvals() -> list[str]:
             lines = [f"setval key{i % 100} {i}" for i in range(callers.PIPED)]
-            return [f"connect {addresses[cluster.leader()]}", *lines]
+            leader = cluster().leader()
+            return [f"connect 127.0.0.1:{cluster().ports[leader]}", *lines]
 
         what = f"committed writes, {CLIENTS} clients, in memory, {callers.WITHIN}"
         yield Row(6, what, "1/s", "higher", {"ours": inside, "PySyncObj": peer})
@@ -103,12 +101,18 @@ def without_unary_calls(count: int) -> Iterator[Row]:
 
 def with_snapshots() -> Iterator[Row]:
     """Measure the cost of sessions and of frequent snapshots."""
+
+    def start(servers: contextlib.ExitStack) -> dict[str, Target]:
+        # Both start at once, so that each has the other's heartbeats beside it in every round.
+        cluster = ours(servers, 3, SNAPSHOT_AFTER, script=SERVER)
+        plain = ours(servers, 3, 10**9, script=SERVER)
+        return {"ours": our_target(cluster, sessions=True), PLAIN: our_target(plain)}
+
     with contextlib.ExitStack() as stack:
-        cluster = ours(stack, 3, SNAPSHOT_AFTER, script=SERVER)
-        plain = ours(stack, 3, 10**9, script=SERVER)
-        targets = {"ours": our_target(cluster, sessions=True), PLAIN: our_target(plain)}
+        targets = Lazy(stack, start)
         contestants = {
-            name: partial(undisturbed, target, rate, WRITES[1]) for name, target in targets.items()
+            "ours": lambda: undisturbed(targets()["ours"], rate, WRITES[1]),
+            PLAIN: lambda: undisturbed(targets()[PLAIN], rate, WRITES[1]),
         }
         what = f"committed writes with sessions, a snapshot each {SNAPSHOT_AFTER} entries"
         yield Row(6, what, "1/s", "higher", contestants, [Goal(PLAIN, 0.97)])
@@ -138,6 +142,19 @@ def undisturbed(target: Target, measured: Callable[[Target, int], float], count:
     """Measure so many writes; raise Failure if a server ends or an election begins meanwhile."""
     with target.watch():
         return measured(target, count)
+
+
+def lazy_target(
+    stack: contextlib.ExitStack, start: Callable[..., Target], *arguments: object, **options: object
+) -> Callable[..., float]:
+    """Return `undisturbed` for a target that starts before its first round."""
+    target = Lazy(stack, start, *arguments, **options)
+    return lambda measured, count: undisturbed(target(), measured, count)
+
+
+def start_ours(stack: contextlib.ExitStack, *arguments: object, **options: object) -> Target:
+    cluster = ours(stack, 3, *arguments, **options)
+    return our_target(cluster)
 
 
 def our_target(cluster: Ours, sessions: bool = False, keys: range = range(100)) -> Target:

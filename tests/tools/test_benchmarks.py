@@ -1,15 +1,21 @@
-"""The benchmarks leave out a round in which a contestant fails, and say so."""
+"""The benchmarks start only what the chosen rows need, report each failure, and go on after it."""
 
 import contextlib
+import subprocess
+import sys
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
+import zmq
 
+from labtools.common.processes import running
 from labtools.common.waiting import Failure
 from tests.benchmarks import __main__ as command
-from tests.benchmarks import callers, lab05, overview, report
+from tests.benchmarks import callers, lab03, lab05, overview, report, startup
 from tests.benchmarks.measure import Goal, Missing, Peer, Row, measure
-from tests.benchmarks.processes import PEERS, duration, watching
+from tests.benchmarks.processes import BARE, PEERS, duration, watching
+from tests.support.marks import next_stage
 
 GOAL = Goal("peer", 2.0)
 TIMEOUT = TimeoutError("no reply")
@@ -19,6 +25,55 @@ TIMEOUT = TimeoutError("no reply")
 def stack():
     with contextlib.ExitStack() as stack:
         yield stack
+
+
+@pytest.fixture
+def results(monkeypatch, tmp_path):
+    """Return the folder that the command writes to."""
+    monkeypatch.setattr(command, "RESULTS", tmp_path)
+    monkeypatch.setattr(command, "leftovers", list)  # Other tests may have shared servers running.
+    monkeypatch.setattr(report, "cpu", lambda: "a processor")  # It can start a process.
+    monkeypatch.setattr(report, "plot", lambda *arguments: None)
+    monkeypatch.setattr(overview, "plot", lambda *arguments: None)
+    return tmp_path
+
+
+@pytest.fixture
+def fake_lab(monkeypatch, results):
+    """Return a function that replaces a lab's rows. Lab 6 and the scripts get one quick row."""
+
+    def replace(lab, rows):
+        monkeypatch.setitem(sys.modules, f"tests.benchmarks.lab0{lab}", SimpleNamespace(rows=rows))
+
+    replace(6, lambda stack: quick_rows(6, "a later row"))
+    monkeypatch.setattr(startup, "rows", lambda lab: quick_rows(lab, "start of a script"))
+    return replace
+
+
+@pytest.fixture
+def started(monkeypatch):
+    """Return the list of the processes that the test starts."""
+    processes = []
+
+    class Recorded(subprocess.Popen):
+        def __init__(self, *arguments, **options):
+            super().__init__(*arguments, **options)
+            processes.append(self)
+
+    monkeypatch.setattr(subprocess, "Popen", Recorded)
+    return processes
+
+
+def quick_rows(lab, what):
+    yield Row(lab, what, "s", "lower", {"ours": lambda: 1.0})
+
+
+def throw(error):
+    raise error
+
+
+def table_and_summary(results):
+    return (results / "table.txt").read_text().split("goals met")
 
 
 def fake(outcomes):
@@ -86,16 +141,131 @@ def test_a_missing_peer_costs_no_round(stack):
     "our_outcomes, peer_outcomes, status",
     [([30], [10], 0), ([30], [TIMEOUT], 0), ([TIMEOUT], [10], 1), ([TIMEOUT], [TIMEOUT], 1)],
 )
-def test_only_a_failure_of_ours_fails_the_command(
-    stack, monkeypatch, tmp_path, our_outcomes, peer_outcomes, status
-):
-    result = measure(row_of(stack, our_outcomes, peer_outcomes), 1)
-    monkeypatch.setattr(command, "run_part", lambda *arguments: [result])
-    monkeypatch.setattr(command, "RESULTS", tmp_path)
-    monkeypatch.setattr(command, "leftovers", list)  # Other tests may have shared servers running.
-    monkeypatch.setattr(report, "plot", lambda *arguments: None)
-    monkeypatch.setattr(overview, "plot", lambda *arguments: None)
+def test_only_a_failure_of_ours_fails_the_command(fake_lab, our_outcomes, peer_outcomes, status):
+    def rows(stack):
+        yield row_of(stack, our_outcomes, peer_outcomes)
+
+    fake_lab(5, rows)
     assert command.main(["5"]) == status
+
+
+@pytest.mark.parametrize("part", command.MODULES)
+def test_rows_that_are_left_out_start_no_process(results, monkeypatch, part):
+    def refuse(script, path, *arguments, **options):
+        raise AssertionError(f"{path} is started")
+
+    monkeypatch.setattr("labtools.common.processes.Script.__init__", refuse)
+    with pytest.raises(SystemExit, match="2"):
+        command.main([part, "--only", "no such row"])
+
+
+def test_a_row_starts_only_its_own_server_and_only_once(results, started):
+    assert command.main(["1", "--rounds", "2", "--only", "start of lab01_udp/client.py"]) == 0
+    servers = [process for process in started if "server" in " ".join(process.args)]
+    assert len(servers) == 1
+
+
+def test_a_choice_of_no_row_is_an_error_and_keeps_the_earlier_results(fake_lab, results, capsys):
+    command.main(["6"])
+    earlier = {file: file.read_bytes() for file in results.iterdir()}
+    with pytest.raises(SystemExit, match="2"):
+        command.main(["6", "--only", "a typo"])
+    assert "no row of these labs has 'a typo'" in capsys.readouterr().err
+    assert {file: file.read_bytes() for file in results.iterdir()} == earlier
+
+
+def test_a_ring_that_does_not_start_fails_only_its_rows(fake_lab, results, monkeypatch):
+    nodes = []
+
+    def broken_ring(stack, *arguments):
+        nodes.append(stack.enter_context(running(BARE, "udp-server")))
+        raise Failure("a node has ended")
+
+    monkeypatch.setattr(lab05, "Ring", broken_ring)
+    monkeypatch.setattr(lab05.rings, "rows", lambda: quick_rows(5, "a later row"))
+    assert command.main(["5", "6", "--only", "a find, 64 nodes|a later row"]) == 1
+    table, summary = table_and_summary(results)
+    assert "ours FAILED: set-up: a node has ended" in table
+    assert "lab 5: a later row" in table
+    assert "lab 6: a later row" in table
+    assert summary.count("FAILED: lab 5") == 2
+    assert [node.running for node in nodes] == [False]
+
+
+@pytest.mark.parametrize("step", ["set-up", "tear-down"])
+def test_a_failure_outside_a_row_keeps_earlier_rows_and_later_labs(fake_lab, results, step):
+    servers = []
+
+    def rows(stack):
+        servers.append(stack.enter_context(running(BARE, "udp-server")))
+        yield from quick_rows(5, "an earlier row")
+        if step == "set-up":
+            raise OSError("the disk is full")
+        stack.callback(throw, OSError("the disk is full"))
+
+    fake_lab(5, rows)
+    assert command.main(["5", "6"]) == 1
+    table, summary = table_and_summary(results)
+    assert "the disk is full" in table
+    assert "FAILED: lab 5" in summary
+    assert "an earlier row" in (results / "lab5.txt").read_text()
+    assert "lab 5: start of a script" in table
+    assert "lab 6: a later row" in table
+    assert not servers[0].running
+
+
+@pytest.mark.parametrize("error", ["ImportError", "SystemExit"])
+def test_a_failed_import_does_not_lose_the_later_labs(fake_lab, results, monkeypatch, error):
+    (results / "broken.py").write_text(f"raise {error}('grpc is missing')")
+    monkeypatch.setattr(sys.modules["tests.benchmarks"], "__path__", [str(results)])
+    monkeypatch.setitem(command.MODULES, "5", "broken")
+    assert command.main(["5", "6"]) == 1
+    table, summary = table_and_summary(results)
+    assert "lab 6: a later row" in table
+    assert "FAILED: lab 5: any remaining rows are skipped: grpc is missing" in summary
+
+
+def test_ctrl_c_ends_the_run_even_if_the_tear_down_fails(fake_lab, capsys):
+    def rows(stack):
+        stack.callback(throw, OSError("the disk is full"))
+        yield Row(5, "saves", "s", "lower", {"ours": partial(throw, KeyboardInterrupt())})
+
+    fake_lab(5, rows)
+    with pytest.raises(KeyboardInterrupt):
+        command.main(["5", "6"])
+    assert "a later row" not in capsys.readouterr().out
+
+
+@next_stage
+def test_rows_of_gets_need_no_rows_of_sets(results, monkeypatch):
+    ring = lab05.Ring
+    monkeypatch.setattr(lab05, "Ring", lambda stack, count, *rest: ring(stack, 2, *rest))
+    monkeypatch.setattr(lab05, "Kademlia", lambda *arguments: throw(Missing("not needed")))
+    monkeypatch.setattr(lab05, "OPERATIONS", 32)
+    only = "gets, 16 nodes, 1 client, through|gets, 16 nodes, 1 client, with callers"
+    assert command.main(["5", "--rounds", "1", "--only", only]) == 0
+    table, _ = table_and_summary(results)
+    assert table.count("lab 5: gets") == 3
+
+
+@next_stage
+@pytest.mark.filterwarnings("ignore:Socket.socket_type is deprecated")
+@pytest.mark.parametrize("victim", [0, 1], ids=["broker", "worker"])
+@pytest.mark.parametrize("measured", [lab03.p50, lab03.rate])
+def test_lab_3_times_out_if_a_server_dies(stack, started, monkeypatch, measured, victim):
+    connected = lab03.connected
+
+    @contextlib.contextmanager
+    def connect_and_kill(*arguments):
+        with connected(*arguments) as clients:
+            started[victim].kill()
+            yield clients
+
+    monkeypatch.setattr(lab03, "connected", connect_and_kill)
+    monkeypatch.setattr(lab03, "TIMEOUT", 500)
+    ports = lab03.pipeline(stack, lab03.our_broker, lab03.our_worker)
+    with zmq.Context() as context, pytest.raises(TimeoutError, match="no answer from the broker"):
+        measured(context, *ports)
 
 
 def test_a_peer_is_started_anew_after_a_failure_and_only_then(stack):
