@@ -133,7 +133,8 @@ def test_authors_are_promised_just_what_they_import_and_what_their_pages_offer(r
     own = {name for name in names if name.startswith("labtools.author:")}
     assert {re.match(r"[\w.]+:(\w+)", name)[1] for name in own} == set(exported)
     faults = [f"Network.{name}" for name in ("cut", "disturb", "heal", "hold", "isolate", "lose")]
-    others = {name.partition(":")[2] for name in names.keys() - own if ".clients:" not in name}
+    for_others = {name for name in names if ".clients:" in name or ".testing:" in name}
+    others = {name.partition(":")[2] for name in names.keys() - own - for_others}
     assert others == {*faults, *more, "Services.find", "Trace.message"}
     assert set(shown_members(root)) <= {name.rpartition(".")[2] for name in names}
 

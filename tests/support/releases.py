@@ -25,6 +25,7 @@ RELEASES = {
     "1255a9c": "1.7.0",
     "aaa38b8c": "1.8.0",
     "4203d1b4": "1.9.0",
+    "9ee315ae": "1.10.0",
 }
 LATEST = list(RELEASES)[-1]
 
