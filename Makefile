@@ -1,10 +1,10 @@
-# Every target first makes .venv, or repairs it: see make_venv.py.
+# Every target first makes .venv, or installs what it lacks: see make_venv.py.
 # `make help` shows the comments that begin with ##.
 PYTHON ?= python3
 VENV := .venv
 REQUIREMENTS := requirements-dev.txt
 RUN := $(VENV)/bin/python
-INSTALL := $(RUN) -m pip install --quiet --disable-pip-version-check
+ADD = $(RUN) make_venv.py $(VENV)$(if $(COMPILE), --compile) --add
 
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
@@ -44,9 +44,8 @@ MARKS := slow
 test-slow: $(VENV)/dask
 	$(RUN) -m pytest -m "$(MARKS)" -n 3
 
-$(VENV)/dask: $(VENV)/ready tests/grading/requirements.txt
-	$(INSTALL) -r tests/grading/requirements.txt
-	touch $@
+$(VENV)/dask: $(VENV)/ready
+	@$(ADD) tests/grading/requirements.txt
 
 FROM ?= wheel
 ## Build the package and try it: FROM="wheel sdist git"
@@ -134,9 +133,8 @@ mutants: $(VENV)/mutants
 mutants-%: $(VENV)/mutants
 	$(RUN) -m tests.mutants $* $(MUTANTS)
 
-$(VENV)/mutants: $(VENV)/ready tests/mutants/requirements.txt
-	$(INSTALL) -r tests/mutants/requirements.txt
-	touch $@
+$(VENV)/mutants: $(VENV)/ready
+	@$(ADD) tests/mutants/requirements.txt
 
 SCALE ?= 1
 ## Hours of stress: ATTACKS="lab05 lab06.chaos" SCALE=0.1
@@ -208,9 +206,9 @@ lint: $(VENV)/ready
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
 
-## Remove .venv
+## Delete .venv, if it is a virtual environment
 clean:
-	rm -rf $(VENV)
+	@$(BASE) make_venv.py $(VENV) --clean
 
 help:
 	@awk -F: 'text { printf "%-18s  %s\n", $$1, text; text = "" } /^## / { text = substr($$0, 4) }' $(MAKEFILE_LIST)
@@ -218,7 +216,7 @@ help:
 # Unless PYTHON is given, a .venv whose Python still starts keeps that Python.
 BASE := $(PYTHON)
 ifeq ($(origin PYTHON),file)
-BASE := $(shell test -e $(VENV)/demo && $(RUN) -c '' >/dev/null 2>&1 && echo $(RUN) || echo $(PYTHON))
+BASE = $(shell $(RUN) -c '' >/dev/null 2>&1 && echo $(RUN) || echo $(PYTHON))
 endif
 
 define make_venv
@@ -228,15 +226,17 @@ define make_venv
 @$(BASE) make_venv.py $(VENV) $(1)$(if $(COMPILE), --compile)
 endef
 
-# The script looks at .venv each time, and renews one of these stamps only if it has changed .venv.
-.PHONY: FORCE
-$(VENV)/demo: FORCE
+# Other tools change .venv too, so no stamp could say what it has: the script looks each time.
+.PHONY: $(addprefix $(VENV)/,demo ready dask mutants bench)
+# Two runs of pip must not write to it at once.
+.NOTPARALLEL:
+
+$(VENV)/demo:
 	$(call make_venv)
 
-$(VENV)/ready: FORCE
+$(VENV)/ready:
 	$(call make_venv,$(REQUIREMENTS))
 
 # One by one: a package that this Python cannot install must not stop the others.
-$(VENV)/bench: $(VENV)/ready tests/benchmarks/requirements.txt
-	-grep -v '^#' tests/benchmarks/requirements.txt | xargs -n 1 $(INSTALL)
-	touch $@
+$(VENV)/bench: $(VENV)/ready
+	-@grep -v '^#' tests/benchmarks/requirements.txt | xargs -n 1 $(ADD)

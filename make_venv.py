@@ -1,278 +1,317 @@
-"""Make the virtual environment of the make targets, or repair it. The Makefile runs this each time.
+"""Give the make targets their virtual environment. The Makefile runs this each time.
 
-Other tools change the folder too: `uv sync` removes packages, an upgrade replaces Python, a user
-moves the checkout. So a stamp is never enough. The files must be there, and the programs must
-start. If they do not, pip installs what is missing; if that does not help, the folder is made anew.
+An environment that works is used as it is, whoever has made it, and needs no network. pip adds what
+it lacks. If it still does not work, this script stops. Only `clean` deletes anything.
 """
 
 from __future__ import annotations
 
 import argparse
-import csv
-import hashlib
+import ast
+import contextlib
 import os
-import re
+import shlex
 import shutil
 import subprocess
 import sys
-import tempfile
-from dataclasses import dataclass
 from pathlib import Path
 
-LIMITS = Path("labtools/requirements.txt")
+BOUNDS = "labtools/requirements.txt"
+# A new environment gets only these packages, so that the demo starts soon.
 DEMO_PACKAGES = "pyzmq", "grpcio", "grpcio-tools", "protobuf", "psutil"
 DEMO_MODULES = "zmq", "grpc", "grpc_tools.protoc", "google.protobuf.descriptor", "psutil"
 TOOL_MODULES = "greenlet", "jinja2", "tqdm", "yaml"
-SLOW_TO_COMPILE = "grpcio", "grpcio-tools"
+WHEELS_ONLY = "--only-binary", "grpcio,grpcio-tools"
+COMPILING = (
+    "If the network works but pip finds no grpcio, there is no wheel for this system and Python.\n"
+    "Compiling it can take an hour: `make COMPILE=yes`. Or choose another Python, as in "
+    "`make clean venv PYTHON=python3.12`."
+)
+ICLOUD = "On a Mac, iCloud Drive may hide a .pth file from Python: keep the project outside it."
+
+# The user's other settings for pip apply, such as an index, a proxy or a certificate.
+IGNORED_PIP_SETTINGS = {
+    # These install into another place, or for another Python.
+    *("user", "target", "prefix", "root", "python"),
+    *("platform", "python-version", "implementation", "abi"),
+    # These install too little, or hide the reason.
+    *("dry-run", "no-deps", "no-dependencies", "require-hashes", "quiet"),
+    *("no-build-isolation", "no-binary"),
+    # These replace packages that work.
+    *("upgrade", "force-reinstall", "ignore-installed"),
+}
+# The system puts these into a folder that the user takes for empty, such as a new volume.
+OF_THE_SYSTEM = {"lost+found", ".DS_Store"}
+OF_AN_ENVIRONMENT = {
+    *("pyvenv.cfg", "bin", "include", "lib", "lib64", "share", "etc", "man"),
+    *("Scripts", "Include", "Lib"),  # from Windows
+    *(".gitignore", ".lock", "CACHEDIR.TAG"),
+    *("origin", "demo", "ready", "dask", "mutants", "bench"),  # stamps of earlier releases
+}
 
 
 class Failed(Exception):
-    """The environment cannot be made; the message says why, and what to do."""
+    """The script must stop; the message says why, and what to do."""
 
 
-@dataclass
-class Level:
-    """How much is installed: what the demo needs, or all."""
+def variables_without(*prefixes: str) -> dict[str, str]:
+    """Return the user's variables but these, and but Python's.
 
-    stamp: str  # the name of the file that says so, which is a target of the Makefile
-    requirements: Path
-    pip_arguments: list[str]
-    description: str
-
-
-# A new environment has only these packages, so that the demo starts soon.
-DEMO = Level(
-    "demo",
-    LIMITS,
-    ["--constraint", str(LIMITS), *DEMO_PACKAGES],
-    f"what the demo needs: {' '.join(DEMO_PACKAGES)}",
-)
+    With PYTHONPATH, a package that the environment lacks could seem to be installed.
+    """
+    prefixes += "PYTHON", "PYTEST"
+    return {name: value for name, value in os.environ.items() if not name.startswith(prefixes)}
 
 
-def level_with(requirements: Path) -> Level:
-    # Compiling these packages would take most of the time, and few of their modules are imported.
-    arguments = ["--no-compile", "--requirement", str(requirements), "--editable", "."]
-    return Level("ready", requirements, arguments, f"the labs command and {requirements}")
+def output_of(*command: str | Path, **variables: str) -> str:
+    """Run a command and return what it prints; raise Failed with its error if it fails."""
+    words = [str(word) for word in command]
+    try:
+        done = subprocess.run(
+            words,
+            env=variables_without("PIP_") | variables,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            errors="replace",
+        )
+    except OSError as error:
+        raise Failed(f"{words[0]} cannot start: {error.strerror}") from None
+    if done.returncode:
+        raise Failed(f"`{shlex.join(words)}` has failed:\n{done.stdout}{done.stderr}".rstrip())
+    return done.stdout.strip()
 
 
-def text_of(requirements: Path) -> str:
-    """Return a file of requirements together with the files that it includes."""
-    text = requirements.read_text("utf-8")
-    included = re.findall(r"(?m)^-r +(\S+)", text)
-    return text + "".join(text_of(requirements.parent / name) for name in included)
+def succeeds(*command: str | Path, **variables: str) -> bool:
+    try:
+        output_of(*command, **variables)
+    except Failed:
+        return False
+    return True
 
 
-def digest_of(requirements: Path) -> str:
-    return hashlib.sha256(text_of(requirements).encode()).hexdigest()
+class Pip:
+    """The pip of an environment."""
 
+    def __init__(self, python: Path, may_compile: bool) -> None:
+        self._command = str(python), "-m", "pip", "--disable-pip-version-check"
+        self._wheels_only = () if may_compile else WHEELS_ONLY
+        starts = succeeds(*self._command, "--version", PIP_CONFIG_FILE=os.devnull)
+        # A new environment has no pip, nor has one of uv. To add it needs no network.
+        self.is_available = starts or succeeds(python, "-m", "ensurepip", "--default-pip")
 
-def error_of(*command: str | Path, cwd: str | Path = "") -> str:
-    """Run a command without the user's settings for Python; return its last line if it fails."""
-    prefixes = "PYTHON", "PYTEST"
-    variables = {name: value for name, value in os.environ.items() if not name.startswith(prefixes)}
-    with tempfile.TemporaryDirectory() as empty:
-        try:
-            done = subprocess.run(
-                command,
-                cwd=cwd or empty,
-                env=variables,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.STDOUT,
-            )
-        except OSError as error:
-            return str(error)
-    if done.returncode == 0:
-        return ""
-    lines = done.stdout.decode(errors="replace").strip().splitlines()
-    return lines[-1] if lines else f"{command[0]} ends with status {done.returncode}"
+    def lacks(self, *requirements: str) -> bool:
+        """Tell whether there is anything to install: only then pip fails without any source."""
+        check = *self._command, "install", "--no-index", *requirements
+        return self.is_available and not succeeds(*check, PIP_CONFIG_FILE=os.devnull)
+
+    def install(self, description: str, *arguments: str, advice: str = "") -> None:
+        print(f"Installing {description} ...", flush=True)
+        command = *self._command, "install", "--quiet", *self._wheels_only, *arguments
+        if subprocess.run(command, env=self._variables()).returncode:
+            problem = f"pip could not install {description}; its error is above."
+            raise Failed(f"{problem}\n{advice}".rstrip())
+
+    def _variables(self) -> dict[str, str]:
+        """Return variables with which pip has all the user's settings but the ignored ones."""
+        settings = self._settings()
+        ignored = settings.keys() & IGNORED_PIP_SETTINGS
+        if not ignored:
+            return variables_without()
+        print(f"  without your settings for pip's {', '.join(sorted(ignored))}", flush=True)
+        # No variable can take back a path that a file has set, so pip must read no file at all.
+        variables = variables_without("PIP_")
+        for name in settings.keys() - ignored:
+            variables["PIP_" + name.upper().replace("-", "_")] = settings[name]
+        variables["PIP_CONFIG_FILE"] = os.devnull
+        return variables
+
+    def _settings(self) -> dict[str, str]:
+        """Return the settings for `pip install`, from the user's files and variables."""
+        listing = output_of(
+            *self._command,
+            *("config", "list"),
+            PIP_CONFIG_FILE=os.getenv("PIP_CONFIG_FILE", ""),
+            PIP_USER="0",  # If a file sets one of these two, pip lists too little.
+            PIP_QUIET="0",
+        )
+        settings = {}
+        for section in "global.", "install.":
+            for line in listing.splitlines():
+                if line.startswith(section):
+                    name, _, quoted_value = line.removeprefix(section).partition("=")
+                    settings[name] = ast.literal_eval(quoted_value)
+        for name, value in os.environ.items():
+            if name.startswith("PIP_") and value:
+                settings[name.removeprefix("PIP_").lower().replace("_", "-")] = value
+        return settings
 
 
 class Environment:
-    """A virtual environment of the Python that runs this script."""
+    """An environment that exists. Its methods raise Failed if it cannot do what they ask."""
 
     def __init__(self, folder: Path, may_compile: bool) -> None:
-        self.name = str(folder)
-        self.folder = folder.absolute()
-        self.python = self.folder / "bin/python"
-        self._origin = self.folder / "origin"
-        self._wheels_only = [] if may_compile else ["--only-binary", ",".join(SLOW_TO_COMPILE)]
-
-    # What is wrong with it
-
-    def is_ours(self) -> bool:
-        """Tell whether this script has made it, in this place and with this Python."""
-        return self._origin.is_file() and self._origin.read_text("utf-8") == self._identity()
-
-    def _identity(self) -> str:
-        return ascii((str(self.folder.resolve()), os.path.realpath(sys.base_prefix), sys.version))
-
-    def is_stamped(self, level: Level) -> bool:
-        """Tell whether a level was installed, with today's requirements."""
-        return self._stamp_of(level)[:1] == [digest_of(level.requirements)]
-
-    def _stamp_of(self, level: Level) -> list[str]:
-        stamp = self.folder / level.stamp
-        return stamp.read_text("utf-8").splitlines() if stamp.is_file() else []
-
-    def _packages(self) -> dict[str, Path]:
-        """Return the metadata folder of each installed package, by its name and version."""
-        return {path.stem: path for path in self.folder.glob("lib/*/site-packages/*.dist-info")}
-
-    def removed_package(self, level: Level) -> str:
-        """Name a package that was there when the level was installed, and is gone."""
-        removed = set(self._stamp_of(level)[1:]) - self._packages().keys()
-        return f"{min(removed)} is no longer installed" if removed else ""
-
-    def fault(self, level: Level) -> str:
-        """Return why the programs of a level cannot start; nothing if they can."""
-        if level is DEMO:
-            return self._import_error(*DEMO_MODULES)
-        return (
-            self._lost_file()
-            or self._import_error(*DEMO_MODULES, *TOOL_MODULES)
-            or error_of(self.folder / "bin/pytest", "-VV")  # This also loads its plugins.
-            or self._error_of_labs()
-        )
-
-    def _import_error(self, *modules: str) -> str:
-        return error_of(self.python, "-c", f"import {', '.join(modules)}")
-
-    def _lost_file(self) -> str:
-        """Name an installed file that is gone, or that has become empty, as on a full disk."""
-        if not size_of(self.folder / "bin/activate"):
-            return "it has lost bin/activate"
-        for name, metadata in self._packages().items():
-            record = metadata / "RECORD"
-            lines = record.read_text("utf-8", "replace").splitlines() if record.is_file() else []
-            for row in csv.DictReader(lines, ["file", "hash", "size"]):
-                if not row["size"]:  # as for a .pyc file, which Python makes again
-                    continue
-                size = size_of(metadata.parent / row["file"])
-                if size is None or (size == 0 and row["size"] != "0"):
-                    return f"{name} has lost {row['file']}"
-        return ""
-
-    def _error_of_labs(self) -> str:
-        error = error_of(self.folder / "bin/labs", "--version")
-        # No new environment would mend an error in the checkout's own code.
-        if error and error_of(self.python, "-m", "labtools", "--version", cwd=Path.cwd()):
-            return ""
-        return error
-
-    # Changing it
-
-    def make_anew(self) -> None:
-        python = Path(sys.executable)
-        if Path(sys.prefix).resolve() == self.folder.resolve():  # That file is about to go.
-            python = Path(sys.base_prefix, "bin", "python{}.{}".format(*sys.version_info))
-        print(f"Making {self.name} ...", flush=True)
-        self._remove()
-        if subprocess.run([python, "-m", "venv", self.folder]).returncode:
-            self._remove()
-            raise Failed("On Debian and Ubuntu: apt install python3-venv")
-        self._origin.write_text(self._identity(), "utf-8")
-
-    def _remove(self) -> None:
-        if self.folder.is_symlink() or self.folder.is_file():
-            self.folder.unlink()
-        elif self.folder.exists():
-            shutil.rmtree(self.folder)
-
-    def has_pip(self) -> bool:
-        return not error_of(self.python, "-m", "pip", "--version")
-
-    def install(self, levels: list[Level]) -> str:
-        """Install these levels; return what is still wrong, or else stamp them."""
-        for level in levels:
-            print(f"Installing {level.description} ...", flush=True)
-            self._void_stamp(level)
-            if subprocess.run(self._pip("install", *level.pip_arguments)).returncode:
-                self._require_downloads()
-                return "pip has failed"
-            self._stamp(level)
-        fault = self.fault(levels[-1])
-        if fault:
-            self._void_stamp(levels[-1])
-        return fault
-
-    def _stamp(self, level: Level) -> None:
-        lines = digest_of(level.requirements), *sorted(self._packages())
-        (self.folder / level.stamp).write_text("\n".join(lines), "utf-8")
-
-    def _void_stamp(self, level: Level) -> None:
-        """Empty a stamp. The file stays: it tells the Makefile to keep this Python."""
-        stamp = self.folder / level.stamp
-        if stamp.exists():
-            stamp.write_text("", "utf-8")
-
-    def _pip(self, command: str, *arguments: str) -> list[str]:
-        options = "--quiet", "--disable-pip-version-check", *self._wheels_only
-        return [str(self.python), "-m", "pip", command, *options, *arguments]
-
-    def _require_downloads(self) -> None:
-        """Raise Failed if pip lacks something that it would also lack in a new environment."""
-        in_any_form = "--only-binary=:none:"
-        if not self._pip_succeeds("index", in_any_form, "versions", "grpcio"):
-            raise Failed("pip cannot download packages: check the network, and $https_proxy")
-        if self._wheels_only and not self._can_download(*SLOW_TO_COMPILE):
-            raise Failed(
-                f"grpcio has no wheel for this system and {name_of_python()}, and compiling it can "
-                "take an hour.\nChoose another Python, as in `make PYTHON=python3.12`, "
-                "or compile it with `make COMPILE=yes`."
+        self._folder = folder
+        self._python = folder / "bin/python"
+        self._may_compile = may_compile
+        self._require_our_python()
+        self._pip = Pip(self._python, may_compile)
+        if not self._pip.is_available:  # It may have all packages even so, as from uv.
+            print(
+                f"{folder} has no pip and cannot get one, so make installs nothing into it. "
+                "On Debian and Ubuntu: apt install python3-venv",
+                flush=True,
             )
 
-    def _can_download(self, *packages: str) -> bool:
-        with tempfile.TemporaryDirectory() as folder:
-            options = "--no-deps", "--dest", folder, "--constraint", str(LIMITS)
-            return self._pip_succeeds("download", *options, *packages)
+    def provide_demo(self) -> None:
+        wanted = "--constraint", BOUNDS, *DEMO_PACKAGES
+        if self._pip.lacks(*wanted):
+            advice = "" if self._may_compile else COMPILING
+            self._pip.install(" ".join(DEMO_PACKAGES), *wanted, advice=advice)
+        self._run_code(f"import {', '.join(DEMO_MODULES)}")
 
-    def _pip_succeeds(self, command: str, *arguments: str) -> bool:
-        done = subprocess.run(self._pip(command, "--retries=1", *arguments), capture_output=True)
-        return done.returncode == 0
+    def provide_tools(self, requirements: str) -> None:
+        """Provide the demo's packages, those of a file, and the `labs` command."""
+        self._require_its_first_place()
+        wanted = "--requirement", requirements, "--requirement", BOUNDS
+        if self._pip.lacks(*wanted):
+            self.provide_demo()
+            # Compiling would take most of the time, and few of these modules are ever imported.
+            self._pip.install(f"the packages of {requirements}", "--no-compile", *wanted)
+        self._run_code(f"import {', '.join(DEMO_MODULES + TOOL_MODULES)}, pytest")
+        self._provide_labs()
 
+    def add(self, requirement: str) -> None:
+        """Provide one package, or those of a file."""
+        wanted = ["--requirement", requirement] if os.path.isfile(requirement) else [requirement]
+        if self._pip.lacks(*wanted):
+            self._pip.install(requirement, *wanted)
 
-def size_of(file: Path) -> int | None:
-    try:
-        return file.stat().st_size
-    except OSError:
-        return None
+    def _run_code(self, code: str) -> str:
+        return output_of(self._python, "-I", "-c", code)  # -I: not with the checkout's modules
 
+    def _require_our_python(self) -> None:
+        """Refuse another version than runs this script, which is the one that make was told."""
+        code = "import sys; print('%d.%d' % sys.version_info[:2] + sys.abiflags)"
+        version = self._run_code(code)
+        wanted = output_of(sys.executable, "-c", code)
+        if version != wanted:
+            raise Failed(
+                f"{self._folder} has Python {version}, but PYTHON names {wanted}. "
+                f"To have both, add VENV=.venv-{wanted}."
+            )
 
-def name_of_python() -> str:
-    kind = "free-threaded " if "t" in sys.abiflags else ""
-    return "{}Python {}.{}".format(kind, *sys.version_info)
-
-
-def provide(environment: Environment, levels: list[Level]) -> None:
-    """Leave the environment with these levels, of which the last includes the others."""
-    level = levels[-1]
-    if environment.is_ours():
-        if environment.is_stamped(level):
-            fault = environment.removed_package(level) or environment.fault(level)
-            if not fault:
-                return
-            print(f"Repairing {environment.name}: {fault}", flush=True)
-        fault = environment.install(levels) if environment.has_pip() else "pip does not start"
-        if not fault:
+    def _require_its_first_place(self) -> None:
+        """Refuse a moved or copied environment: its commands still run the one in the old place."""
+        code = '. "$1" && echo "$VIRTUAL_ENV"'
+        try:
+            place = output_of("bash", "-c", code, "bash", self._folder / "bin/activate")
+        except Failed:  # conda makes no such script.
             return
-        print(f"Giving up on this {environment.name}: {fault}", flush=True)
-    environment.make_anew()
-    fault = environment.install(levels)
-    if fault:
-        raise Failed(f"{environment.name} is new, and still does not work: {fault}")
+        if place and not (os.path.isdir(place) and self._folder.samefile(place)):
+            raise Failed(f"{self._folder} was made as {place}, and its commands work only there.")
+
+    def _provide_labs(self) -> None:
+        labs = self._folder / "bin/labs"
+        wanted = output_of(self._python, "-m", "labtools", "--version")
+        version = ""
+        with contextlib.suppress(Failed):
+            version = output_of(labs, "--version")
+        if version != wanted:
+            self._pip.install("the labs command", "--no-deps", "--editable", ".")
+            try:
+                output_of(labs, "--version")
+            except Failed as failure:
+                raise Failed(f"{failure}\n{ICLOUD}") from None
+        source = Path(self._run_code("import labtools; print(labtools.__path__[0])"))
+        if not source.samefile("labtools"):
+            print(
+                f"{labs} runs the copy in {source}, and sees no edits in this folder. "
+                f"To change that: {self._python} -m pip install --editable ."
+            )
+
+
+def names_in(folder: Path) -> set[str]:
+    return set(os.listdir(folder)) - OF_THE_SYSTEM if folder.exists() else set()
+
+
+def is_virtual_environment(folder: Path) -> bool:
+    return (folder / "pyvenv.cfg").is_file()
+
+
+def create_if_missing(folder: Path) -> None:
+    if is_virtual_environment(folder) or (folder / "conda-meta").is_dir():
+        return
+    if names_in(folder):
+        raise Failed(
+            f"{folder} has files but is no virtual environment, so neither make nor `make clean` "
+            "touches it. Move it away, or name a new folder with VENV=FOLDER."
+        )
+    print(f"Making {folder} ...", flush=True)
+    # pip comes later: it takes seconds, and a Ctrl-C in these would leave no `activate`.
+    output_of(sys.executable, "-m", "venv", "--without-pip", folder.resolve())
+
+
+def clean(folder: Path) -> None:
+    """Delete a folder if it is a virtual environment and nothing else; of a link, only the link."""
+    names = names_in(folder)
+    if names and not is_virtual_environment(folder):
+        raise Failed(f"{folder} is no virtual environment (no pyvenv.cfg), so nothing is deleted.")
+    if folder.is_symlink():
+        folder.unlink()
+        return
+    if foreign := sorted(names - OF_AN_ENVIRONMENT):
+        raise Failed(
+            f"{folder} holds more than a virtual environment, so nothing is deleted. "
+            f"First move these out of it: {', '.join(foreign)}"
+        )
+    for name in names - {"pyvenv.cfg"}:
+        path = folder / name
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        else:
+            path.unlink()
+    (folder / "pyvenv.cfg").unlink(missing_ok=True)  # last, so that an interrupted run can go on
+    with contextlib.suppress(OSError):  # A mount point stays.
+        folder.rmdir()
+
+
+def provide(args: argparse.Namespace) -> None:
+    create_if_missing(args.folder)
+    try:
+        environment = Environment(args.folder, args.compile)
+        if args.add:
+            environment.add(args.add)
+        elif args.requirements:
+            environment.provide_tools(args.requirements)
+        else:
+            environment.provide_demo()
+    except Failed as failure:
+        variable = "" if args.folder == Path(".venv") else f" VENV={args.folder}"
+        raise Failed(
+            f"{failure}\nmake has kept {args.folder}. To start afresh, which needs a network, "
+            f"delete it with `make clean{variable}` and repeat your command."
+        ) from None
+
+
+def parse_args(argv: list[str] | None) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("folder", type=Path)
+    job = parser.add_mutually_exclusive_group()
+    job.add_argument("requirements", nargs="?", help="default: only the demo's")
+    job.add_argument("--add", metavar="REQUIREMENT", help="only this package, or file of them")
+    job.add_argument("--clean", action="store_true", help="delete the environment")
+    parser.add_argument("--compile", action="store_true", help="compile grpcio if need be")
+    return parser.parse_args(argv)
 
 
 def main(argv: list[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("folder", type=Path)
-    parser.add_argument("requirements", type=Path, nargs="?", help="default: only the demo's")
-    parser.add_argument("--compile", action="store_true", help="compile grpcio if need be")
-    args = parser.parse_args(argv)
-    levels = [DEMO, level_with(args.requirements)] if args.requirements else [DEMO]
+    args = parse_args(argv)
     try:
-        provide(Environment(args.folder, args.compile), levels)
-    except Failed as failure:
+        if args.clean:
+            clean(args.folder)
+        else:
+            provide(args)
+    except (Failed, OSError) as failure:
         print(failure, file=sys.stderr)
         return 1
     except KeyboardInterrupt:

@@ -1,9 +1,15 @@
-"""The Makefile, and make_venv.py, which keeps .venv in working order whatever has changed it."""
+"""The Makefile, and make_venv.py, which adds what .venv lacks and destroys nothing.
 
+The real pip installs tiny packages here, from a folder that stands for the network.
+"""
+
+import os
 import re
 import shutil
 import subprocess
 import sys
+import venv
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -11,150 +17,194 @@ import pytest
 import make_venv
 from labtools.catalog import ROOT
 from tests.support.machine import needs_programs
-from tests.support.marks import next_stage, one_now
+from tests.support.marks import next_stage
 
-# It installs one package, `thing`, and the two commands. Files in the project's folder control it.
-FAKE_PIP = """
-import sys, sysconfig
-from pathlib import Path
+PYPROJECT = """
+[build-system]
+requires = []
+build-backend = "backend"
+backend-path = ["."]
+"""
+BACKEND = """
+import shutil
+def build_editable(folder, *more):
+    shutil.copy("labs-1-py3-none-any.whl", folder)
+    return "labs-1-py3-none-any.whl"
+"""
+NOTHING = [], ""
 
-command, *words = sys.argv[1:]
-if command == "--version":
-    sys.exit()
-needs_a_wheel = command != "index" and "grpcio" in words and "--only-binary" in words
-if Path("offline").exists() or (Path("no wheel").exists() and needs_a_wheel):
-    sys.exit(1)
-packages = Path(sysconfig.get_path("purelib"))
-metadata = packages / "thing-1.0.dist-info"
-if command == "install" and not metadata.exists():
-    metadata.mkdir()
-    (metadata / "RECORD").write_text("thing.py,,0\\nthing.txt,,4\\n__pycache__/thing.pyc,,\\n")
-    (packages / "thing.py").write_text("")
-    (packages / "thing.txt").write_text("data")
-if "--editable" in words:
-    for name in "labs", "pytest":
-        script = Path(sys.prefix, "bin", name)
-        if not script.exists():
-            script.write_text("#!/bin/sh\\n")
-            script.chmod(0o755)
-"""
-# It makes an environment with that pip.
-FAKE_PYTHON = """#!/bin/sh
-"{python}" "$@" --without-pip && cp "{pip}" "$3"/lib/*/site-packages/
-"""
+
+def write_wheel(folder, name, files, requires=""):
+    metadata = f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n"
+    if requires:
+        metadata += f"Requires-Dist: {requires}\n"
+    with zipfile.ZipFile(folder / f"{name}-1-py3-none-any.whl", "w") as wheel:
+        wheel.writestr(f"{name}-1.dist-info/METADATA", metadata)
+        wheel.writestr(f"{name}-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+        wheel.writestr(f"{name}-1.dist-info/RECORD", "")
+        for file, text in files.items():
+            wheel.writestr(file, text)
 
 
 @pytest.fixture
-def make(tmp_path, monkeypatch, capsys):
+def index(tmp_path, monkeypatch):
+    """Return the folder from which pip gets packages, by a setting in the user's pip.conf."""
+    folder = tmp_path / "index"
+    folder.mkdir()
+    write_wheel(folder, "thing", {"thing.py": "import part"}, requires="part")
+    for name in "part", "pytest", "extra":
+        write_wheel(folder, name, {f"{name}.py": ""})
+    (tmp_path / "pip.conf").write_text(f"[install]\nno-index = yes\nfind-links = {folder}\n")
+    monkeypatch.setenv("PIP_CONFIG_FILE", str(tmp_path / "pip.conf"))
+    monkeypatch.setenv("PIP_CONSTRAINT", os.devnull)
+    return folder
+
+
+@pytest.fixture
+def make(tmp_path, index, monkeypatch, capfd):
     """Return a function that runs the script in a small project, and tells its steps and errors."""
-    (tmp_path / "pip.py").write_text(FAKE_PIP)
-    python = tmp_path / "python"
-    python.write_text(FAKE_PYTHON.format(python=sys.executable, pip=tmp_path / "pip.py"))
-    python.chmod(0o755)
     project = tmp_path / "project"
     (project / "labtools").mkdir(parents=True)
-    (project / "labtools/__main__.py").touch()
-    (project / "labtools/requirements.txt").write_text("thing\n")
-    (project / "all.txt").write_text("-r more.txt\n")
-    (project / "more.txt").write_text("thing\n")
     monkeypatch.chdir(project)
-    monkeypatch.setattr(sys, "executable", str(python))
+    Path("labtools/__init__.py").write_text("def main(): print('labs 1')")
+    Path("labtools/__main__.py").write_text("import labtools; labtools.main()")
+    Path("labtools/requirements.txt").write_text("thing\n")
+    Path("all.txt").write_text("pytest\n")
+    Path("pyproject.toml").write_text(PYPROJECT)
+    Path("backend.py").write_text(BACKEND)
+    command = "[console_scripts]\nlabs = labtools:main"
+    files = {"labs.pth": str(project), "labs-1.dist-info/entry_points.txt": command}
+    write_wheel(project, "labs", files)
+    monkeypatch.setattr(make_venv, "DEMO_PACKAGES", ("thing",))
     monkeypatch.setattr(make_venv, "DEMO_MODULES", ("thing",))
-    monkeypatch.setattr(make_venv, "TOOL_MODULES", ())
+    monkeypatch.setattr(make_venv, "TOOL_MODULES", ("part",))
 
     def run(*arguments):
         status = make_venv.main([".venv", *arguments])
-        printed = capsys.readouterr()
-        assert bool(status) == bool(printed.err)
-        return re.findall(r"(?m)^\w+", printed.out), printed.err
+        printed = capfd.readouterr()
+        return re.findall(r"(?m)^[A-Z]\w+", printed.out), printed.err if status else ""
 
     return run
 
 
-NOTHING = [], ""
-REPAIRED = ["Repairing", "Installing", "Installing"]
-MADE = ["Making", "Installing", "Installing"]
-REPLACED = [*REPAIRED, "Giving", *MADE]
-
-
-def installed(name):
-    (path,) = Path(".venv").glob(f"lib/*/site-packages/{name}")
-    return path
+def packages():
+    (folder,) = Path(".venv").glob("lib/*/site-packages")
+    return folder
 
 
 @next_stage
-def test_the_demo_gets_little_and_nothing_is_installed_twice(make):
+def test_only_what_is_lacking_is_installed_and_a_failure_loses_nothing(make, index):
     assert make() == (["Making", "Installing"], "")
     assert not Path(".venv/bin/labs").exists()
     assert make("all.txt") == (["Installing", "Installing"], "")
-    stamped = Path(".venv/ready").stat().st_mtime_ns
-    assert make() == make("all.txt") == NOTHING
-    assert Path(".venv/ready").stat().st_mtime_ns == stamped
-    Path("more.txt").write_text("thing>=1\n")
-    assert make("all.txt") == (["Installing", "Installing"], "")
-
-
-DAMAGES = {
-    "a package is uninstalled": (lambda: shutil.rmtree(installed("thing-*")), REPAIRED),
-    "labs is deleted": (Path(".venv/bin/labs").unlink, REPAIRED),
-    "labs fails": (lambda: Path(".venv/bin/labs").write_text("#!/gone\n"), REPLACED),
-    "pytest fails": (lambda: Path(".venv/bin/pytest").write_text("#!/gone\n"), REPLACED),
-    "a file is lost": (lambda: installed("thing.txt").unlink(), REPLACED),
-    "a file is emptied": (lambda: installed("thing.txt").write_text(""), REPLACED),
-    "activate is lost": (Path(".venv/bin/activate").unlink, REPLACED),
-    "a module fails": (lambda: installed("thing.py").write_text("1 / 0"), REPLACED),
-    "Python is gone": (Path(".venv/bin/python").unlink, ["Repairing", "Giving", *MADE]),
-    "another tool has made it": (Path(".venv/origin").unlink, MADE),
-}
-
-
-@pytest.mark.parametrize("damage", one_now(*DAMAGES))
-def test_a_damaged_environment_is_repaired_and_made_anew_only_if_that_fails(make, damage):
-    do_damage, steps = DAMAGES[damage]
-    make("all.txt")
-    do_damage()
-    assert make("all.txt") == (steps, "")
+    offline = index.rename(index.with_name("offline"))
     assert make("all.txt") == NOTHING
+    _, error = make("--add", "extra")
+    assert "No matching distribution found for extra" in error and "`make clean`" in error
+    assert subprocess.check_output(".venv/bin/labs") == b"labs 1\n"
+    offline.rename(index)
+    assert make("--add", "extra") == (["Installing"], "")
+
+
+@pytest.mark.slow
+def test_an_environment_that_another_tool_has_made_needs_no_network(make, index):
+    venv.create(".venv", symlinks=True)
+    for wheel in index.iterdir():
+        shutil.unpack_archive(wheel, packages(), "zip")
+    shutil.rmtree(index)
+    assert make() == NOTHING
 
 
 @next_stage
-def test_a_moved_project_gets_a_new_environment(make, tmp_path):
-    make("all.txt")
-    Path.cwd().rename(tmp_path / "moved")
-    assert make("all.txt") == (MADE, "")
+def test_no_setting_of_the_user_keeps_a_package_out(make, index, tmp_path, monkeypatch):
+    shutil.unpack_archive(next(index.glob("part-*")), tmp_path / "path", "zip")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "path"))
+    monkeypatch.setenv("PIP_NO_DEPS", "1")
+    with open(tmp_path / "pip.conf", "a") as settings:
+        settings.write(f"[global]\nuser = yes\nquiet = 3\ntarget = {tmp_path}/elsewhere\n")
+    assert make() == (["Making", "Installing"], "")
+    assert (packages() / "part.py").exists() and not (tmp_path / "elsewhere").exists()
 
 
-@next_stage
-def test_an_error_in_the_project_s_own_code_leaves_the_environment_alone(make):
-    make("all.txt")
-    Path("labtools/__init__.py").write_text("1 / 0")
-    Path(".venv/bin/labs").write_text("#!/bin/sh\nexit 1\n")
-    assert make("all.txt") == NOTHING
-
-
-@next_stage
-def test_without_a_network_the_environment_is_kept_and_repaired_later(make):
+@pytest.mark.slow
+def test_a_lost_labs_is_installed_again_and_one_that_cannot_start_is_a_failure(make):
     make("all.txt")
     Path(".venv/bin/labs").unlink()
-    Path("offline").touch()
+    assert make("all.txt") == (["Installing"], "")
+    # As if Python had skipped labs.pth, which it does if iCloud has hidden that file.
+    (packages() / "z.pth").write_text(f"import sys; sys.path.remove({os.getcwd()!r})")
     _, error = make("all.txt")
-    assert "cannot download" in error and installed("thing.py").exists()
-    assert Path(".venv/demo").exists()  # So the Makefile keeps this Python.
-    Path("offline").unlink()
-    make("all.txt")
-    assert Path(".venv/bin/labs").exists()
+    assert "No module named 'labtools'" in error and "iCloud" in error
 
 
-@next_stage
-def test_grpcio_is_compiled_only_on_request(make):
-    Path("no wheel").touch()
+@pytest.mark.slow
+def test_a_damaged_package_is_reported_and_kept(make):
+    make()
+    (packages() / "part.py").write_text("1 / 0")
     _, error = make()
-    assert "grpcio has no wheel" in error and "COMPILE=yes" in error
-    assert make("--compile") == (["Installing"], "")
+    assert "ZeroDivisionError" in error and "`make clean`" in error
+    assert (packages() / "part.py").read_text() == "1 / 0"
+
+
+@pytest.mark.slow
+@needs_programs("bash")
+def test_a_copied_environment_serves_the_demo_but_not_the_commands(make, tmp_path, monkeypatch):
+    make()
+    monkeypatch.chdir(shutil.copytree(".", tmp_path / "copy", symlinks=True))
+    assert make() == NOTHING
+    _, error = make("all.txt")
+    assert "project/.venv, and its commands work only there" in error
+
+
+@pytest.mark.slow
+def test_grpcio_is_compiled_only_on_request(make, index, monkeypatch):
+    monkeypatch.setattr(make_venv, "DEMO_PACKAGES", ("grpcio",))
+    with zipfile.ZipFile(index / "grpcio-1.zip", "w") as source:
+        source.writestr("grpcio-1/pyproject.toml", PYPROJECT)
+        source.writestr("grpcio-1/backend.py", "raise SystemExit('the compiler starts')")
+    _, error = make()
+    assert "COMPILE=yes" in error and "the compiler starts" not in error
+    _, error = make("--compile")
+    assert "the compiler starts" in error
+
+
+@pytest.mark.parametrize("script, complaint", [("echo 3.1", "has Python 3.1,"), ("exit 1", "fail")])
+def test_an_environment_with_another_or_a_broken_python_is_kept(make, script, complaint):
+    venv.create(".venv", symlinks=True)
+    python = Path(".venv/bin/python")
+    python.unlink()
+    python.write_text(f"#!/bin/sh\n{script}")
+    python.chmod(0o755)
+    _, error = make()
+    assert complaint in error and "`make clean`" in error and script in python.read_text()
+
+
+@pytest.mark.parametrize("arguments", [[], ["--clean"]])
+def test_a_folder_that_is_no_environment_is_left_alone(make, arguments):
+    Path(".venv/bin").mkdir(parents=True)
+    _, error = make(*arguments)
+    assert "no virtual environment" in error and os.listdir(".venv") == ["bin"]
+
+
+def test_clean_deletes_an_environment_unless_it_holds_other_files(make):
+    venv.create(".venv", symlinks=True)
+    Path(".venv/notes.txt").touch()
+    _, error = make("--clean")
+    assert "notes.txt" in error and Path(".venv/bin/python").exists()
+    Path(".venv/notes.txt").unlink()
+    assert make("--clean") == NOTHING and not Path(".venv").exists()
+    assert make("--clean") == NOTHING
+
+
+def test_clean_deletes_a_link_but_not_the_environment_behind_it(make):
+    venv.create("shared", symlinks=True)
+    Path(".venv").symlink_to("shared")
+    assert make("--clean") == NOTHING
+    assert not Path(".venv").is_symlink() and Path("shared/bin/python").exists()
 
 
 @needs_programs("make")
-def test_make_runs_the_script_although_its_stamps_are_there(tmp_path):
+def test_make_runs_the_script_although_an_earlier_release_s_stamps_are_there(tmp_path):
     (tmp_path / "make_venv.py").write_text("import sys; print(*sys.argv[1:])")
     (tmp_path / ".venv").mkdir()
     for stamp in "demo", "ready":
