@@ -1,30 +1,33 @@
-"""What a command line of pytest means: which tests run, and in how many processes.
+"""What a command line of pytest means: which tests run, how strictly, and in how many processes.
 
-This is here and not in tests/, so that pytest also reads it in a lab's folder.
+This is here and not in tests/, so that pytest also reads it in a lab's folder. So it is read for a
+user's own tests too. A run with any of these is an ordinary run of pytest, without our workers and
+tests/support/strict.py. The user's package may be named `tests`, so ours is imported only for ours.
 """
 
-import gc
 import os
 import sys
+from fnmatch import fnmatch
 from pathlib import Path
 
 import pytest
 
 from labtools.catalog import LABS, ROOT
-from tests.support.packages import MISSING, OF_LABS
 
-pytest_plugins = ["tests.support.failures"]
+TESTS = ROOT / "tests"
+OURS = (  # in TESTS; every other test is a user's
+    *(lab[:5] for lab in LABS),
+    *("all_labs", "designs", "grading", "simulation", "tools", "tutorial", "windows"),
+    "own_labs.py",
+)
+STRICT = "tests.support.strict"
+OLDEST_PYTEST = 8, 2  # as in requirements.txt
 WORKERS = 6  # Most tests wait for a timer of some lab, so six run at once even on two cores.
 MANY_FILES = 3
 MANY_TESTS = 50
+NOT_SLOW = "not (slow and our_suite)"
 ASSIGNMENT_ON_WINDOWS = "tests/windows/test_labs.py::test_the_assignment_holds"
-
-# The suite starts the same scripts hundreds of times: let Python keep them compiled, also in a
-# container that switches this off.
-os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-sys.dont_write_bytecode = False
-# Hypothesis would put its cache into the current folder, which may be a lab's.
-os.environ.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", str(ROOT / ".hypothesis"))
+NOTES = pytest.StashKey[list[str]]()  # lines to print before the first test
 
 
 def pytest_addoption(parser):
@@ -36,19 +39,34 @@ def pytest_addoption(parser):
 def pytest_cmdline_main(config):
     option = config.option
     here = config.invocation_params.dir
+    config.stash[NOTES] = []
+    if option.help or option.version:
+        return
     arguments = []
     for argument in config.args:
-        arguments += tests_for(here / argument) or [argument]
-    config.args = arguments
-    if option.labs:
-        config.args = own_labs(option.labs, config.args)
+        arguments += tests_for(config, argument)
+    config.args = own_labs(option.labs, arguments) if option.labs else arguments
     paths = {(here / argument).resolve() for argument in config.args}
-    if not (option.help or option.version):
-        require_packages(paths)
+    if not any(map(has_our_tests, paths)):
+        return
+    require_packages(paths)
     by_name = option.keyword or config.getoption("lf", None)
-    if paths <= {ROOT, ROOT / "tests"} and not (by_name or option.markexpr):
-        option.markexpr = "not slow"
-    # Workers start before any test is collected, so only the command line can tell how many come.
+    if paths <= {ROOT, TESTS} and not (by_name or option.markexpr):
+        option.markexpr = NOT_SLOW
+    users_tests = sorted(test for path in paths for test in users_tests_in(config, path))
+    if users_tests:
+        config.stash[NOTES].append(
+            f"{users_tests[0]} is no test of the project, so this run has pytest's usual settings: "
+            "not the project's workers, time limit and strict warnings."
+        )
+    else:
+        config.pluginmanager.import_plugin(STRICT)
+        choose_workers(config, paths, by_name)
+
+
+def choose_workers(config, paths: set[Path], by_name: bool) -> None:
+    """Workers start before any test is collected, so only the paths can tell how many come."""
+    option = config.option
     files = sum(map(os.path.isfile, paths))
     is_large = any(map(os.path.isdir, paths)) or files >= MANY_FILES
     grades_several_labs = option.labs and len(paths) > 1
@@ -58,27 +76,71 @@ def pytest_cmdline_main(config):
         option.dist = "worksteal"
 
 
-def tests_for(folder: Path) -> list[str]:
-    """Return the tests of the lab that has this folder, and those that a user has put into it."""
-    for lab in LABS:
-        if os.path.isdir(folder) and folder.resolve().is_relative_to(ROOT / lab):
-            own = sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})
-            tests = [str(path.resolve()) for path in (ROOT / "tests" / lab[:5], *own)]
-            if sys.platform == "win32":  # The lab's folder of tests is skipped there.
-                tests.append(f"{ROOT}/{ASSIGNMENT_ON_WINDOWS}[lab{lab[4]}]")
-            return tests
-    return []
+def is_ours(path: Path) -> bool:
+    """Tell whether this is a folder, file or test of the project's suite."""
+    file = Path(str(path).partition("::")[0])
+    return any(file.is_relative_to(TESTS / name) for name in OURS)
+
+
+def has_our_tests(path: Path) -> bool:
+    return is_ours(path) or TESTS.is_relative_to(path)
+
+
+def users_tests_in(config, path: Path) -> list[Path]:
+    """Return the files of a user that pytest will collect for a path of its command line."""
+
+    def matches(name: str, setting: str) -> bool:
+        return any(fnmatch(name, pattern) for pattern in config.getini(setting))
+
+    if not os.path.isdir(path):
+        return [] if is_ours(path) else [path]
+    found = []
+    for folder, subfolders, files in os.walk(path):
+        is_environment = "pyvenv.cfg" in files or "conda-meta" in subfolders
+        if is_environment or is_ours(Path(folder)):
+            subfolders.clear()
+            continue
+        subfolders[:] = [name for name in subfolders if not matches(name, "norecursedirs")]
+        found += [Path(folder, name) for name in files if matches(name, "python_files")]
+    return found
+
+
+def tests_for(config, argument: str) -> list[str]:
+    """Expand a lab's folder to our tests of that lab, and those that a user has put into it."""
+    folder = (config.invocation_params.dir / argument).resolve()
+    lab = next((lab for lab in LABS if folder.is_relative_to(ROOT / lab)), None)
+    if not lab or not os.path.isdir(folder):
+        return [argument]
+    ours = [str(TESTS / lab[:5])]
+    if sys.platform == "win32":  # The lab's folder of tests is skipped there.
+        ours.append(f"{ROOT}/{ASSIGNMENT_ON_WINDOWS}[lab{lab[4]}]")
+    if not users_tests_in(config, folder):
+        return ours
+    if folder != ROOT / lab:  # It is a user's folder of tests.
+        return [argument]
+    if (folder / "tests/__init__.py").exists():
+        config.stash[NOTES].append(
+            "The project's tests are left out, since their package is named `tests` as yours is. "
+            f"To run them: pytest {ours[0]}"
+        )
+        return [argument]
+    return [*ours, argument]
 
 
 def require_packages(paths: set[Path]) -> None:
-    """End with one line if these tests need a package of the labs that this Python lacks."""
+    """End with one line if our tests need a package that this Python lacks."""
+    from tests.support.packages import MISSING, OF_LABS
+
     missing = sorted(package for module, package in OF_LABS.items() if module in MISSING)
-    need_none = [ROOT / "tests" / lab[:5] for lab in LABS[:2]]
-    ours = [path for path in paths if path == ROOT or path.is_relative_to(ROOT / "tests")]
+    need_none = [TESTS / lab[:5] for lab in LABS[:2]]
+    ours = filter(has_our_tests, paths)
     need_them = [path for path in ours if not any(map(path.is_relative_to, need_none))]
-    if missing and need_them:
+    lacking = missing if need_them else []
+    if pytest.version_tuple < OLDEST_PYTEST:
+        lacking.append("pytest {}.{} or later".format(*OLDEST_PYTEST))
+    if lacking:
         raise pytest.UsageError(
-            f"{sys.executable} lacks {', '.join(missing)}: activate .venv, "
+            f"{sys.executable} lacks {', '.join(lacking)}: activate .venv, "
             "or run `python -m pip install -r requirements.txt` in a virtual environment"
         )
 
@@ -106,30 +168,22 @@ def may_add_workers(config) -> bool:
     )
 
 
-def pytest_pycollect_makemodule(module_path):
-    """Let a user's test in a lab's folder import the files beside it, as pytest usually does."""
-    if any(module_path.is_relative_to(ROOT / lab) for lab in LABS):
-        sys.path.insert(0, str(module_path.parent))
+def pytest_collectstart(collector):
+    if is_ours(collector.path):
+        collector.add_marker("our_suite")
+    elif collector.path.parent == TESTS and isinstance(collector, pytest.Module):
+        # A user's test imports the files beside it, as it would without our __init__.py.
+        sys.path.append(str(TESTS))
 
 
 def pytest_report_header(config):
-    if config.option.markexpr == "not slow" and sys.platform != "win32":
+    if config.option.markexpr == NOT_SLOW and sys.platform != "win32":
         return "The slow tests are left out; `make test-all` has them too."
     return None
 
 
 def pytest_report_collectionfinish(config, items):
-    if may_add_workers(config) and len(items) >= MANY_TESTS and not config.option.collectonly:
+    is_long = len(items) >= MANY_TESTS and not config.option.collectonly
+    if is_long and config.pluginmanager.has_plugin(STRICT) and may_add_workers(config):
         return f"These run one by one; `-n {WORKERS}` is faster."
-    return None
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_collection():
-    """Keep the garbage collector away from the collected tests, which stay to the end."""
-    gc.disable()
-    try:
-        return (yield)
-    finally:
-        gc.freeze()
-        gc.enable()
+    return config.stash.get(NOTES, None)

@@ -22,13 +22,34 @@ from tests.support.sharing import SharedServers
 
 SHARED = SharedServers(ROOT)  # each worker of xdist has its own
 
-# The same examples in each run, however slow the machine is.
-if "hypothesis" not in MISSING:
+
+def is_ours(node) -> bool:
+    """Tell whether a test, file or folder is of this suite: a user may put others beside them."""
+    return node.get_closest_marker("our_suite") is not None
+
+
+def has_only_ours(config) -> bool:
+    return config.pluginmanager.has_plugin("tests.support.strict")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector):
+    """Give our tests the same examples of Hypothesis in each run, however slow the machine is.
+
+    A test keeps the settings that were in force when its file was imported.
+    """
+    if collector.path.name != "test_fuzz.py" or not is_ours(collector) or "hypothesis" in MISSING:
+        return (yield)
     from hypothesis import HealthCheck, settings
 
     slowly = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
+    settings.register_profile("before labs", settings())
     settings.register_profile("labs", derandomize=True, database=None, **slowly)
     settings.load_profile("labs")
+    try:
+        return (yield)
+    finally:
+        settings.load_profile("before labs")
 
 
 class NeedsTools(pytest.File):
@@ -62,7 +83,7 @@ def pytest_collect_directory(path, parent):
 
 
 def pytest_pycollect_makemodule(module_path, parent):
-    if sys.platform == "win32" and is_for_unix(module_path):
+    if sys.platform == "win32" and is_ours(parent) and is_for_unix(module_path):
         return NeedsUnix.from_parent(parent, path=module_path)
     if MISSING & TOOLS and module_path.match("all_labs/test_earlier_*"):
         return NeedsTools.from_parent(parent, path=module_path)
@@ -70,6 +91,8 @@ def pytest_pycollect_makemodule(module_path, parent):
 
 
 def pytest_itemcollected(item):
+    if not is_ours(item):
+        return
     if "browser" in item.fixturenames:
         item.add_marker("slow")
     if item.get_closest_marker("linux") and sys.platform != "linux":
@@ -100,7 +123,8 @@ def pytest_collection_modifyitems(config, items):
     # xdist gives each worker one contiguous piece. Mix tests that wait with tests that compute,
     # put no slow test at the end, and start what tests share for one worker only. The tests in a
     # browser are the longest row: it begins at once.
-    if workers := getattr(config, "workerinput", {}).get("workercount"):
+    workers = getattr(config, "workerinput", {}).get("workercount")
+    if workers and has_only_ours(config):
         groups = collections.defaultdict(list)
         for item in items:
             groups[row_of(item)].append(item)
@@ -250,13 +274,15 @@ def pytest_runtest_makereport(item, call):
 
 
 @pytest.fixture(scope="session", autouse=True)
-def nothing_left_behind():
+def nothing_left_behind(pytestconfig):
     """After the last test: no process of ours, thread, file in a lab's folder or blocked signal."""
     threads = _threads()
     files = set(_lab_files())
     yield
     SHARED.close()
     shutil.rmtree(STATE, ignore_errors=True)
+    if not has_only_ours(pytestconfig):
+        return
     assert leftovers() == []
     if sys.platform != "win32":
         held_back = signal.pthread_sigmask(signal.SIG_BLOCK, ())  # scripts inherit it
@@ -279,9 +305,14 @@ def _lab_files() -> list[Path]:
     return [file for file in found if "__pycache__" not in file.parts and "_pb2" not in file.name]
 
 
-@pytest.fixture(scope="package", autouse=True)
-def own_environment(tmp_path_factory):
-    """Keep the user's variables from these tests, but not from the user's own in a lab's folder."""
+def _while_ours_run(fixture_name, config):
+    return "package" if has_only_ours(config) else "module"
+
+
+@pytest.fixture(scope=_while_ours_run, autouse=True)
+def own_environment(request, tmp_path_factory):
+    """Keep the user's variables from our tests, but not from the user's own."""
     with pytest.MonkeyPatch.context() as patch:
-        environment.replace(patch, tmp_path_factory.mktemp("cache"))
+        if has_only_ours(request.config) or is_ours(request.node):
+            environment.replace(patch, tmp_path_factory.mktemp("cache"))
         yield

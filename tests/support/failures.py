@@ -23,11 +23,6 @@ STDERR = pytest.StashKey[int]()
 LIMIT = pytest.StashKey[tuple]()  # the Settings of pytest-timeout
 
 
-def pytest_addoption(parser, pluginmanager):
-    if not pluginmanager.hasplugin("timeout"):
-        parser.addini("timeout", "has no effect without pytest-timeout")
-
-
 def pytest_configure(config):
     # During a test, descriptor 2 is a file of pytest's, which a worker that ends takes with it.
     config.stash[STDERR] = os.dup(2)

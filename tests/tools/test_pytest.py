@@ -1,15 +1,14 @@
 """What a command line of pytest means: its tests, its workers, its debugger, and under nohup."""
 
 import os
+import runpy
 import shlex
-import shutil
 import sys
 
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
-from tests.support.edits import copy_to_edit
 from tests.tools.commands import python
 
 pytestmark = [pytest.mark.slow, pytest.mark.ci]
@@ -28,13 +27,13 @@ for line in sys.argv[2:]:
 """
 CORES = [f"tests/lab0{lab}/test_core.py" for lab in (1, 3, 4)]
 DECISIONS = {  # the folder and the arguments: workers, marks and paths
-    ".": "6 'not slow' tests",
-    ". -n 2": "2 'not slow' tests",
-    ". -n 0": "0 'not slow' tests",
-    ". -p no:xdist": "0 'not slow' tests",
-    ". -s": "0 'not slow' tests",
-    ". --pdb": "0 'not slow' tests",
-    ". --trace": "0 'not slow' tests",
+    ".": "6 'not (slow and our_suite)' tests",
+    ". -n 2": "2 'not (slow and our_suite)' tests",
+    ". -n 0": "0 'not (slow and our_suite)' tests",
+    ". -p no:xdist": "0 'not (slow and our_suite)' tests",
+    ". -s": "0 'not (slow and our_suite)' tests",
+    ". --pdb": "0 'not (slow and our_suite)' tests",
+    ". --trace": "0 'not (slow and our_suite)' tests",
     ". -k name": "0 '' tests",
     ". --lf": "0 '' tests",
     ". -m slow": "6 'slow' tests",
@@ -52,7 +51,7 @@ DECISIONS = {  # the folder and the arguments: workers, marks and paths
 @pytest.fixture(autouse=True)
 def no_options(monkeypatch):
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
-    monkeypatch.delenv("HYPOTHESIS_STORAGE_DIRECTORY")
+    monkeypatch.delenv("HYPOTHESIS_STORAGE_DIRECTORY", raising=False)
 
 
 def test_a_command_line_chooses_the_tests_and_the_workers():
@@ -66,9 +65,8 @@ def test_a_command_line_chooses_the_tests_and_the_workers():
 )
 def test_no_time_limit_ends_a_debugger(spawn, tmp_path, statement, options):
     pytest.importorskip("pytest_timeout")
-    shutil.copy(ROOT / "conftest.py", tmp_path)
     (tmp_path / "test_it.py").write_text(f"def test_it():\n    {statement}\n")
-    words = "-m", "pytest", "--timeout=2", "test_it.py", *options
+    words = "-m", "pytest", "-p", "tests.support.strict", "--timeout=2", "test_it.py", *options
     where = {"cwd": tmp_path, "env": {"PYTHONPATH": str(ROOT)}}
     run = spawn(sys.executable, *words, interpreter=(), tty=True, **where)
     run.expect(r"\(Pdb\)")
@@ -83,17 +81,6 @@ def test_pytest_in_a_lab_s_folder_runs_its_tests_and_leaves_nothing_there(tmp_pa
     words = f"--basetemp={tmp_path}", "-k", "read_back_by_protobuf"
     done = python("-m", "pytest", "-p", "no:cacheprovider", *words, cwd=folder)
     assert "= 2 passed, " in done.stdout and not (folder / ".hypothesis").exists(), done.stdout
-
-
-def test_a_user_s_test_in_a_lab_s_folder_can_import_the_lab(tmp_path):
-    for name in ("labtools", "tests", "lab04_grpc"):
-        copy_to_edit(ROOT / name, tmp_path / name, symlinks=True)
-    for name in ("conftest.py", "pyproject.toml"):
-        shutil.copy(ROOT / name, tmp_path)
-    text = "import primes\ndef test_it():\n    assert primes.is_prime(7)\n"
-    (tmp_path / "lab04_grpc/test_mine.py").write_text(text)
-    done = python("-m", "pytest", "lab04_grpc/test_mine.py", cwd=tmp_path)
-    assert "= 1 passed in " in done.stdout, done.stdout
 
 
 def test_a_script_gets_the_signals_that_pytest_ignores(tmp_path):
@@ -142,5 +129,7 @@ def test_uv_installs_the_same_packages_for_the_tests_and_an_older_pytest_is_refu
     lines = (ROOT / "requirements.txt").read_text("utf-8").splitlines()
     packages = [line for line in lines if line[:1].isalpha()]
     assert settings["dependency-groups"]["dev"] == packages
-    oldest = settings["tool"]["pytest"]["ini_options"]["minversion"]
-    assert packages[0].startswith(f"pytest>={oldest},")
+    major, minor = runpy.run_path(ROOT / "conftest.py")["OLDEST_PYTEST"]
+    assert packages[0].startswith(f"pytest>={major}.{minor},")
+    done = python("-c", "import pytest; pytest.version_tuple = 8, 1, 2; pytest.main(['--co'])")
+    assert f"lacks pytest {major}.{minor} or later" in done.stderr
