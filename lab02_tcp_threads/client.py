@@ -1,7 +1,7 @@
 """Ask a server which numbers are prime, one after the other: python3 client.py 127.0.0.1:5555
 
-Exit status: 0 all numbers are answered, 1 the server is not there or has gone, 2 wrong arguments,
-130 interrupted.
+Exit status: 0 all numbers are answered, 1 the server is not there, has gone or gives no verdict,
+2 wrong arguments, 130 interrupted.
 """
 
 import argparse
@@ -10,6 +10,7 @@ import socket
 import sys
 
 import cli
+from _replies import Reply
 
 NUMBERS = [
     15492781, 15492787, 15492803, 15492811, 15492810, 15492833,
@@ -18,11 +19,9 @@ NUMBERS = [
 CONNECT_TIMEOUT = 5.0  # s
 REPLY_TIMEOUT = 30.0  # s: some servers divide by every smaller number, which takes long
 QUIET = 1.0  # s of silence that end a reply without a line end
+_VERDICT_TIMEOUT = 5.0  # s of silence that end a reply without a verdict, such as a greeting
 MAX_DIGITS = 1000  # of a number
 MAX_REPLY = 4096  # bytes
-# A reply is one line. Some servers send no line end: then it ends with the word "prime". Others
-# repeat what they have received, with its line end: so a number alone is no reply yet.
-REPLY = re.compile(rb"\s*([+-]?\d+\s*[^\s\d][^\n]*?|[^\s\d+-][^\n]*?)(?:\n|(?<=prime)$)")
 
 
 class ServerGone(Exception):
@@ -31,26 +30,34 @@ class ServerGone(Exception):
 
 def ask(sock: socket.socket, number: int) -> str:
     """Send one number and return the reply line; raise ServerGone or OSError if there is none."""
+    return cli.printable(_exchange(sock, number).line)
+
+
+def _exchange(sock: socket.socket, number: int) -> Reply:
+    """Send one number, and read until the verdict has come or the server falls silent."""
     sock.sendall(b"%d\n" % number)
-    reply, match = b"", None
-    while not match:
-        if len(reply) > MAX_REPLY:
+    received = b""
+    reply = Reply(number, received)
+    while not reply.is_complete:
+        if len(received) > MAX_REPLY:
             raise ServerGone("the server answers with an endless line")
-        sock.settimeout(QUIET if reply.strip() else REPLY_TIMEOUT)
+        if not reply.line:
+            sock.settimeout(REPLY_TIMEOUT)
+        else:
+            sock.settimeout(QUIET if reply.verdict else _VERDICT_TIMEOUT)
         try:
             data = sock.recv(MAX_REPLY)
         except TimeoutError:
-            if not reply.strip():
+            if not reply.line:
                 raise
             break
-        if not data and reply.strip():
+        if not data and reply.verdict:
             break
         if not data:
             raise ServerGone("the server has closed the connection")
-        reply += data
-        match = REPLY.match(reply)
-    words = (match[1] if match else reply).split()
-    return cli.printable(b" ".join(words).decode("ascii", "backslashreplace"))
+        received += data
+        reply = Reply(number, received)
+    return reply
 
 
 def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
@@ -60,7 +67,11 @@ def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
             raise ServerGone("Connection refused")
         cli.show(f"Connected to {sock.getpeername()[:2]}")
         for number in numbers:
-            cli.show(ask(sock, number))
+            reply = _exchange(sock, number)
+            if not reply.verdict:
+                problem = f"the reply does not say whether {number} is prime: {reply.line}"
+                raise ServerGone(cli.printable(problem))
+            cli.show(cli.printable(reply.verdict))
         cli.show("Completed")
 
 
@@ -92,9 +103,10 @@ def main(argv: list[str] | None = None) -> int:
     return 0
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
+# Not used here: programs written against earlier versions import these names from this module.
 parse_address, parse_port, say = cli.parse_address, cli.parse_port, cli.show
 READ_SIZE = MAX_REPLY
+REPLY = re.compile(rb"\s*([+-]?\d+\s*[^\s\d][^\n]*?|[^\s\d+-][^\n]*?)(?:\n|(?<=prime)$)")
 STOP_SIGNALS = tuple(sorted(cli.STOP_SIGNALS))
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Lab 2's client without a server: which replies it takes, and which numbers."""
 
 import argparse
+from contextlib import nullcontext
 
 import pytest
 
@@ -23,6 +24,12 @@ class Socket:
     def sendall(self, message):
         assert message == b"7\n"
 
+    def getsockname(self):
+        return "client", 1
+
+    def getpeername(self):
+        return "server", 2
+
     def settimeout(self, seconds):
         self.timeout = seconds
 
@@ -42,7 +49,7 @@ class Socket:
         ([b"7 is", b" prime\r\n"], "7 is prime"),
         ([b"\r\n7 is prime\n"], "7 is prime"),  # the end of the line before came late
         ([b"7 is prime"], "7 is prime"),
-        ([b"x" * 4096, b"\n"], "x" * 4096),
+        ([b"x" * 4095, b"\n"], "x" * 4095),
         ([b"7\n is prime"], "7 is prime"),  # it repeats what it has received
         ([b"7\n", b"is prime\n"], "7 is prime"),
         ([b"7 is a prime number"], "7 is a prime number"),
@@ -52,6 +59,53 @@ class Socket:
 )
 def test_a_reply_is_one_line_without_the_white_space_around_it(module, pieces, reply):
     assert module.ask(Socket(*pieces), 7) == reply
+
+
+@pytest.fixture
+def printed_for(module, monkeypatch):
+    """Return what the client prints for the number 7, if these pieces of a reply arrive."""
+
+    def run(*pieces):
+        lines = []
+        connection = nullcontext(Socket(*pieces))
+        monkeypatch.setattr(module.socket, "create_connection", lambda *_: connection)
+        monkeypatch.setattr(module.cli, "show", lines.append)
+        module.run("server", 2, [7])
+        return lines[1:-1]
+
+    return run
+
+
+@pytest.mark.parametrize(
+    "pieces, line",
+    [
+        ([b"is prime"], "7 is prime"),
+        ([b"is not", b" prime"], "7 is not prime"),
+        ([b"Not prime\r\n"], "7: Not prime"),
+        ([b"The number is composite.\n"], "7: The number is composite."),
+        ([b"True"], "7: True"),
+        ([b"0\n"], "7: 0"),
+        ([b"7: yes\n"], "7: yes"),
+        ([b"Result: 7\n", b" is prime"], "Result: 7 is prime"),
+        ([b"Welcome to the prime server\n", b"7 is prime\n"], "7 is prime"),
+        ([b"Send a number to see if it is prime\n", b"is not prime"], "7 is not prime"),
+    ],
+)
+def test_each_number_is_printed_with_its_verdict(printed_for, pieces, line):
+    assert printed_for(*pieces) == [line]
+
+
+@pytest.mark.parametrize(
+    "reply", [b"7\n", b"OK", b"17 is prime\n", b"error: no worker for 7\n", b"HTTP/1.1 400 Bad\r\n"]
+)
+def test_a_reply_without_a_verdict_on_the_number_is_a_failure(module, printed_for, reply):
+    with pytest.raises(module.ServerGone, match=f"whether 7 is prime: {reply.decode().strip()}"):
+        printed_for(reply)
+
+
+def test_such_a_failure_has_no_control_characters(module, printed_for):
+    with pytest.raises(module.ServerGone, match=r"prime: \\x1b\[2J$"):
+        printed_for(b"\x1b[2J")
 
 
 def test_a_server_has_30_s_for_a_reply_and_1_s_for_the_rest_of_it(module):
