@@ -19,6 +19,7 @@ import zmq
 from prompt import Prompt
 
 CONNECT_TIMEOUT = 3.0  # s, at the start
+_SLOW_SERVER_TIMEOUT = 10.0  # s more, if the server has accepted the connection
 RECONNECT_TIMEOUT = 0.5  # s, for each line while the server is away
 CONFIRM_TIMEOUT = 3.0  # s: in its first 2 s a server lets lines wait for their workers
 ANSWER_TIMEOUT = 2.0  # s
@@ -55,6 +56,8 @@ class Answers(threading.Thread):
         self.answered = threading.Event()
         self.refused = False  # the answer says what is wrong with the line
         self.maybe_answered = False  # an answer has come that may be the awaited one
+        self._sent_twice = ""  # a line, until its first answer comes
+        self._duplicate: str | None = None  # that answer, until it comes again
 
     def run(self) -> None:
         monitor = self.connection.monitor
@@ -99,7 +102,9 @@ class Answers(threading.Thread):
     def receive(self, *answers: str) -> None:
         """Print answers, and tell the main thread if one of them is the awaited one."""
         self.is_subscribed = self.printing = True
-        self.show("\n".join(map(cli.printable, answers)))
+        answers = tuple(answer for answer in answers if not self._is_duplicate(answer))
+        if answers:
+            self.show("\n".join(map(cli.printable, answers)))
         self.printing = False
         with self.lock:  # else expect() could come between, and these answers count for its line
             for answer in answers:
@@ -109,10 +114,29 @@ class Answers(threading.Thread):
                 elif self.line and is_of_unknown_worker(answer, self.line):
                     self.maybe_answered = True
 
+    def _is_duplicate(self, answer: str) -> bool:
+        """Tell whether this is the second answer to a line that was sent twice."""
+        with self.lock:
+            if self._sent_twice and is_answer(answer, self._sent_twice):
+                self._sent_twice = ""
+                self._duplicate = answer
+            elif answer == self._duplicate:
+                self._duplicate = None
+                return True
+            return False
+
+    def expect_duplicate(self) -> None:
+        """Note that the awaited line is sent again, so that its answer is printed only once."""
+        with self.lock:
+            self._sent_twice = self.line
+
     def expect(self, line: str) -> None:
         """From here on look for the answer to this line."""
         with self.lock:  # a late answer to the line before must not count
             self.line = line
+            # No duplicate may come. So a line that the user repeats must get every answer.
+            if self._duplicate and is_answer(self._duplicate, line):
+                self._duplicate = None
             self.answered.clear()
             self.maybe_answered = False
 
@@ -173,9 +197,18 @@ class Client(Prompt):
 
     def run(self, lines: list[str] | None = None) -> int:
         self.answers.start()
-        if not self.answers.connected.wait(CONNECT_TIMEOUT):
+        if not (self.answers.connected.wait(CONNECT_TIMEOUT) or self._wait_if_slow()):
             self.show(self.unreachable())
         return super().run(lines)
+
+    def _wait_if_slow(self) -> bool:
+        """Wait for a server that has accepted the connection; tell whether it has answered."""
+        connection = self.answers.connection
+        if not connection.is_accepted or connection.wrong_type:
+            return False
+        waiting = f"waiting up to {_SLOW_SERVER_TIMEOUT:g} s"
+        cli.complain(f"{connection.address} is slow to answer; {waiting}")
+        return self.answers.connected.wait(_SLOW_SERVER_TIMEOUT)
 
     def unreachable(self) -> str:
         """Return why no answer can come."""
@@ -214,15 +247,27 @@ class Client(Prompt):
             self.reopen_requests()
         answers = self.answers
         answers.expect(line)
-        reason = self.send(line)
-        if not (reason or answers.answered.wait(ANSWER_TIMEOUT / 2) or answers.is_subscribed):
-            reason = self.send(line)  # a lost packet can delay the subscription beyond the answer
-        if reason:
+        if reason := self.send(line):
             return reason
+        if answers.answered.wait(ANSWER_TIMEOUT / 2) or self._await_answer():
+            return None
+        if not answers.is_subscribed:
+            # A lost packet can delay the subscription beyond the answer. That looks the same as a
+            # slow worker, which would then work twice: so this comes last.
+            answers.expect_duplicate()
+            if reason := self.send(line):
+                return reason
+            if self._await_answer():
+                return None
+        return f"No answer within {ANSWER_TIMEOUT:g} s to: {cli.printable(line)}"
+
+    def _await_answer(self) -> bool:
+        """Wait for half of ANSWER_TIMEOUT, and while answers are printed; tell if ours has come."""
+        answers = self.answers
         while not (answers.answered.wait(ANSWER_TIMEOUT / 2) or answers.maybe_answered):
             if not answers.printing:
-                return f"No answer within {ANSWER_TIMEOUT:g} s to: {cli.printable(line)}"
-        return None
+                return False
+        return True
 
     def send(self, line: str) -> str | None:
         """Send a line; return when the server has accepted it, or else why it has not."""

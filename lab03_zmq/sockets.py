@@ -51,6 +51,7 @@ class Connection:
 
     Attributes:
         is_open: the handshake has succeeded, and the connection still stands.
+        is_accepted: some process has accepted the latest connection.
     """
 
     def __init__(self, socket: zmq.Socket, address: str, name: str):
@@ -58,10 +59,12 @@ class Connection:
         self.address = address
         self.name = name
         self.is_open = False
+        self.is_accepted = False
         self.wrong_type = False  # the socket at the address is another one
         self.latest = None  # the event before
         self.monitor = socket.get_monitor_socket(
-            zmq.EVENT_HANDSHAKE_SUCCEEDED
+            zmq.EVENT_CONNECTED
+            | zmq.EVENT_HANDSHAKE_SUCCEEDED
             | zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL
             | zmq.EVENT_DISCONNECTED
             | zmq.EVENT_CLOSED  # no process listens there
@@ -77,6 +80,8 @@ class Connection:
         our type first.
         """
         event = recv_monitor_message(self.monitor)["event"]
+        if event in (zmq.EVENT_CONNECTED, zmq.EVENT_CLOSED):
+            self.is_accepted = event == zmq.EVENT_CONNECTED
         alone = self.latest != zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL
         if event in (zmq.EVENT_HANDSHAKE_SUCCEEDED, zmq.EVENT_CLOSED):
             self.wrong_type = False

@@ -223,6 +223,7 @@ def test_a_client_waits_3_s_for_its_first_connection(asking, seconds, shown):
     ],
 )
 def test_each_step_of_a_line_has_a_timeout(world, asking, step, timeout, problem):
+    asking.answers.is_subscribed = True
     waits = {
         "connected": asking.answers.connected,
         "confirmed": asking.requests,
@@ -236,10 +237,10 @@ def test_each_step_of_a_line_has_a_timeout(world, asking, step, timeout, problem
 @pytest.mark.parametrize(
     "before, seconds, times",
     [
-        (["connection"], 0.999, [0.0]),
-        (["connection"], 1.001, [0.0, 1.0]),
-        (["connection", "answer"], 1.001, [0.0]),
-        (["connection", "answer", "connection"], 1.001, [0.0, 1.0]),
+        (["connection"], 1.999, [0.0]),
+        (["connection"], 2.001, [0.0, 2.0]),
+        (["connection", "answer"], 2.001, [0.0]),
+        (["connection", "answer", "connection"], 2.001, [0.0, 2.0]),
     ],
 )
 def test_a_line_goes_out_twice_if_no_answer_has_come_over_its_connection(
@@ -251,8 +252,22 @@ def test_a_line_goes_out_twice_if_no_answer_has_come_over_its_connection(
     for event in before:
         answers.note_connection() if event == "connection" else answers.receive("7 is prime")
     answers.answered.at = seconds
-    assert asking.ask("gcd 4 6") is None
+    is_answered = asking.ask("gcd 4 6") is None
+    assert is_answered == (before[-1] == "connection")
     assert asking.requests.sent == [(time, "gcd 4 6") for time in times]
+
+
+@pytest.mark.parametrize("next_line, copies", [("isprime 7", 1), ("gcd 4 6", 2)])
+def test_the_answer_to_a_line_that_went_out_twice_is_printed_once(asking, next_line, copies):
+    """Unless the user repeats the line: the first copy may have been lost."""
+    asking.answers.answered.at = 2.5
+    asking.ask("gcd 4 6")
+    asking.answers.receive("gcd for 4 6 is 2")
+    asking.answers.expect(next_line)
+    asking.answers.receive("gcd for 4 6 is 2")
+    assert asking.shown == ["gcd for 4 6 is 2"] * copies
+    asking.answers.receive("gcd for 4 6 is 2")  # to another client
+    assert len(asking.shown) == copies + 1
 
 
 def test_a_line_may_have_60_000_bytes(asking):

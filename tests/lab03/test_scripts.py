@@ -240,3 +240,11 @@ def test_a_client_names_the_port_where_no_server_is(spawn, shared_ports):
     nothing = free_port()
     client = spawn(CLIENT, shared_ports[0], nothing)
     client.expect(f"The server 127.0.0.1:{nothing} is not reachable")
+
+
+def test_the_handout_s_name_primer_starts_the_worker_for_primes(parts):
+    parts.server()
+    parts.spawn("lab03_zmq/primer.py", *parts.ports[2:]).expect("Ready for isprime")
+    client = parts.client()
+    client.send("isprime 7")
+    client.expect("^7 is prime$")

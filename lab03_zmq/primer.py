@@ -1,0 +1,8 @@
+"""The same as prime.py, under its name in the course's handout: python3 primer.py 5557 5558"""
+
+import sys
+
+from prime import main
+
+if __name__ == "__main__":
+    sys.exit(main())
