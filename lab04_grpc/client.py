@@ -48,6 +48,7 @@ class Client(shell.Shell):
     def __init__(self, address: str, terminal: bool):
         super().__init__(terminal)
         self.address = address
+        self._is_first_contact = True
         self.connect()
 
     def connect(self) -> None:
@@ -62,11 +63,25 @@ class Client(shell.Shell):
         try:
             return super().obey(line)
         except grpc.RpcError as error:
+            if self._wait_if_slow(error):
+                return self.obey(line)
             self.fail(describe(error, self.address))
             # The old channel may hold on to a tunnel without an end, or to a name that was unknown.
             self.close()
             self.connect()
         return False
+
+    def _wait_if_slow(self, error: grpc.RpcError) -> bool:
+        """Wait once for a server that has never answered; tell whether it has answered now."""
+        if not (self._is_first_contact and rpc.is_slow(error)):
+            return False
+        self._is_first_contact = False
+        channel = rpc.wait_for_server(self.address)
+        if channel:
+            self.close()
+            self.channel = channel
+            self.stub = services.TextToolsStub(channel)
+        return channel is not None
 
     def do_reverse(self, text: str) -> None:
         self.call(self.stub.reverse, messages.ReverseRequest(text=text))
@@ -80,6 +95,7 @@ class Client(shell.Shell):
         # Twice: the reply is about as long as the request.
         timeout = CALL_TIMEOUT + 2 * request.ByteSize() / SLOWEST_LINK
         self.show(format_reply(retry(lambda: method(request, timeout=timeout))))
+        self._is_first_contact = False
 
     def do_isprime(self, text: str) -> None:
         words = text.split()
@@ -109,6 +125,7 @@ class Client(shell.Shell):
         requests = (messages.IsPrimeRequest(num=num) for num in numbers)
         longest = CALL_TIMEOUT * (len(numbers) + 1)  # if each answer takes all its time
         for reply in unless_silent(self.stub.isprime(requests, timeout=longest)):
+            self._is_first_contact = False
             self.show(cli.printable(reply.text))
             if unanswered:
                 unanswered.popleft()
@@ -177,6 +194,8 @@ def describe(error: grpc.RpcError, address: str) -> str:
         return f"The server {address} is unavailable"
     if error.code() in (grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED):
         return f"The server {address} does not answer"
+    if error.code() == grpc.StatusCode.UNIMPLEMENTED:
+        return rpc.lacks_call(address, "service.proto")
     if "larger than max" in details:
         return "Too long: a text and its answer may have 4 MB each"
     return cli.printable(f"{error.code().name}: {' '.join(details.split())}")

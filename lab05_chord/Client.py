@@ -8,6 +8,7 @@ import argparse
 import re
 import sys
 import time
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing
 from functools import partial
@@ -69,20 +70,39 @@ class Client(pipeline.Shell):
             address = cli.join_address(*cli.parse_address(text))
         except argparse.ArgumentTypeError as error:
             return self.fail(cli.printable(f"connect: {error}"))
-        for name in ("Registry", "Node"):
-            self.open(address, is_registry=name == "Registry")
+        problem = self._connect(address)
+        if problem and rpc.is_slow(problem):
+            channel = rpc.wait_for_server(address)
+            if channel:
+                channel.close()
+                problem = self._connect(address)
+        if not problem:
+            return self.show("Connected to Registry" if self.registry else "Connected to Node")
+        self.close()
+        if problem.code() == grpc.StatusCode.UNIMPLEMENTED:
+            self.fail(rpc.lacks_call(address, "chord.proto"))
+        elif rpc.is_slow(problem) or problem.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
+            self.fail(f"{address} does not answer")
+        else:
+            self.fail(f"There is no registry or node at {address}")
+
+    def _connect(self, address: str) -> grpc.RpcError | None:
+        """Connect to a registry or else to a node; return the error if neither answers."""
+        problem = None
+        for is_registry in (True, False):
+            self.open(address, is_registry)
             ask = self.registry.get_chord_info if self.registry else self.node.get_finger_table
             try:
-                rpc.insist(ask, protobuf.Empty(), CONNECT_TIMEOUT)
+                _greet(ask)
                 if self.probe:  # It connects now, so that what cuts one connection cuts both.
                     ask = services.NodeServiceStub(self.probe).get_finger_table
-                    rpc.insist(ask, protobuf.Empty(), CONNECT_TIMEOUT)
-                return self.show(f"Connected to {name}")
+                    _greet(ask)
+                return None
             except grpc.RpcError as error:
+                problem = error
                 if error.code() != grpc.StatusCode.UNIMPLEMENTED:
                     break
-        self.close()
-        self.fail(f"There is no registry or node at {address}")
+        return problem
 
     def open(self, address: str, is_registry: bool) -> None:
         """Take new channels, and close the old ones."""
@@ -210,6 +230,15 @@ class Client(pipeline.Shell):
             self.fail(cli.printable(f"False, {reply.message}"))
 
 
+def _greet(method: Callable) -> None:
+    """Make a first call. Only the connection must come soon: the reply has the time of any call."""
+
+    def call(request, timeout: float):
+        return method(request, timeout=CALL_TIMEOUT)
+
+    rpc.insist(call, protobuf.Empty(), CONNECT_TIMEOUT, unless_slow=True)
+
+
 def _retry_while_busy(call):
     """Make a call, and repeat it while the node works on other operations; see admission.py."""
     began, pauses = time.monotonic(), None
@@ -253,6 +282,8 @@ def describe(error: grpc.RpcError, address: str) -> str:
         return f"{address} does not answer"
     if error.code() == grpc.StatusCode.UNAVAILABLE and "owner" not in details:
         return f"{address} is unavailable"
+    if error.code() == grpc.StatusCode.UNIMPLEMENTED:
+        return rpc.lacks_call(address, "chord.proto")
     return cli.printable(f"{address} says: {details}")
 
 

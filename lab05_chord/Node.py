@@ -17,6 +17,7 @@ import sys
 from collections.abc import Callable
 from functools import partial
 
+import _joining
 import cli
 import rpc  # noqa: F401  (it must come before anything that imports gRPC)
 from admission import Admission
@@ -24,13 +25,13 @@ from chord_client._batches import is_streamed, serve_batches
 from codec import protobuf, services, to_message
 from lookup import Path
 from member import Member
-from messages import WRITES, Kind, Operation, Status, Unreachable
+from messages import WRITES, Kind, Operation, Status
 from rpc import grpc
 from runtime import AsyncioHost, handler, listen
 from transfer import in_slices
 from wire import BUSY, assigned
 
-REGISTRY_TIMEOUT = 2.5  # s for the registry to be there
+REGISTRY_TIMEOUT = 2.5  # s for the registry to listen
 LEAVE_SILENCE = 0.8  # s of leaving without a word
 MAX_SHOWN = 100  # characters of a key in a reason; gRPC takes few KB, and a character may need 12
 LAST_ANSWERS = 0.2  # s for what clients are still waiting for
@@ -170,11 +171,8 @@ class Servicer(services.NodeServiceServicer):
 
 async def join(host: AsyncioHost, member: Member) -> str:
     """Join the ring; return why that is not possible, or ""."""
-    try:
-        await host.find_registry(member.registry, REGISTRY_TIMEOUT)
-        return (await member.join()).reason
-    except Unreachable:
-        return f"no registry answers at {member.registry}"
+    # What has delayed the start of this node delays a registry that was started with it.
+    return await _joining.join(member, REGISTRY_TIMEOUT + cli.start_delay())
 
 
 class Heartbeats:

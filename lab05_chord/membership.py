@@ -106,14 +106,16 @@ class Membership:
                 for node in self.detector.unheard:
                     if node.address == address:
                         self.detector.note_dead(node)
-                ready = self.open and self.waiting[0] is ticket and self._make_room_for(address)
+                ahead = self.waiting.index(ticket)
+                ready = self.open and not ahead and self._make_room_for(address)
                 if ready and answers:
                     return self._admit(address, request.wish)
                 # Also before its turn: refusals take long, and must not wait for each other.
                 if problem := await self._find_cut(links, request.process):
                     return problem
                 if not ready:
-                    await self.host.sleep(QUEUE_INTERVAL)
+                    # If all of a long queue looked as often, no time would be left for heartbeats.
+                    await self.host.sleep(QUEUE_INTERVAL * (1 + ahead))
                 elif problem := await self._find_problem(address, request.process):
                     return problem
                 answers = ready
@@ -177,9 +179,9 @@ class Membership:
         if not self.open:
             return "the registry waits for the nodes of an earlier ring"
         if not self.detector.needed:
-            return "the ring is too busy to admit a node"
+            return messages.TOO_BUSY
         nodes = ", ".join(f"{node.id} at {node.address}" for node in sorted(self.detector.needed))
-        return f"the ring waits for nodes that do not answer: {nodes}"
+        return f"{messages.WAITS_FOR_NODES}: {nodes}"
 
     async def _reserve(self, address: str, wish: int | None) -> messages.Registered:
         """Reserve an id for a newcomer, and tell it from which ring it can copy its records."""

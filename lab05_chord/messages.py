@@ -19,6 +19,9 @@ LISTEN_TIMEOUT = 1.4
 CALL_TIMEOUT = 1.0  # s for the reply to a call that needs no further call
 VERSIONS_PER_EPOCH = 2**32
 LARGEST_VERSION = MAX_EPOCH * VERSIONS_PER_EPOCH - 1
+# How the refusals begin that overload can cause. A newcomer then asks again.
+TOO_BUSY = "the ring is too busy to admit a node"
+WAITS_FOR_NODES = "the ring waits for nodes that do not answer"
 
 
 class Unreachable(Exception):

@@ -172,7 +172,10 @@ class AsyncioHost:
                 pause = RETRY_INTERVAL
 
     async def find_registry(self, address: str, timeout: float) -> None:
-        """Wait until there is a registry at an address; raise Unreachable if there is none."""
+        """Wait until there is a registry at an address; raise Unreachable if there is none.
+
+        Not used here: programs written against earlier versions call it.
+        """
         registry = self.channels.to(address).registry
         try:
             await registry.get_chord_info(protobuf.Empty(), timeout=timeout, wait_for_ready=True)

@@ -66,6 +66,7 @@ class Client(pipeline.Shell):
         super().__init__(terminal, pipeline)
         self.target: str | None = None
         self._channels: dict[str, grpc.Channel] = {}  # by address, until the next connect
+        self._contacted: set[str] = set()  # addresses; only the first call waits for a slow server
         self._cluster: AsyncClient | None = None  # for --pipeline, list and status
         self._begun: dict[str, str] = {}  # key -> its command, which may still be in flight
         # The session: a command that is sent twice is done once.
@@ -180,8 +181,8 @@ class Client(pipeline.Shell):
             servers = self._submit("status").result()
             if servers[0].id is None:
                 servers = self._status_by_config() or servers
-        except (ConnectionError, ValueError):
-            return self.fail(f"The server {self.target} is unavailable")
+        except (ConnectionError, ValueError) as error:
+            return self.fail(self._why_failed(error))
         for server in servers:
             (self.show if server.is_caught_up else self.fail)(cli.printable(_describe(server)))
         if servers[0].id is None:
@@ -223,12 +224,18 @@ class Client(pipeline.Shell):
             value = work.result()
         except OutcomeUnknown:
             self.fail("False")
-        except ConnectionError:
-            self.fail(f"The server {self.target} is unavailable")
+        except ConnectionError as error:
+            self.fail(self._why_failed(error))
         except ValueError as error:
             self.fail(str(error))
         else:
             self.show(without_value if value is None else cli.printable(value))
+
+    def _why_failed(self, error: Exception) -> str:
+        """Return the line for an error of the library, which names gRPC's last status."""
+        if grpc.StatusCode.UNIMPLEMENTED.name in str(error):
+            return rpc.lacks_call(self.target, "raft.proto")
+        return f"The server {self.target} is unavailable"
 
     def call(self, method: str, request, timeout: float = ANSWER_TIMEOUT):
         """Return the reply, or None after a line that says why there is none.
@@ -244,13 +251,15 @@ class Client(pipeline.Shell):
                 return self.attempt(method, request, deadline)
             except grpc.RpcError as error:
                 errors.append(error)
-                if error.code() is not grpc.StatusCode.UNAVAILABLE:
+                if error.code() is not grpc.StatusCode.UNAVAILABLE or rpc.is_slow(error):
                     break
         is_swap, code = method in ("CompareAndSet", "Delete"), errors[-1].code()
         if is_swap and any(map(_may_have_run, errors)):
             self.fail(f"The server {self.target} has not answered: {_UNKNOWN}")
         elif is_swap and code is grpc.StatusCode.UNIMPLEMENTED:
             self.fail(NEEDS_UPGRADE + THIS_ONE)
+        elif code is grpc.StatusCode.UNIMPLEMENTED:
+            self.fail(rpc.lacks_call(self.target, "raft.proto"))
         elif code in REFUSALS:
             self.fail(cli.printable(errors[-1].details()))
         else:
@@ -262,10 +271,16 @@ class Client(pipeline.Shell):
         if self.target not in self._channels:
             self._channels[self.target] = rpc.open_channel(self.target)
         call = getattr(services.RaftStub(self._channels[self.target]), method)
+        timeout = deadline - time.monotonic()
+        is_first = self.target not in self._contacted
+        self._contacted.add(self.target)
         try:
-            return rpc.insist(call, request, deadline - time.monotonic())
-        except grpc.RpcError:
+            return rpc.insist(call, request, timeout, unless_slow=is_first)
+        except grpc.RpcError as error:
             self._channels.pop(self.target).close()
+            if is_first and rpc.is_slow(error) and (channel := rpc.wait_for_server(self.target)):
+                self._channels[self.target] = channel
+                return self.attempt(method, request, time.monotonic() + timeout)
             raise
 
 

@@ -6,6 +6,7 @@ import sys
 
 from labtools import __version__
 from labtools.common import system
+from labtools.common.old_protobuf import why_too_old
 
 LAUNCHER = "labtools.launcher.cli"
 # A module is imported only for its command: `labs run 1` needs none of the grader's packages.
@@ -55,6 +56,15 @@ def main(argv: list[str] | None = None) -> int:
     if name not in commands:
         return refuse(f"there is no command {name!r}, only {', '.join(commands)}")
     module, _ = commands[name]
+    try:
+        return _run(module, name, arguments)
+    except (AttributeError, ImportError) as error:
+        if reason := why_too_old(error):
+            return refuse(reason)
+        raise
+
+
+def _run(module: str, name: str, arguments: list[str]) -> int:
     try:
         tool = importlib.import_module(module)
     except ModuleNotFoundError as error:

@@ -33,6 +33,7 @@ from .startup import (
     check_requirements,
     explain,
     start,
+    start_delay,
 )
 from .stopping import (
     STOP_SIGNALS,

@@ -143,6 +143,8 @@ class Attempts:
             self.timed_out.add(address)
         if self.left > 0 or self.problem == _SILENCE:  # else the deadline has cut it short
             reason = error.details() or error.code().name
+            if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+                reason = "it lacks this call (UNIMPLEMENTED), so it may have another .proto"
             one_line = " ".join(reason.split())
             self.problem = f"{address}: {one_line}"
 

@@ -9,6 +9,7 @@ import gc
 import io
 import os
 import sys
+import time
 from types import TracebackType
 
 from .printing import complain, flush, script
@@ -21,6 +22,7 @@ OLDEST_PYTHON = (3, 10)
 PACKAGES = {"zmq": "pyzmq", "grpc": "grpcio", "grpc_tools": "grpcio-tools", "google": "protobuf"}
 MAX_OPEN_FILES = 10_000  # one for each client
 _usual_excepthook = sys.excepthook
+_idle_at_import = time.monotonic() - time.process_time()
 
 
 def check_requirements() -> None:
@@ -35,7 +37,7 @@ def check_requirements() -> None:
 def explain(
     kind: type[BaseException], error: BaseException, traceback: TracebackType | None
 ) -> None:
-    """Say in one line that a package or a stub is missing; leave other exceptions to Python."""
+    """Say in one line that a package or a stub is missing or too old; leave the rest to Python."""
     module = error.name if isinstance(error, ModuleNotFoundError) else None
     package = PACKAGES.get((module or "").partition(".")[0])
     if package:
@@ -44,7 +46,9 @@ def explain(
             "`. .venv/bin/activate`, or in a virtual environment "
             "`python3 -m pip install pyzmq grpcio-tools`"  # grpcio and protobuf come with it
         )
-    elif isinstance(error, ImportError) and str(error.path).endswith(".proto"):
+    elif isinstance(error, ImportError) and (
+        error.name == "protobuf" or str(error.path).endswith(".proto")
+    ):
         complain(str(error))
     else:
         _usual_excepthook(kind, error, traceback)
@@ -66,6 +70,11 @@ def start() -> None:
     # What has been imported stays to the end. To search it for garbage then, and to free it, would
     # take a quarter of the time of a short gRPC script.
     gc.freeze()
+
+
+def start_delay() -> float:
+    """Return the seconds that this script has waited so far, as for a processor or the disk."""
+    return max(0.0, time.monotonic() - time.process_time() - _idle_at_import)
 
 
 def configure(file: object, errors: str) -> None:

@@ -161,7 +161,7 @@ def test_a_call_whose_connection_broke_is_made_once_more_and_not_without_end(cap
 
 
 def test_a_server_has_2_s_for_an_answer_and_4_s_for_a_commit(monkeypatch, capsys):
-    def answer(call, request, timeout):
+    def answer(call, request, timeout, unless_slow):
         timeouts.append(timeout)
         return messages.SetValReply(success=True)
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
 
+from labtools.common.old_protobuf import why_too_old
 from labtools.grading import sandbox
 from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
@@ -82,7 +83,7 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
         with Scene(box, job, lab.lab.programs, launchers) as scene:
             return observe(scene, job, tell)
     except Exception as error:
-        seen = f"a fault of the grader or of its machine: {error!r}"
+        seen = f"a fault of the grader or of its machine: {why_too_old(error) or repr(error)}"
         if job.source and (not isinstance(error, OSError) or job.source in traceback.format_exc()):
             shown = known.explain(error, Path(job.source)).replace(job.source + os.sep, "")
             seen = f"an error in the lab's checks, for the teacher to fix:\n{shown}"
