@@ -7,14 +7,12 @@ reply does not end with its first line, but with its verdict.
 
 import re
 
-_VERDICT = re.compile(r"(?i)prim|composite|\b(?:true|false)\b|\b(?:yes|no)\b(?! \w)")
-# A line without the number is a verdict only if it has no other words than these. If a greeting
-# were taken for one, each number would get the verdict of the one before.
-_BARE_WORDS = {
-    *("prime", "composite", "true", "false", "yes", "no", "not", "non", "isn't"),
-    *("is", "it", "it's", "a", "the", "this", "that", "your", "given"),
-    *("number", "result", "answer"),
-}
+_WORD = r"(?:prime\b|composite|\btrue\b|\bfalse\b|\b(?:yes|no)\b(?! \w))"
+_VERDICT = re.compile(_WORD, re.IGNORECASE)
+# Without the number, the word must end the line: "Welcome to the prime server" is no verdict.
+_BARE_VERDICT = re.compile(rf"\D*{_WORD}(?: number)?[^\w:]*", re.IGNORECASE)
+# These only announce a verdict: "Checking if 7 is prime", "Is 7 prime?".
+_QUESTION = re.compile(r"\b(?:if|whether)\b.*?prime|prime(?: number)? ?\?", re.IGNORECASE)
 
 
 class Reply:
@@ -24,31 +22,39 @@ class Reply:
         line: all of them, as one line.
         verdict: the server's verdict as a line that names the number, or "" if there is none.
         is_complete: the verdict has come, and nothing seems to be missing at its end.
+        is_bare: the server's own verdict does not name the number.
     """
 
     def __init__(self, number: int, received: bytes) -> None:
         text = received.decode("ascii", "backslashreplace")
+        whole_lines = text.rpartition("\n")[0]
+        ended_verdict = _verdict(number, whole_lines)  # A prompt may follow it.
         self.line = _one_line(text)
-        self.verdict = _named_verdict(number, text) or _bare_verdict(number, text)
-        self.is_complete = bool(self.verdict) and text.endswith(("\n", "prime"))
+        self.verdict = ended_verdict or _verdict(number, text)
+        self.is_complete = bool(ended_verdict or (self.verdict and text.endswith("prime")))
+        self.is_bare = not _named_verdict(number, text)
 
 
 def _one_line(text: str) -> str:
     return " ".join(text.split())
 
 
+def _verdict(number: int, text: str) -> str:
+    return _named_verdict(number, text) or _bare_verdict(number, text)
+
+
 def _named_verdict(number: int, text: str) -> str:
     """Return the text from the line with the number on, if there is a verdict in it."""
     named = re.search(rf"(?m)^.*(?<!\d)(?:{number}|{number:,})(?!\d)", text)
     sentence = _one_line(text[named.start() :]) if named else ""
-    return sentence if _VERDICT.search(sentence) else ""
+    return sentence if _VERDICT.search(_QUESTION.sub("", sentence)) else ""
 
 
 def _bare_verdict(number: int, text: str) -> str:
     """Return the first line that is only a verdict, such as "is prime", with the number added."""
-    for line in map(_one_line, text.split("\n")):
-        words = re.findall(r"[a-z0-9']+", line.lower())
+    # A line end after digits comes from a repeated request, and the sentence goes on.
+    for line in map(_one_line, re.split(r"(?<!\d)\n", text)):
         is_flag = line in ("0", "1") and line != str(number)
-        if is_flag or (_VERDICT.search(line) and _BARE_WORDS.issuperset(words)):
-            return f"{number} {line}" if line.startswith("is") else f"{number}: {line}"
+        if is_flag or _BARE_VERDICT.fullmatch(_QUESTION.sub("", line)):
+            return f"{number} {line}" if line.startswith("is ") else f"{number}: {line}"
     return ""

@@ -66,13 +66,28 @@ def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
         if sock.getsockname() == sock.getpeername():  # TCP lets a port connect to itself
             raise ServerGone("Connection refused")
         cli.show(f"Connected to {sock.getpeername()[:2]}")
+        has_bare_verdicts = False
         for number in numbers:
             reply = _exchange(sock, number)
             if not reply.verdict:
                 problem = f"the reply does not say whether {number} is prime: {reply.line}"
                 raise ServerGone(cli.printable(problem))
             cli.show(cli.printable(reply.verdict))
+            has_bare_verdicts |= reply.is_bare
+        if has_bare_verdicts:
+            _refuse_further_verdict(sock, numbers[-1])
         cli.show("Completed")
+
+
+def _refuse_further_verdict(sock: socket.socket, last_number: int) -> None:
+    """Raise ServerGone if a verdict is left over: only their order ties bare ones to numbers."""
+    sock.settimeout(QUIET)
+    try:
+        rest = sock.recv(MAX_REPLY)
+    except OSError:
+        return
+    if Reply(last_number, rest).verdict:
+        raise ServerGone("there are more verdicts than numbers, so the lines above may be wrong")
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:

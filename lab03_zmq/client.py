@@ -57,7 +57,7 @@ class Answers(threading.Thread):
         self.refused = False  # the answer says what is wrong with the line
         self.maybe_answered = False  # an answer has come that may be the awaited one
         self._sent_twice = ""  # a line, until its first answer comes
-        self._duplicate: str | None = None  # that answer, until it comes again
+        self._answered_once = ""  # that line, until its second answer comes
 
     def run(self) -> None:
         monitor = self.connection.monitor
@@ -118,10 +118,10 @@ class Answers(threading.Thread):
         """Tell whether this is the second answer to a line that was sent twice."""
         with self.lock:
             if self._sent_twice and is_answer(answer, self._sent_twice):
+                self._answered_once = self._sent_twice
                 self._sent_twice = ""
-                self._duplicate = answer
-            elif answer == self._duplicate:
-                self._duplicate = None
+            elif self._answered_once and is_answer(answer, self._answered_once):
+                self._answered_once = ""
                 return True
             return False
 
@@ -134,9 +134,9 @@ class Answers(threading.Thread):
         """From here on look for the answer to this line."""
         with self.lock:  # a late answer to the line before must not count
             self.line = line
-            # No duplicate may come. So a line that the user repeats must get every answer.
-            if self._duplicate and is_answer(self._duplicate, line):
-                self._duplicate = None
+            # The duplicate may never come, so a line that the user repeats gets every answer.
+            if same(line.split(), self._answered_once.split()):
+                self._answered_once = ""
             self.answered.clear()
             self.maybe_answered = False
 

@@ -51,7 +51,7 @@ class Connection:
 
     Attributes:
         is_open: the handshake has succeeded, and the connection still stands.
-        is_accepted: some process has accepted the latest connection.
+        is_accepted: a process has accepted the connection, and has not hung up at once.
     """
 
     def __init__(self, socket: zmq.Socket, address: str, name: str):
@@ -60,6 +60,7 @@ class Connection:
         self.name = name
         self.is_open = False
         self.is_accepted = False
+        self._accepted_at: float | None = None
         self.wrong_type = False  # the socket at the address is another one
         self.latest = None  # the event before
         self.monitor = socket.get_monitor_socket(
@@ -80,8 +81,7 @@ class Connection:
         our type first.
         """
         event = recv_monitor_message(self.monitor)["event"]
-        if event in (zmq.EVENT_CONNECTED, zmq.EVENT_CLOSED):
-            self.is_accepted = event == zmq.EVENT_CONNECTED
+        self._note_acceptance(event)
         alone = self.latest != zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL
         if event in (zmq.EVENT_HANDSHAKE_SUCCEEDED, zmq.EVENT_CLOSED):
             self.wrong_type = False
@@ -92,6 +92,19 @@ class Connection:
         if was_open != self.is_open:
             log.info("%s: the server %s", self.name, "is there" if self.is_open else "has gone")
         self.latest = event
+
+    def _note_acceptance(self, event: int) -> None:
+        """Tell a slow server, whose handshake times out, from another protocol's."""
+        if event == zmq.EVENT_CLOSED:
+            self.is_accepted = False
+            self._accepted_at = None
+        elif event == zmq.EVENT_CONNECTED:
+            if self._accepted_at is None:  # Otherwise the end of the last connection has decided.
+                self.is_accepted = True
+            self._accepted_at = time.monotonic()
+        elif event == zmq.EVENT_DISCONNECTED and self._accepted_at is not None:
+            milliseconds = (time.monotonic() - self._accepted_at) * 1000
+            self.is_accepted = milliseconds > HANDSHAKE_TIMEOUT / 2
 
     def connect_again(self) -> None:
         """Try once more where a socket had the wrong type; libzmq itself has given up.

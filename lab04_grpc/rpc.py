@@ -89,7 +89,7 @@ def target(address: str) -> str:
 
 def open_channel(address: str, *options: tuple) -> grpc.Channel:
     """Return a client's channel to "host:port"; it connects on first use and after every loss."""
-    return grpc.insecure_channel(target(address), options=[PATIENT, *options, *CHANNEL_OPTIONS])
+    return grpc.insecure_channel(target(address), options=[*options, PATIENT, *CHANNEL_OPTIONS])
 
 
 def is_refused(error: grpc.RpcError) -> bool:
@@ -110,11 +110,14 @@ def connect_timeout(seconds: float) -> tuple[str, int]:
     return "grpc.min_reconnect_backoff_ms", int(seconds * 1000)
 
 
-def wait_for_server(address: str, *options: tuple) -> grpc.Channel | None:
+def announce_wait(address: str, seconds: float = SLOW_SERVER_TIMEOUT) -> None:
+    complain(f"{address} is slow to answer; waiting up to {seconds:g} s")
+
+
+def wait_for_server(address: str) -> grpc.Channel | None:
     """Return a channel on which a slow server has answered, or None after SLOW_SERVER_TIMEOUT."""
-    complain(f"{address} is slow to answer; waiting up to {SLOW_SERVER_TIMEOUT:g} s")
-    all_options = [connect_timeout(SLOW_SERVER_TIMEOUT), *options, *CHANNEL_OPTIONS]
-    channel = grpc.insecure_channel(target(address), options=all_options)
+    announce_wait(address)
+    channel = open_channel(address, connect_timeout(SLOW_SERVER_TIMEOUT))
     try:  # This standard call changes nothing, and a refusal is an answer too.
         channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=SLOW_SERVER_TIMEOUT)
     except grpc.RpcError as error:

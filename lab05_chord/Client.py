@@ -72,10 +72,8 @@ class Client(pipeline.Shell):
             return self.fail(cli.printable(f"connect: {error}"))
         problem = self._connect(address)
         if problem and rpc.is_slow(problem):
-            channel = rpc.wait_for_server(address)
-            if channel:
-                channel.close()
-                problem = self._connect(address)
+            rpc.announce_wait(address)
+            problem = self._connect(address, rpc.connect_timeout(rpc.SLOW_SERVER_TIMEOUT))
         if not problem:
             return self.show("Connected to Registry" if self.registry else "Connected to Node")
         self.close()
@@ -86,11 +84,11 @@ class Client(pipeline.Shell):
         else:
             self.fail(f"There is no registry or node at {address}")
 
-    def _connect(self, address: str) -> grpc.RpcError | None:
+    def _connect(self, address: str, *options: tuple) -> grpc.RpcError | None:
         """Connect to a registry or else to a node; return the error if neither answers."""
         problem = None
         for is_registry in (True, False):
-            self.open(address, is_registry)
+            self.open(address, is_registry, *options)
             ask = self.registry.get_chord_info if self.registry else self.node.get_finger_table
             try:
                 _greet(ask)
@@ -104,15 +102,15 @@ class Client(pipeline.Shell):
                     break
         return problem
 
-    def open(self, address: str, is_registry: bool) -> None:
+    def open(self, address: str, is_registry: bool, *options: tuple) -> None:
         """Take new channels, and close the old ones."""
         self.close()
-        self.address, self.channel = address, rpc.open_channel(address, ANY_LENGTH)
+        self.address, self.channel = address, rpc.open_channel(address, ANY_LENGTH, *options)
         if is_registry:
             self.registry = services.RegistryServiceStub(self.channel)
         else:
             self.node = services.NodeServiceStub(self.channel)
-            self.probe = rpc.open_channel(address)
+            self.probe = rpc.open_channel(address, *options)
 
     def close(self) -> None:
         for channel in filter(None, (self.channel, self.probe)):

@@ -172,7 +172,7 @@ class Servicer(services.NodeServiceServicer):
 async def join(host: AsyncioHost, member: Member) -> str:
     """Join the ring; return why that is not possible, or ""."""
     # What has delayed the start of this node delays a registry that was started with it.
-    return await _joining.join(member, REGISTRY_TIMEOUT + cli.start_delay())
+    return await _joining.join(member, host.channels, REGISTRY_TIMEOUT + cli.start_delay())
 
 
 class Heartbeats:

@@ -9,10 +9,11 @@ import time
 
 import cli
 import rpc
-from codec import protobuf, services
+from codec import protobuf
 from member import Member
 from messages import TOO_BUSY, WAITS_FOR_NODES, Unreachable
 from rpc import grpc
+from wire import Channels
 
 _SLOW_TIMEOUT = 30.0  # s for a registry that has accepted the connection to answer
 _STANDSTILL_TIMEOUT = 60.0  # s without a new node in the ring, after which this one stops asking
@@ -24,7 +25,7 @@ class _NoRegistry(Exception):
     """No registry answers; the text is the line for the user."""
 
 
-async def join(member: Member, listen_timeout: float) -> str:
+async def join(member: Member, channels: Channels, listen_timeout: float) -> str:
     """Join the ring; return why that is not possible, or "".
 
     Args:
@@ -36,7 +37,7 @@ async def join(member: Member, listen_timeout: float) -> str:
     has_told = False
     while not member.place.told_to_leave:
         try:
-            nodes = await _count_nodes(member.registry, min(listen_timeout, _SLOW_TIMEOUT))
+            nodes = await _count_nodes(channels, member.registry, listen_timeout)
         except _NoRegistry as reason:
             return str(reason)
         if nodes > most_nodes:
@@ -57,33 +58,26 @@ async def join(member: Member, listen_timeout: float) -> str:
     return ""
 
 
-async def _count_nodes(address: str, listen_timeout: float) -> int:
-    """Wait for the registry, and return the size of its ring; raise _NoRegistry."""
-    deadline = time.monotonic() + listen_timeout
-    options = rpc.CHANNEL_OPTIONS
+async def _count_nodes(channels: Channels, address: str, listen_timeout: float) -> int:
+    """Connect to the registry, and return the size of its ring; raise _NoRegistry."""
+    deadline = time.monotonic() + min(listen_timeout, _SLOW_TIMEOUT)
+    patient_options: list[tuple[str, int]] = []
     while True:
         is_last_try = time.monotonic() >= deadline
+        channel = channels.reopen(address, *patient_options)  # An old one repeats its last error.
+        loop = asyncio.get_running_loop()
+        notice = loop.call_later(_NOTICE_DELAY, rpc.announce_wait, address, _SLOW_TIMEOUT)
         try:
-            return await _ask(address, options)
+            reply = await channel.registry.get_chord_info(protobuf.Empty(), timeout=_SLOW_TIMEOUT)
+            return len(reply.nodes)
         except grpc.RpcError as error:
-            if rpc.is_slow(error) and options is rpc.CHANNEL_OPTIONS:
-                options = [rpc.connect_timeout(_SLOW_TIMEOUT), *options]
+            if rpc.is_slow(error) and not patient_options:
+                patient_options = [rpc.connect_timeout(_SLOW_TIMEOUT)]
             elif is_last_try or rpc.is_slow(error) or error.code() != grpc.StatusCode.UNAVAILABLE:
                 raise _NoRegistry(_describe(error, address)) from None
+        finally:
+            notice.cancel()
         await asyncio.sleep(_RETRY_INTERVAL)
-
-
-async def _ask(address: str, options: list[tuple[str, int]]) -> int:
-    """Make one call on a new channel: an old one would repeat its last error."""
-    waiting = f"{address} is slow to answer; waiting up to {_SLOW_TIMEOUT:g} s"
-    notice = asyncio.get_running_loop().call_later(_NOTICE_DELAY, cli.complain, waiting)
-    try:
-        async with grpc.aio.insecure_channel(rpc.target(address), options) as channel:
-            registry = services.RegistryServiceStub(channel)
-            reply = await registry.get_chord_info(protobuf.Empty(), timeout=_SLOW_TIMEOUT)
-    finally:
-        notice.cancel()
-    return len(reply.nodes)
 
 
 def _describe(error: grpc.RpcError, address: str) -> str:

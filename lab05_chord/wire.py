@@ -58,9 +58,11 @@ def is_one_large_value(request: object) -> bool:
 class Channel:
     """A channel to a node or the registry, with a connection of its own."""
 
-    def __init__(self, address: str, bulk: bool, connect: Callable = grpc.insecure_channel):
+    def __init__(
+        self, address: str, bulk: bool, connect: Callable = grpc.insecure_channel, *more: tuple
+    ):
         idle = "grpc.client_idle_timeout_ms", int(CONNECTION_IDLE_TIMEOUT * 1000)
-        options = [*(BULK_OPTIONS if bulk else ()), *CHANNEL_OPTIONS, ANY_LENGTH, idle]
+        options = [*more, *(BULK_OPTIONS if bulk else ()), *CHANNEL_OPTIONS, ANY_LENGTH, idle]
         channel = connect(target(address), options=options)
         self.close = channel.close
         self.registry = services.RegistryServiceStub(channel)
@@ -98,6 +100,15 @@ class Channels:
                 current[address, bulk] = Channel(address, bulk, self._connect)
             current[address, bulk].used = now
             return current[address, bulk]
+
+    def reopen(self, address: str, *options: tuple) -> Channel:
+        """Replace the channel for prompt calls by one with further options, and return it."""
+        channel = Channel(address, False, self._connect, *options)
+        with self._lock:
+            if channel.key in self._current:
+                self._retire(self._current[channel.key])
+            self._current[channel.key] = channel
+        return channel
 
     def forget(self, channel: Channel) -> None:
         """Take another channel for the next call: this one would repeat an old refusal."""

@@ -278,6 +278,8 @@ class Client(pipeline.Shell):
             return rpc.insist(call, request, timeout, unless_slow=is_first)
         except grpc.RpcError as error:
             self._channels.pop(self.target).close()
+            if is_first and rpc.is_refused(error):  # It may still be about to start.
+                self._contacted.remove(self.target)
             if is_first and rpc.is_slow(error) and (channel := rpc.wait_for_server(self.target)):
                 self._channels[self.target] = channel
                 return self.attempt(method, request, time.monotonic() + timeout)

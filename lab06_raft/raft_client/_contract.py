@@ -7,5 +7,5 @@ PAGE_SIZE = 32_000  # bytes after which a page of a listing ends
 
 NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
 NEEDS_LATER = "this command needs an upgrade of all servers"  # for any later one
-THIS_ONE = ": this one is older"  # follows either
+THIS_ONE = ": this one is older, or has another .proto"  # follows either
 NOT_ANSWERED = ", or has not answered yet"  # By these words, clients know to retry a refusal.

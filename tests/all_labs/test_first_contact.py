@@ -1,5 +1,6 @@
 """A script's first contact with a peer that is slow, or that has another .proto."""
 
+import socketserver
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -91,6 +92,25 @@ def test_ctrl_c_ends_the_wait(contact_paused_server, pair):
     assert script.wait(8) == 0 and script.err.count("\n") == 1
 
 
+@next_stage
+@pytest.mark.parametrize("pair", PAIRS)
+def test_no_script_waits_for_a_server_that_hangs_up(spawn, pair):
+    server = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+    port = server.server_address[1]
+    ports = port, (0 if pair == "node" else port)
+    _, script_line, typed, _ = PAIRS[pair]
+    with server, ThreadPoolExecutor(1) as pool:
+        pool.submit(server.serve_forever)
+        try:
+            script = spawn(*script_line.format(*ports).split())
+            script.send(typed.format(port))
+            script.close_stdin()
+            script.wait()
+        finally:
+            server.shutdown()
+    assert str(port) in script.out + script.err and "slow" not in script.err
+
+
 @pytest.fixture
 def foreign_address():
     """Return the address of a gRPC server that has none of our services."""
@@ -108,6 +128,7 @@ def foreign_address():
         "lab06_raft/client.py; connect {}; getleader",
         "lab06_raft/client.py; connect {}; status",
         "lab06_raft/client.py --pipeline; connect {}; getval key",
+        "lab06_raft/client.py; connect {}; cas key old new",
         "lab04_grpc/client.py {}; isprime 7",
         "lab05_chord/Client.py; connect {}",
         "lab05_chord/Node.py {} 127.0.0.1:0",

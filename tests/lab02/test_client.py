@@ -85,6 +85,10 @@ def printed_for(module, monkeypatch):
         ([b"The number is composite.\n"], "7: The number is composite."),
         ([b"True"], "7: True"),
         ([b"0\n"], "7: 0"),
+        ([b"Server: the number is prime\n"], "7: Server: the number is prime"),
+        ([b"7 is prime\nNext number: "], "7 is prime"),
+        ([b"Testing if 7\n is prime\n", b"No\n"], "Testing if 7 is prime No"),
+        ([b"Is 7 prime?\n", b"Yes\n"], "Is 7 prime? Yes"),
         ([b"7: yes\n"], "7: yes"),
         ([b"Result: 7\n", b" is prime"], "Result: 7 is prime"),
         ([b"Welcome to the prime server\n", b"7 is prime\n"], "7 is prime"),
@@ -101,6 +105,11 @@ def test_each_number_is_printed_with_its_verdict(printed_for, pieces, line):
 def test_a_reply_without_a_verdict_on_the_number_is_a_failure(module, printed_for, reply):
     with pytest.raises(module.ServerGone, match=f"whether 7 is prime: {reply.decode().strip()}"):
         printed_for(reply)
+
+
+def test_a_verdict_too_many_is_a_failure(module, printed_for):
+    with pytest.raises(module.ServerGone, match="more verdicts than numbers"):
+        printed_for(b"I tell prime from composite\n", b"prime\n")
 
 
 def test_such_a_failure_has_no_control_characters(module, printed_for):

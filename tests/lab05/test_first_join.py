@@ -30,7 +30,7 @@ def test_a_node_asks_until_the_ring_stands_still(monkeypatch, refusals, growth, 
     clock = VirtualTime()
     asked = []
 
-    async def count_nodes(address, timeout):
+    async def count_nodes(channels, address, timeout):
         return growth * len(asked)
 
     async def register():
@@ -45,7 +45,7 @@ def test_a_node_asks_until_the_ring_stands_still(monkeypatch, refusals, growth, 
     monkeypatch.setattr(joining, "_count_nodes", count_nodes)
     place = SimpleNamespace(told_to_leave=False)
     member = SimpleNamespace(place=place, registry="host:1", join=register)
-    assert asyncio.run(joining.join(member, 2.5)) == problem
+    assert asyncio.run(joining.join(member, None, 2.5)) == problem
     assert len(asked) == attempts
 
 

@@ -83,7 +83,9 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
         with Scene(box, job, lab.lab.programs, launchers) as scene:
             return observe(scene, job, tell)
     except Exception as error:
-        seen = f"a fault of the grader or of its machine: {why_too_old(error) or repr(error)}"
+        if reason := why_too_old(error):
+            return Outcome("unjudged", seen=f"the grader {reason}")
+        seen = f"a fault of the grader or of its machine: {error!r}"
         if job.source and (not isinstance(error, OSError) or job.source in traceback.format_exc()):
             shown = known.explain(error, Path(job.source)).replace(job.source + os.sep, "")
             seen = f"an error in the lab's checks, for the teacher to fix:\n{shown}"
