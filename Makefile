@@ -1,6 +1,7 @@
 # Every target first makes .venv, or installs what it lacks: see make_venv.py.
 # `make help` shows the comments that begin with ##.
 PYTHON ?= python3
+GIVEN_VENV := $(VENV)
 VENV := .venv
 REQUIREMENTS := requirements-dev.txt
 RUN := $(VENV)/bin/python
@@ -208,20 +209,22 @@ lint: $(VENV)/ready
 
 ## Delete .venv, if it is a virtual environment
 clean:
-	@$(BASE) make_venv.py $(VENV) --clean
+	$(if $(filter-out $(VENV),$(GIVEN_VENV)),$(error Your shell sets VENV, which make ignores. Say what to delete: make clean VENV=FOLDER))
+	@$(PYTHON) make_venv.py $(VENV) --clean
 
 help:
 	@awk -F: 'text { printf "%-18s  %s\n", $$1, text; text = "" } /^## / { text = substr($$0, 4) }' $(MAKEFILE_LIST)
 
+IS_NEW_ENOUGH := -c 'import sys; sys.exit(sys.version_info < (3, 10))'
 # Unless PYTHON is given, a .venv whose Python still starts keeps that Python.
 BASE := $(PYTHON)
 ifeq ($(origin PYTHON),file)
-BASE = $(shell $(RUN) -c '' >/dev/null 2>&1 && echo $(RUN) || echo $(PYTHON))
+BASE = $(shell $(RUN) $(IS_NEW_ENOUGH) >/dev/null 2>&1 && echo $(RUN) || echo $(PYTHON))
 endif
 
 define make_venv
 @command -v $(firstword $(BASE)) >/dev/null || { echo "There is no $(BASE): install Python, or name it as in make PYTHON=python3.12" >&2; exit 1; }
-@$(BASE) -c 'import sys; sys.exit(sys.version_info < (3, 10))' || \
+@$(BASE) $(IS_NEW_ENOUGH) || \
 	{ echo "Needs Python 3.10 or later, not $$($(BASE) --version 2>&1): make PYTHON=python3.12" >&2; exit 1; }
 @$(BASE) make_venv.py $(VENV) $(1)$(if $(COMPILE), --compile)
 endef

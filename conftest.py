@@ -59,6 +59,8 @@ def pytest_cmdline_main(config):
             f"{users_tests[0]} is no test of the project, so this run has pytest's usual settings: "
             "not the project's workers, time limit and strict warnings."
         )
+        if any(map(is_in_another_tests_package, users_tests)):
+            option.importmode = "importlib"  # In no other mode can two packages have one name.
     else:
         config.pluginmanager.import_plugin(STRICT)
         choose_workers(config, paths, by_name)
@@ -80,6 +82,11 @@ def is_ours(path: Path) -> bool:
     """Tell whether this is a folder, file or test of the project's suite."""
     file = Path(str(path).partition("::")[0])
     return any(file.is_relative_to(TESTS / name) for name in OURS)
+
+
+def is_in_another_tests_package(file: Path) -> bool:
+    folders = [folder for folder in file.parents if folder.name == "tests" and folder != TESTS]
+    return any((folder / "__init__.py").exists() for folder in folders)
 
 
 def has_our_tests(path: Path) -> bool:
@@ -118,7 +125,8 @@ def tests_for(config, argument: str) -> list[str]:
         return ours
     if folder != ROOT / lab:  # It is a user's folder of tests.
         return [argument]
-    if (folder / "tests/__init__.py").exists():
+    if all((folder / "tests" / name).exists() for name in ("__init__.py", "conftest.py")):
+        # pytest has already imported that package for its conftest.py.
         config.stash[NOTES].append(
             "The project's tests are left out, since their package is named `tests` as yours is. "
             f"To run them: pytest {ours[0]}"
@@ -171,8 +179,8 @@ def may_add_workers(config) -> bool:
 def pytest_collectstart(collector):
     if is_ours(collector.path):
         collector.add_marker("our_suite")
-    elif collector.path.parent == TESTS and isinstance(collector, pytest.Module):
-        # A user's test imports the files beside it, as it would without our __init__.py.
+    elif TESTS in collector.path.parents and isinstance(collector, pytest.Module):
+        # A user's test can import the files in tests/, as it could without our __init__.py.
         sys.path.append(str(TESTS))
 
 

@@ -10,6 +10,7 @@ import argparse
 import ast
 import contextlib
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -36,7 +37,7 @@ IGNORED_PIP_SETTINGS = {
     *("platform", "python-version", "implementation", "abi"),
     # These install too little, or hide the reason.
     *("dry-run", "no-deps", "no-dependencies", "require-hashes", "quiet"),
-    *("no-build-isolation", "no-binary"),
+    *("no-build-isolation", "no-binary", "only-deps"),
     # These replace packages that work.
     *("upgrade", "force-reinstall", "ignore-installed"),
 }
@@ -57,10 +58,12 @@ class Failed(Exception):
 def variables_without(*prefixes: str) -> dict[str, str]:
     """Return the user's variables but these, and but Python's.
 
-    With PYTHONPATH, a package that the environment lacks could seem to be installed.
+    With PYTHONPATH or `pip install --user`, a package that the environment lacks could seem to be
+    installed.
     """
     prefixes += "PYTHON", "PYTEST"
-    return {name: value for name, value in os.environ.items() if not name.startswith(prefixes)}
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(prefixes)}
+    return kept | {"PYTHONNOUSERSITE": "1"}
 
 
 def output_of(*command: str | Path, **variables: str) -> str:
@@ -108,7 +111,7 @@ class Pip:
         print(f"Installing {description} ...", flush=True)
         command = *self._command, "install", "--quiet", *self._wheels_only, *arguments
         if subprocess.run(command, env=self._variables()).returncode:
-            problem = f"pip could not install {description}; its error is above."
+            problem = "pip has failed with the error above. It needs a network, or your proxy."
             raise Failed(f"{problem}\n{advice}".rstrip())
 
     def _variables(self) -> dict[str, str]:
@@ -163,10 +166,12 @@ class Environment:
             )
 
     def provide_demo(self) -> None:
-        wanted = "--constraint", BOUNDS, *DEMO_PACKAGES
+        # With --constraint, pip would report a missing network as a conflict of versions.
+        lines = Path(BOUNDS).read_text("utf-8").splitlines()
+        wanted = [line for line in lines if re.split("[<>=]", line)[0] in DEMO_PACKAGES]
         if self._pip.lacks(*wanted):
             advice = "" if self._may_compile else COMPILING
-            self._pip.install(" ".join(DEMO_PACKAGES), *wanted, advice=advice)
+            self._pip.install("what the demo needs", *wanted, advice=advice)
         self._run_code(f"import {', '.join(DEMO_MODULES)}")
 
     def provide_tools(self, requirements: str) -> None:
@@ -217,6 +222,7 @@ class Environment:
         with contextlib.suppress(Failed):
             version = output_of(labs, "--version")
         if version != wanted:
+            self.add("pip>=21.3")  # The one in Python 3.10.0 cannot do this without a setup.py.
             self._pip.install("the labs command", "--no-deps", "--editable", ".")
             try:
                 output_of(labs, "--version")
@@ -258,8 +264,12 @@ def clean(folder: Path) -> None:
         raise Failed(f"{folder} is no virtual environment (no pyvenv.cfg), so nothing is deleted.")
     if folder.is_symlink():
         folder.unlink()
+        print(f"Deleted the link {folder}")
         return
-    if foreign := sorted(names - OF_AN_ENVIRONMENT):
+    if not names:
+        return
+    foreign = sorted(names - OF_AN_ENVIRONMENT)
+    if foreign:
         raise Failed(
             f"{folder} holds more than a virtual environment, so nothing is deleted. "
             f"First move these out of it: {', '.join(foreign)}"
@@ -270,9 +280,10 @@ def clean(folder: Path) -> None:
             shutil.rmtree(path)
         else:
             path.unlink()
-    (folder / "pyvenv.cfg").unlink(missing_ok=True)  # last, so that an interrupted run can go on
+    (folder / "pyvenv.cfg").unlink()  # last, so that an interrupted run can go on
     with contextlib.suppress(OSError):  # A mount point stays.
         folder.rmdir()
+    print(f"Deleted {folder}")
 
 
 def provide(args: argparse.Namespace) -> None:
@@ -286,6 +297,8 @@ def provide(args: argparse.Namespace) -> None:
         else:
             environment.provide_demo()
     except Failed as failure:
+        if not is_virtual_environment(args.folder):  # `make clean` leaves conda's to conda.
+            raise
         variable = "" if args.folder == Path(".venv") else f" VENV={args.folder}"
         raise Failed(
             f"{failure}\nmake has kept {args.folder}. To start afresh, which needs a network, "

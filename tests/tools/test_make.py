@@ -68,7 +68,7 @@ def make(tmp_path, index, monkeypatch, capfd):
     monkeypatch.chdir(project)
     Path("labtools/__init__.py").write_text("def main(): print('labs 1')")
     Path("labtools/__main__.py").write_text("import labtools; labtools.main()")
-    Path("labtools/requirements.txt").write_text("thing\n")
+    Path("labtools/requirements.txt").write_text("thing>=1\n")
     Path("all.txt").write_text("pytest\n")
     Path("pyproject.toml").write_text(PYPROJECT)
     Path("backend.py").write_text(BACKEND)
@@ -159,6 +159,7 @@ def test_a_copied_environment_serves_the_demo_but_not_the_commands(make, tmp_pat
 @pytest.mark.slow
 def test_grpcio_is_compiled_only_on_request(make, index, monkeypatch):
     monkeypatch.setattr(make_venv, "DEMO_PACKAGES", ("grpcio",))
+    Path("labtools/requirements.txt").write_text("grpcio\n")
     with zipfile.ZipFile(index / "grpcio-1.zip", "w") as source:
         source.writestr("grpcio-1/pyproject.toml", PYPROJECT)
         source.writestr("grpcio-1/backend.py", "raise SystemExit('the compiler starts')")
@@ -192,15 +193,27 @@ def test_clean_deletes_an_environment_unless_it_holds_other_files(make):
     _, error = make("--clean")
     assert "notes.txt" in error and Path(".venv/bin/python").exists()
     Path(".venv/notes.txt").unlink()
-    assert make("--clean") == NOTHING and not Path(".venv").exists()
+    assert make("--clean") == (["Deleted"], "") and not Path(".venv").exists()
     assert make("--clean") == NOTHING
 
 
 def test_clean_deletes_a_link_but_not_the_environment_behind_it(make):
     venv.create("shared", symlinks=True)
     Path(".venv").symlink_to("shared")
-    assert make("--clean") == NOTHING
+    assert make("--clean") == (["Deleted"], "")
     assert not Path(".venv").is_symlink() and Path("shared/bin/python").exists()
+
+
+@needs_programs("make")
+def test_clean_does_not_guess_which_environment_a_variable_of_the_shell_means(tmp_path):
+    shutil.copy(ROOT / "make_venv.py", tmp_path)
+    for name in ".venv", "other":
+        venv.create(tmp_path / name, symlinks=True)
+    command = ["make", "-f", ROOT / "Makefile", f"PYTHON={sys.executable}", "clean"]
+    options = {"cwd": tmp_path, "env": os.environ | {"VENV": "other"}, "capture_output": True}
+    assert b"make clean VENV=FOLDER" in subprocess.run(command, **options).stderr
+    subprocess.run([*command, "VENV=other"], check=True, **options)
+    assert sorted(os.listdir(tmp_path)) == [".venv", "make_venv.py"]
 
 
 @needs_programs("make")

@@ -109,6 +109,14 @@ def test_a_user_s_package_may_be_named_tests(checkout, home):
 
 
 @next_stage
+@pytest.mark.parametrize("home, arguments", [("grading", "grading tests/lab02"), (LAB, LAB)])
+def test_such_a_package_runs_beside_ours(checkout, home, arguments):
+    write(checkout / home / "tests/__init__.py")
+    write(checkout / home / "tests/test_mine.py", "def test_mine(): pass")
+    assert passed(run_pytest(checkout, *arguments.split())) == ["mine", "ours"]
+
+
+@next_stage
 def test_the_tests_in_an_environment_within_a_lab_s_folder_are_not_the_user_s(checkout):
     write(checkout / LAB / "any_name/pyvenv.cfg")
     write(checkout / LAB / "any_name/lib/site-packages/test_package.py", "1 / 0")
