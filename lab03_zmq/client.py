@@ -249,9 +249,11 @@ class Client(Prompt):
         answers.expect(line)
         if reason := self.send(line):
             return reason
-        if answers.answered.wait(ANSWER_TIMEOUT / 2) or self._await_answer():
+        answers.answered.wait(ANSWER_TIMEOUT / 2)
+        may_have_missed = not answers.is_subscribed
+        if self._await_answer():
             return None
-        if not answers.is_subscribed:
+        if may_have_missed:
             # A lost packet can delay the subscription beyond the answer. That looks the same as a
             # slow worker, which would then work twice: so this comes last.
             answers.expect_duplicate()

@@ -93,7 +93,12 @@ class Failed(grpc.RpcError):
             "Too long: a text and its answer may have 4 MB each",
         ),
         ("RESOURCE_EXHAUSTED", "Too\nmany \x1b[2J", r"RESOURCE_EXHAUSTED: Too many \x1b[2J"),
-        ("UNIMPLEMENTED", None, "UNIMPLEMENTED: "),
+        ("ABORTED", None, "ABORTED: "),
+        (
+            "UNIMPLEMENTED",
+            None,
+            "The server host:1 lacks this call (UNIMPLEMENTED): is its .proto our service.proto?",
+        ),
     ],
 )
 def test_each_failure_of_a_call_is_one_line(status, details, described):
