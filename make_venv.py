@@ -111,7 +111,7 @@ class Pip:
         print(f"Installing {description} ...", flush=True)
         command = *self._command, "install", "--quiet", *self._wheels_only, *arguments
         if subprocess.run(command, env=self._variables()).returncode:
-            problem = "pip has failed with the error above. It needs a network, or your proxy."
+            problem = "pip has failed. If it finds no package, check the network and $https_proxy."
             raise Failed(f"{problem}\n{advice}".rstrip())
 
     def _variables(self) -> dict[str, str]:

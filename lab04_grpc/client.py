@@ -25,6 +25,7 @@ with proto_stubs.up_to_date("service.proto"):
     import service_pb2_grpc as services
 
 CALL_TIMEOUT = 5.0  # s; in a stream for each answer
+_SLOW_SERVER_TIMEOUT = 10.0  # s for a server that has accepted the first connection
 SLOWEST_LINK = 100_000  # bytes/s: a long text has more time, as much as it needs at this rate
 WATCH_INTERVAL = 0.1  # s between two looks whether a stream is silent
 # A call is made again if the connection was dead, or could not be opened: a packet may have been
@@ -51,9 +52,9 @@ class Client(shell.Shell):
         self._is_first_contact = True
         self.connect()
 
-    def connect(self) -> None:
+    def connect(self, *options: tuple) -> None:
         """Open a channel; the connection is made at the first call."""
-        self.channel = rpc.open_channel(self.address)
+        self.channel = rpc.open_channel(self.address, *options)
         self.stub = services.TextToolsStub(self.channel)
 
     def close(self) -> None:
@@ -76,12 +77,14 @@ class Client(shell.Shell):
         if not (self._is_first_contact and rpc.is_slow(error)):
             return False
         self._is_first_contact = False
-        channel = rpc.wait_for_server(self.address)
-        if channel:
-            self.close()
-            self.channel = channel
-            self.stub = services.TextToolsStub(channel)
-        return channel is not None
+        rpc.announce_wait(self.address, _SLOW_SERVER_TIMEOUT)
+        self.close()
+        self.connect(rpc.connect_timeout(_SLOW_SERVER_TIMEOUT))
+        try:
+            self.stub.reverse(messages.ReverseRequest(), timeout=_SLOW_SERVER_TIMEOUT)
+        except grpc.RpcError as failure:
+            return failure.code() not in TRANSIENT  # A refusal is an answer too.
+        return True
 
     def do_reverse(self, text: str) -> None:
         self.call(self.stub.reverse, messages.ReverseRequest(text=text))

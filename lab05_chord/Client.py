@@ -26,6 +26,7 @@ from transfer import slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, BULK_SIZE
 
 CONNECT_TIMEOUT = 2.0  # s
+_SLOW_PEER_TIMEOUT = 7.0  # s for all of `connect`, if the peer accepts; the task allows 8
 CALL_TIMEOUT = 10.0  # s; a node begins nothing new after 8
 QUOTES = '"“”„«»'
 SINGLE_QUOTES = "'‘’‚`"  # around a key they are a mistake; inside one they are text
@@ -70,10 +71,11 @@ class Client(pipeline.Shell):
             address = cli.join_address(*cli.parse_address(text))
         except argparse.ArgumentTypeError as error:
             return self.fail(cli.printable(f"connect: {error}"))
-        problem = self._connect(address)
+        deadline = time.monotonic() + _SLOW_PEER_TIMEOUT
+        problem = self._connect(address, deadline)
         if problem and rpc.is_slow(problem):
-            rpc.announce_wait(address)
-            problem = self._connect(address, rpc.connect_timeout(rpc.SLOW_SERVER_TIMEOUT))
+            rpc.announce_wait(address, _SLOW_PEER_TIMEOUT)
+            problem = self._connect(address, deadline, rpc.connect_timeout(_SLOW_PEER_TIMEOUT))
         if not problem:
             return self.show("Connected to Registry" if self.registry else "Connected to Node")
         self.close()
@@ -84,17 +86,17 @@ class Client(pipeline.Shell):
         else:
             self.fail(f"There is no registry or node at {address}")
 
-    def _connect(self, address: str, *options: tuple) -> grpc.RpcError | None:
+    def _connect(self, address: str, deadline: float, *options: tuple) -> grpc.RpcError | None:
         """Connect to a registry or else to a node; return the error if neither answers."""
         problem = None
         for is_registry in (True, False):
             self.open(address, is_registry, *options)
             ask = self.registry.get_chord_info if self.registry else self.node.get_finger_table
             try:
-                _greet(ask)
+                _greet(ask, deadline)
                 if self.probe:  # It connects now, so that what cuts one connection cuts both.
                     ask = services.NodeServiceStub(self.probe).get_finger_table
-                    _greet(ask)
+                    _greet(ask, deadline)
                 return None
             except grpc.RpcError as error:
                 problem = error
@@ -228,11 +230,11 @@ class Client(pipeline.Shell):
             self.fail(cli.printable(f"False, {reply.message}"))
 
 
-def _greet(method: Callable) -> None:
-    """Make a first call. Only the connection must come soon: the reply has the time of any call."""
+def _greet(method: Callable, deadline: float) -> None:
+    """Make a first call. The connection must come soon, and the reply by the deadline."""
 
     def call(request, timeout: float):
-        return method(request, timeout=CALL_TIMEOUT)
+        return method(request, timeout=max(0.0, deadline - time.monotonic()))
 
     rpc.insist(call, protobuf.Empty(), CONNECT_TIMEOUT, unless_slow=True)
 

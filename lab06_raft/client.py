@@ -66,7 +66,6 @@ class Client(pipeline.Shell):
         super().__init__(terminal, pipeline)
         self.target: str | None = None
         self._channels: dict[str, grpc.Channel] = {}  # by address, until the next connect
-        self._contacted: set[str] = set()  # addresses; only the first call waits for a slow server
         self._cluster: AsyncClient | None = None  # for --pipeline, list and status
         self._begun: dict[str, str] = {}  # key -> its command, which may still be in flight
         # The session: a command that is sent twice is done once.
@@ -251,7 +250,7 @@ class Client(pipeline.Shell):
                 return self.attempt(method, request, deadline)
             except grpc.RpcError as error:
                 errors.append(error)
-                if error.code() is not grpc.StatusCode.UNAVAILABLE or rpc.is_slow(error):
+                if error.code() is not grpc.StatusCode.UNAVAILABLE:
                     break
         is_swap, code = method in ("CompareAndSet", "Delete"), errors[-1].code()
         if is_swap and any(map(_may_have_run, errors)):
@@ -271,18 +270,10 @@ class Client(pipeline.Shell):
         if self.target not in self._channels:
             self._channels[self.target] = rpc.open_channel(self.target)
         call = getattr(services.RaftStub(self._channels[self.target]), method)
-        timeout = deadline - time.monotonic()
-        is_first = self.target not in self._contacted
-        self._contacted.add(self.target)
         try:
-            return rpc.insist(call, request, timeout, unless_slow=is_first)
-        except grpc.RpcError as error:
+            return rpc.insist(call, request, deadline - time.monotonic())
+        except grpc.RpcError:
             self._channels.pop(self.target).close()
-            if is_first and rpc.is_refused(error):  # It may still be about to start.
-                self._contacted.remove(self.target)
-            if is_first and rpc.is_slow(error) and (channel := rpc.wait_for_server(self.target)):
-                self._channels[self.target] = channel
-                return self.attempt(method, request, time.monotonic() + timeout)
             raise
 
 

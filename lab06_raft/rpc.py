@@ -23,7 +23,6 @@ from google.protobuf.message import DecodeError  # noqa: E402
 KEEPALIVE_INTERVAL = 2000  # ms without a byte from the peer, then a ping asks for one
 KEEPALIVE_TIMEOUT = 2000  # ms from the ping until the connection counts as dead; see below
 RECONNECT_INTERVAL = 0.05  # s
-SLOW_SERVER_TIMEOUT = 10.0  # s for a server that has accepted a client's first connection
 
 # A power cut, or a firewall that lost its state, ends a connection without a word, and TCP alone
 # notices after minutes or never. So both sides ping, also between calls. Any byte that arrives is a
@@ -110,21 +109,8 @@ def connect_timeout(seconds: float) -> tuple[str, int]:
     return "grpc.min_reconnect_backoff_ms", int(seconds * 1000)
 
 
-def announce_wait(address: str, seconds: float = SLOW_SERVER_TIMEOUT) -> None:
+def announce_wait(address: str, seconds: float) -> None:
     complain(f"{address} is slow to answer; waiting up to {seconds:g} s")
-
-
-def wait_for_server(address: str) -> grpc.Channel | None:
-    """Return a channel on which a slow server has answered, or None after SLOW_SERVER_TIMEOUT."""
-    announce_wait(address)
-    channel = open_channel(address, connect_timeout(SLOW_SERVER_TIMEOUT))
-    try:  # This standard call changes nothing, and a refusal is an answer too.
-        channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=SLOW_SERVER_TIMEOUT)
-    except grpc.RpcError as error:
-        if error.code() is not grpc.StatusCode.UNIMPLEMENTED:
-            channel.close()
-            return None
-    return channel
 
 
 def lacks_call(address: str, proto: str) -> str:

@@ -9,6 +9,8 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time
 from tests.support.marks import next_stage, one_now
+from tests.support.packages import TOOLS, need
+from tests.tools.commands import labs
 
 # The server, the script that contacts it, what is typed there, and the answer.
 # {0} to {3} are ports.
@@ -37,24 +39,17 @@ PAIRS = {
         "",
         "assigned node_id=24",
     ),
-    "lab 6": (
-        "lab06_raft/server.py 0",
-        "lab06_raft/client.py",
-        "connect 127.0.0.1 {0}\ngetleader",
-        "^0 127.0.0.1|No leader is known",
-    ),
 }
 
 
 @pytest.fixture
-def contact_paused_server(spawn, tmp_path):
+def contact_paused_server(spawn):
     """Return the server and the script of a pair, once the script has said that it waits."""
 
     def start(pair):
         ports = [free_port() for _ in range(4)]
         server_line, script_line, typed, _ = (text.format(*ports) for text in PAIRS[pair])
-        (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {ports[0]}\n")
-        server = spawn(*server_line.split(), cwd=tmp_path)
+        server = spawn(*server_line.split())
         server.expect(str(ports[0]))
         server.pause()
         script = spawn(*script_line.split())
@@ -109,6 +104,13 @@ def test_no_script_waits_for_a_server_that_hangs_up(spawn, pair):
         finally:
             server.shutdown()
     assert str(port) in script.out + script.err and "slow" not in script.err
+
+
+@pytest.mark.slow
+def test_the_wait_of_lab_5_s_client_is_within_what_the_task_allows():
+    need(*TOOLS)
+    done = labs("check", 5, "lab05_chord", "--only", "client_tells_registry_from_node")
+    assert done.returncode == 0, done.stdout
 
 
 @pytest.fixture

@@ -128,9 +128,6 @@ class Unavailable(rpc.grpc.RpcError):
     def code(self):
         return rpc.grpc.StatusCode.UNAVAILABLE
 
-    def details(self):
-        return "Socket closed"
-
 
 def connected(failures):
     """Return our client, and the list of its calls; the first of them fail."""
@@ -164,7 +161,7 @@ def test_a_call_whose_connection_broke_is_made_once_more_and_not_without_end(cap
 
 
 def test_a_server_has_2_s_for_an_answer_and_4_s_for_a_commit(monkeypatch, capsys):
-    def answer(call, request, timeout, unless_slow):
+    def answer(call, request, timeout):
         timeouts.append(timeout)
         return messages.SetValReply(success=True)
 

@@ -93,7 +93,7 @@ def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, one
     client = spawn(CLIENT)
     client.send(f"connect 127.0.0.1 {line.port}")
     client.send("setval a 1")
-    wait_until(lambda: line.connections >= 2)  # one attempt has failed
+    wait_until(lambda: line.connections == 2)  # one attempt has failed
     line.release()
     assert client.expect("^True$|unavailable")[0] == "True"
 
