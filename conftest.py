@@ -176,10 +176,12 @@ def may_add_workers(config) -> bool:
     )
 
 
-def pytest_collectstart(collector):
-    if is_ours(collector.path):
-        collector.add_marker("our_suite")
-    elif TESTS in collector.path.parents and isinstance(collector, pytest.Module):
+@pytest.hookimpl(tryfirst=True)  # before tests/conftest.py asks for the marker
+def pytest_pycollect_makemodule(module_path, parent):
+    if is_ours(parent.path):
+        if not parent.get_closest_marker("our_suite"):
+            parent.add_marker("our_suite")
+    elif TESTS in module_path.parents and not is_ours(module_path):
         # A user's test can import the files in tests/, as it could without our __init__.py.
         sys.path.append(str(TESTS))
 

@@ -69,12 +69,6 @@ class NeedsUnix(pytest.File):
         )
 
 
-def is_for_unix(path: Path) -> bool:
-    """Tell whether this is a file in a folder of the suite other than windows/."""
-    folder, *below = path.relative_to(Path(__file__).parent).parts
-    return bool(below) and folder != "windows"
-
-
 def pytest_collect_directory(path, parent):
     need_tools = "designs", "grading", "simulation", "tools", "tutorial", "windows"
     if MISSING & TOOLS and path.name in need_tools:
@@ -83,7 +77,7 @@ def pytest_collect_directory(path, parent):
 
 
 def pytest_pycollect_makemodule(module_path, parent):
-    if sys.platform == "win32" and is_ours(parent) and is_for_unix(module_path):
+    if sys.platform == "win32" and is_ours(parent) and parent.name != "windows":
         return NeedsUnix.from_parent(parent, path=module_path)
     if MISSING & TOOLS and module_path.match("all_labs/test_earlier_*"):
         return NeedsTools.from_parent(parent, path=module_path)

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from labtools.catalog import ROOT
-from tests.support.edits import copy_to_edit
+from tests.support.edits import change, copy_to_edit
 from tests.support.marks import next_stage, one_row_now
 from tests.tools.commands import python
 
@@ -139,6 +139,14 @@ def test_our_own_tests_are_judged_strictly(checkout, statement, options, complai
     write(checkout / "tests/lab02/test_sloppy.py", source)
     done = run_pytest(checkout, "tests/lab02/test_sloppy.py", *options)
     assert done.returncode == 1 and complaint in done.stdout
+
+
+@next_stage
+def test_on_windows_our_tests_for_unix_are_skipped_but_not_the_user_s(checkout):
+    change(checkout / "tests/conftest.py", 'if sys.platform == "win32" and', "if")
+    write(checkout / "tests/mine/test_mine.py", "def test_mine(): pass")
+    done = run_pytest(checkout)
+    assert passed(done) == ["mine"] and "needs Linux or macOS" in done.stdout
 
 
 def test_no_test_of_the_project_is_taken_for_a_user_s():
