@@ -45,9 +45,23 @@ def _verdict(number: int, text: str) -> str:
 
 def _named_verdict(number: int, text: str) -> str:
     """Return the text from the line with the number on, if there is a verdict in it."""
-    named = re.search(rf"(?m)^.*(?<!\d)(?:{number}|{number:,})(?!\d)", text)
-    sentence = _one_line(text[named.start() :]) if named else ""
-    return sentence if _VERDICT.search(_QUESTION.sub("", sentence)) else ""
+    lines = text.split("\n")
+    for index, line in enumerate(lines):
+        if _has_number(line, str(number)) or _has_number(line, f"{number:,}"):
+            sentence = _one_line(" ".join(lines[index:]))
+            return sentence if _VERDICT.search(_QUESTION.sub("", sentence)) else ""
+    return ""
+
+
+def _has_number(line: str, digits: str) -> bool:
+    """Tell whether a line has these digits, and not only within a longer number."""
+    start = line.find(digits)  # A regular expression would be compiled anew for each number.
+    while start >= 0:
+        end = start + len(digits)
+        if not (line[start - 1 : start].isdigit() or line[end : end + 1].isdigit()):
+            return True
+        start = line.find(digits, start + 1)
+    return False
 
 
 def _bare_verdict(number: int, text: str) -> str:

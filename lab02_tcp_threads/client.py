@@ -39,7 +39,7 @@ def _exchange(sock: socket.socket, number: int) -> Reply:
     received = b""
     reply = Reply(number, received)
     while not reply.is_complete:
-        if len(received) > MAX_REPLY:
+        if len(received.removesuffix(b"\n")) > MAX_REPLY:
             raise ServerGone("the server answers with an endless line")
         if not reply.line:
             sock.settimeout(REPLY_TIMEOUT)

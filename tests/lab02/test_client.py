@@ -49,7 +49,7 @@ class Socket:
         ([b"7 is", b" prime\r\n"], "7 is prime"),
         ([b"\r\n7 is prime\n"], "7 is prime"),  # the end of the line before came late
         ([b"7 is prime"], "7 is prime"),
-        ([b"x" * 4095, b"\n"], "x" * 4095),
+        ([b"x" * 4096, b"\n"], "x" * 4096),
         ([b"7\n is prime"], "7 is prime"),  # it repeats what it has received
         ([b"7\n", b"is prime\n"], "7 is prime"),
         ([b"7 is a prime number"], "7 is a prime number"),
