@@ -266,8 +266,10 @@ def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
     code += "tools.VERSION = '1.14.1'; del factory.GetMessageClass"
     process = spawn(script, "--help", env=patched(code))
     assert process.wait() == 1 and process.err.count("\n") == 1
-    needs = "needs grpcio-tools 1.66 or later, not 1.14.1", "needs protobuf 5.29.1 or later"
-    assert any(text in process.err for text in needs)  # whichever the script imports first
+    if script in ("lab05_chord/Client.py", "lab06_raft/client.py"):  # They import a library first.
+        assert "needs protobuf 5.29.1 or later" in process.err
+    else:
+        assert "needs grpcio-tools 1.66 or later, not 1.14.1" in process.err
     assert "grpcio-tools>=1.66," in (ROOT / "labtools/requirements.txt").read_text()
 
 
@@ -287,14 +289,7 @@ def test_a_protobuf_that_is_too_old_is_one_line_with_the_needed_version(patched,
         copy_to_edit(ROOT / lab, tmp_path / lab)
     code = "import google.protobuf, google.protobuf.message_factory as factory\n"
     code += "google.protobuf.__version__ = '4.21.10'; del factory.GetMessageClass"
-    done = subprocess.run(
-        [sys.executable, *command.split()],
-        cwd=ROOT if "labtools" in command else tmp_path,
-        env=os.environ | patched(code),
-        capture_output=True,
-        text=True,
-        timeout=60,
-    )
+    done = python(ROOT if "labtools" in command else tmp_path, *command.split(), **patched(code))
     assert done.returncode and done.stderr.count("\n") == 1
     assert "needs protobuf 5.29.1 or later, not 4.21.10" in done.stderr
     assert "protobuf>=5.29.1," in (ROOT / "labtools/requirements.txt").read_text()
