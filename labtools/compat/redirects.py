@@ -176,6 +176,7 @@ _MOVED = {
     "grading.submissions.overrides": "read_overrides=compat.single_names:read_overrides",
     "grading.submissions.rubrics": "has_test=compat.single_names:has_test",
     "grading.term.older": "grading.term.migration",
+    "grading.term.publishing": "write_reports_of=grading.term.student_reports:write_reports_of",
     "grading.trace": "records.trace",
     "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
     "grading.warden": "grading.runner.supervisor",

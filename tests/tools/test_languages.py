@@ -19,7 +19,6 @@ from labtools.grading.engine.options import Options
 from labtools.grading.loader import gaps, known, recipes
 from labtools.grading.runner import building, judge
 from labtools.grading.submissions import find, pack
-from labtools.grading.term import similarity
 from tests.grading.scripted import scores
 from tests.support.edits import change
 from tests.tools.commands import labs, python, score
@@ -217,7 +216,10 @@ def test_similarity_sees_through_new_names_and_comments_in_c():
         "copydetect", reason="needs copydetect: pip install -r requirements-dev.txt"
     )
     copy = C.replace("listener", "fd").replace("double it", "mine")
-    assert similarity._fingerprint("a.c", C).hashes == similarity._fingerprint("b.c", copy).hashes
+    from labtools.grading.term.fingerprints import Reducer, runs_in
+
+    runs = runs_in([Reducer({}).reduce("a.c", C)]).tolist()
+    assert runs and runs == runs_in([Reducer({}).reduce("b.c", copy)]).tolist()
 
 
 @pytest.mark.parametrize(

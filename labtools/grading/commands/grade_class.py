@@ -40,6 +40,7 @@ from labtools.grading.term import columns, intake, migration, own_rubrics, publi
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import STARTER, Run, Term
+from labtools.grading.term.student_reports import StudentReports, write_reports_of
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
@@ -151,6 +152,7 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         by_name = {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
         planned = _plan_hand_ins(args, by_name, options)
         begun = time.monotonic()
+        student_reports = StudentReports(term)
         _grade_outdated(args, term, by_name, planned)
         # A search keeps a processor busy, which must not delay a check. So they come last.
         if labs := cli.labs_to_simulate(args, run.labs):
@@ -158,8 +160,10 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
         most = most_by_lab(term.graded())
         for account in term:
-            publishing.write_reports_of(term, account, most)
+            student_reports.update(account, most)
         overview = publishing.publish(term, run)
+        student_reports.remember(most)
+        term.journal.end()
         roster = term.roster()
         roster.strays = run.strays
         return conclude(args, roster, term.graded(), term.overrides(), overview, run.due)
@@ -200,7 +204,7 @@ def _grade_outdated(
         term.save(*accounts)
         most = most_by_lab(term.graded())
         for account in accounts:
-            publishing.write_reports_of(term, account, most)
+            write_reports_of(term, account, most)
         marks = {result.lab: accounts[0].mark(result.lab) for result in results}
         return Sheet(hand_in.submission, marks)
 

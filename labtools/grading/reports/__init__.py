@@ -5,7 +5,7 @@ docs/teachers/reports.md describes them.
 
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +15,7 @@ from labtools.grading.common.results import LabResult
 from labtools.grading.reports import formats, review, simulations
 from labtools.grading.reports.console import line, terminal
 from labtools.grading.reports.marks import Sheet, describe_class, labs_of, most_by_lab
-from labtools.grading.reports.pages import render
+from labtools.grading.reports.pages import render, render_encoded
 from labtools.grading.reports.review import missing_packages, needs_review
 from labtools.grading.reports.words import explain, number, submissions
 from labtools.grading.submissions import Overrides, Roster, Submission
@@ -38,6 +38,8 @@ __all__ = [
     "write_class",
     "write_one",
 ]
+STUDENT_FILES = "results.json", "report.md", "report.html"
+_Writer = Callable[[Path, str | bytes], None]
 
 
 def html(name: str, results: list[LabResult]) -> str:
@@ -55,65 +57,14 @@ def gradescope(results: list[LabResult], fingerprint: str) -> dict[str, Any]:
     return formats.gradescope(Sheet.of(Submission("", Path()), results), fingerprint)
 
 
-def write_one(
-    out: Path,
-    submission: Submission,
-    results: list[LabResult],
-    fingerprint: str,
-    overrides: Overrides | None = None,
-    of_class: Mapping[LabId, float] = {},
-) -> None:
-    """Write the reports of one submission."""
-    sheet = Sheet.of(submission, results, overrides, of_class)
-    folder = out / submission.name
-    content = json.dumps(formats.gradescope(sheet, fingerprint), indent=1)
-    write(folder / "results.json", content + "\n")
-    for name in ("report.md", "report.html"):
-        write(folder / name, render(name, sheet=sheet))
-
-
-def write_class(
-    out: Path,
-    roster: Roster,
-    graded: dict[str, list[LabResult]],
-    overrides: Overrides | None,
-    overview: review.Overview,
-) -> None:
-    """Write the reports of the class, and an empty overrides file if it has none."""
-    most = most_by_lab(graded)
-    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides, most) for name in graded]
-    sheets.sort(key=lambda sheet: sheet.submission.name)
-    overrides_file = overrides.path if overrides and overrides.path else out / "overrides.csv"
-    if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again
-        write(overrides_file, f"\ufeff{','.join(REQUIRED + OPTIONAL)}\n")
-    page = render(
-        "index.html",
-        heading=describe_class(sheets),
-        sheets=sheets,
-        labs=labs_of(sheets),
-        strays=roster.strays,
-        overview=overview,
-        review=overview.to_review(sheets),
-        by_name={sheet.submission.name: sheet for sheet in sheets},
-        packages=review.undecided_packages(sheets),
-        rates=review.failure_rates(sheets),
-        searched=simulations.of_class(sheets),
-        overrides_file=overrides_file.name,
-    )
-    write(out / "junit.xml", formats.junit(sheets))
-    write(out / "summary.csv", formats.as_csv(formats.summary(sheets)))
-    write(out / "gradebook.csv", overview.gradebook)
-    write(out / "index.html", page)
-
-
 def write(path: Path, text: str | bytes, durable: bool = False) -> None:
     """Write a file atomically, unless it has this text already.
 
     Args:
         durable: wait until it is on the disk, so that a power cut cannot leave it empty.
     """
-    data = text.encode("utf-8", "backslashreplace") if isinstance(text, str) else text
-    if path.is_file() and path.read_bytes() == data:
+    data = encoded(text)
+    if has_content(path, data):
         return
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_name(f".{path.name}.new")
@@ -127,3 +78,75 @@ def write(path: Path, text: str | bytes, durable: bool = False) -> None:
         temporary.unlink(missing_ok=True)
         raise OSError(error.errno, error.strerror, str(path)) from error
     os.replace(temporary, path)
+
+
+def encoded(text: str | bytes) -> bytes:
+    return text.encode("utf-8", "backslashreplace") if isinstance(text, str) else text
+
+
+def has_content(path: Path, data: bytes) -> bool:
+    return path.is_file() and path.stat().st_size == len(data) and path.read_bytes() == data
+
+
+def write_one(
+    out: Path,
+    submission: Submission,
+    results: list[LabResult],
+    fingerprint: str,
+    overrides: Overrides | None = None,
+    of_class: Mapping[LabId, float] = {},
+) -> None:
+    """Write the reports of one submission."""
+    write_sheet(out, Sheet.of(submission, results, overrides, of_class), fingerprint, write)
+
+
+def write_sheet(out: Path, sheet: Sheet, fingerprint: str, writer: _Writer) -> None:
+    folder = out / sheet.submission.name
+    content = json.dumps(formats.gradescope(sheet, fingerprint), indent=1)
+    writer(folder / "results.json", content + "\n")
+    for name in ("report.md", "report.html"):
+        writer(folder / name, render(name, sheet=sheet))
+
+
+def replace_headings(out: Path, before: Sheet, now: Sheet, writer: _Writer) -> None:
+    """Update a student's reports if nothing has changed but the labs that classmates have."""
+    for kind in "md", "html":
+        path = out / now.submission.name / f"report.{kind}"
+        old = render_encoded(f"heading.{kind}", sheet=before)
+        new = render_encoded(f"heading.{kind}", sheet=now)
+        writer(path, path.read_bytes().replace(old, new, 1))
+
+
+def write_class(
+    out: Path,
+    roster: Roster,
+    graded: dict[str, list[LabResult]],
+    overrides: Overrides | None,
+    overview: review.Overview,
+    writer: _Writer = write,
+) -> None:
+    """Write the reports of the class, and an empty overrides file if it has none."""
+    most = most_by_lab(graded)
+    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides, most) for name in graded]
+    sheets.sort(key=lambda sheet: sheet.submission.name)
+    overrides_file = overrides.path if overrides and overrides.path else out / "overrides.csv"
+    if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again
+        write(overrides_file, f"\ufeff{','.join(REQUIRED + OPTIONAL)}\n")
+    page = render_encoded(
+        "index.html",
+        heading=describe_class(sheets),
+        sheets=sheets,
+        labs=labs_of(sheets),
+        strays=roster.strays,
+        overview=overview,
+        review=overview.to_review(sheets),
+        by_name={sheet.submission.name: sheet for sheet in sheets},
+        packages=review.undecided_packages(sheets),
+        rates=review.failure_rates(sheets),
+        searched=simulations.of_class(sheets),
+        overrides_file=overrides_file.name,
+    )
+    writer(out / "junit.xml", formats.junit(sheets))
+    writer(out / "summary.csv", formats.as_csv(formats.summary(sheets)))
+    writer(out / "gradebook.csv", overview.gradebook)
+    writer(out / "index.html", page)

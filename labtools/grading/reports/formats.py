@@ -140,17 +140,21 @@ def _entry(
 
 def junit(sheets: list[Sheet]) -> str:
     """Return the results as JUnit XML, which most CI systems can show."""
-    suites = xml.Element("testsuites")
-    for sheet in sheets:
-        name = plain(sheet.submission.name)
-        suite = xml.SubElement(suites, "testsuite", name=name)
-        for mark in sheet.marks.values():
-            for result in mark.lab.results:
-                suite.append(_junit_case(name, mark, result))
-        for count, path in {"tests": "*", "failures": "*/failure", "errors": "*/error"}.items():
-            suite.set(count, str(len(suite.findall(path))))
-    xml.indent(suites)
-    return f'<?xml version="1.0" encoding="UTF-8"?>\n{xml.tostring(suites, "unicode")}\n'
+    lines = ['<?xml version="1.0" encoding="UTF-8"?>', "<testsuites>"]
+    lines += map(_junit_suite, sheets)  # One tree for a large class would take much memory.
+    return "\n".join([*lines, "</testsuites>\n"])
+
+
+def _junit_suite(sheet: Sheet) -> str:
+    name = plain(sheet.submission.name)
+    suite = xml.Element("testsuite", name=name)
+    for mark in sheet.marks.values():
+        for result in mark.lab.results:
+            suite.append(_junit_case(name, mark, result))
+    for count, path in {"tests": "*", "failures": "*/failure", "errors": "*/error"}.items():
+        suite.set(count, str(len(suite.findall(path))))
+    xml.indent(suite, level=1)
+    return "  " + xml.tostring(suite, "unicode")
 
 
 def _junit_case(suite_name: str, mark: Mark, result: Result) -> xml.Element:

@@ -29,10 +29,10 @@ class Mark:
         self.graded = graded
         self.override = override
         points = override.points
-        results = [
-            replace(result, score=points.get(result.test.test, result.score))
-            for result in graded.results
-        ]
+        results = []
+        for result in graded.results:
+            name = result.test.test
+            results.append(replace(result, score=points[name]) if name in points else result)
         self.lab = replace(graded, results=results)
         unadjusted = points.get(WHOLE_LAB, self.lab.score)
         self.score = rounded(max(0, unadjusted + override.adjust))

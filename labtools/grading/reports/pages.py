@@ -1,6 +1,7 @@
 """Fill the templates. Each value passes through `plain`, and is escaped for HTML or Markdown."""
 
 import functools
+import io
 import re
 import time
 from typing import TYPE_CHECKING
@@ -18,6 +19,16 @@ if TYPE_CHECKING:
 
 def render(template: str, **values: object) -> str:
     return plain(environment().get_template(template).render(values))
+
+
+def render_encoded(template: str, **values: object) -> bytes:
+    """Return a page as UTF-8. It is rendered in pieces, which saves memory for a large class."""
+    pieces = environment().get_template(template).stream(values)
+    pieces.enable_buffering(1000)
+    page = io.BytesIO()
+    for piece in pieces:
+        page.write(plain(piece).encode())
+    return page.getvalue()
 
 
 def markdown_text(text: str) -> str:

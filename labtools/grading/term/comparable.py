@@ -8,6 +8,7 @@ from pathlib import Path
 
 from labtools.grading.common.files import is_litter, work_files
 
+Sources = dict[str, str]  # by the name of the file
 _BEFORE_ANNOTATION = re.compile(rb"(?::|->)\s*\Z")
 
 

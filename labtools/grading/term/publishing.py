@@ -2,7 +2,7 @@
 
 import copy
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
 from urllib.parse import quote
@@ -12,25 +12,13 @@ from labtools.common.words import counted
 from labtools.grading import reports
 from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, remaining_cap, some
-from labtools.grading.submissions import Overrides
 from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.term import columns, decisions, gradebook, similarity, students
-from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK, hashed
+from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
 from labtools.grading.term.feedback import feedback_zip, left_out
 from labtools.grading.term.migration import RECORDED
 from labtools.grading.term.notices import of_lab
 from labtools.grading.term.record import Account, Run, Term
-
-
-def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] = {}) -> None:
-    """Write a student's folder. `most` has the points of the labs that the class has had."""
-    works = account.current.values()
-    if works:
-        fingerprint = hashed([(work.digest, work.basis) for work in works])
-        results = [work.result for work in works]
-        submission = account.as_submission()
-        overrides = Overrides(None, {(account.name, work.lab): work.override for work in works})
-        reports.write_one(term.out, submission, results, fingerprint, overrides, most)
 
 
 def publish(term: Term, run: Run) -> Overview:
@@ -44,7 +32,7 @@ def publish(term: Term, run: Run) -> Overview:
     overview = Overview(facts, notices=[*run.notices, *_notices(term, run)])
     overview.is_complete = not run.doubts
     _export(term, run, overview)
-    _write_or_remove(term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
+    _write_or_remove(term, term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
     if names := left_out(sheets, run.due):
         overview.facts.append(
             f"feedback.zip leaves out {some(names)}: Canvas needs the name of an upload that is "
@@ -57,7 +45,7 @@ def publish(term: Term, run: Run) -> Overview:
         ]
         overview.history[account.name] = copy.deepcopy(account.history)
     _compare(term, run, overview)
-    reports.write_class(term.out, roster, graded, overrides, overview)
+    reports.write_class(term.out, roster, graded, overrides, overview, term.journal.write)
     for account in term:
         if not all(entry.listed for entry in account.history):
             for entry in account.history:
@@ -80,15 +68,17 @@ def _export(term: Term, run: Run, overview: Overview) -> None:
     of_labs = gradebook.export(term, run, overview)
     for lab in term.labs:
         path = term.out / "gradebooks" / f"{slug(lab)}.csv"
-        _write_or_remove(path, of_labs.get(lab), overview)
+        _write_or_remove(term, path, of_labs.get(lab), overview)
 
 
-def _write_or_remove(path: Path, content: str | bytes | None, overview: Overview) -> None:
+def _write_or_remove(
+    term: Term, path: Path, content: str | bytes | None, overview: Overview
+) -> None:
     """Leave no file of an earlier run that could be uploaded by mistake."""
     if content is None:
-        path.unlink(missing_ok=True)
+        term.journal.remove(path)
     else:
-        reports.write(path, content)
+        term.journal.write(path, content)
         overview.files.append(path.name if path.suffix == ".zip" else f"gradebooks/{path.name}")
 
 

@@ -6,6 +6,7 @@ added.
 """
 
 import contextlib
+import hashlib
 import json
 import time
 from collections.abc import Callable, Iterator
@@ -15,6 +16,7 @@ from typing import Any
 
 from labtools.catalog import LabId
 from labtools.common import system
+from labtools.common.words import typed
 from labtools.grading import reports
 from labtools.grading.common.results import UNNAMED_RELEASES, VERSION, LabResult, Test, from_json
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
@@ -37,6 +39,8 @@ from labtools.grading.term.basis import (
     waives_same_rules,
 )
 from labtools.grading.term.class_lists import ClassList
+from labtools.grading.term.journal import Journal
+from labtools.grading.term.packed import pack
 
 FORMAT = VERSION  # Raise it with any change of the stored fields. Formats 1 and 2 had no record.
 FOLDER = "record"
@@ -177,11 +181,14 @@ class Term(contextlib.ExitStack):
         super().__init__()
         self.out = out
         self.folder = out / FOLDER
+        self.journal = Journal(out, self.folder / "undo")
         self.accounts: dict[str, Account] = {}
         self.damaged: list[Path] = []
         self.to_regrade: set[str] = set()  # the students whose folders the teacher has deleted
         self._dropped: dict[str, Account | None] = {}
         self._restored: list[Path] = []
+        self._saved: dict[str, str] = {}  # the `_state` of each account that is on the disk
+        self._rubric_rows: dict[str, Test] = {}
         self._is_locked = False
 
     def __enter__(self) -> "Term":
@@ -189,6 +196,9 @@ class Term(contextlib.ExitStack):
             on_error.callback(self.close)
             if self.folder.is_dir():
                 self._lock()
+            if self.journal.is_undoing:
+                command = typed(["grade", "--undo", self.out])
+                raise Unusable(f"--undo was interrupted. To finish it, run:\n    {command}")
             for path in sorted(self.folder.glob("*.json")):
                 self._read(path)
             on_error.pop_all()
@@ -200,6 +210,9 @@ class Term(contextlib.ExitStack):
     @property
     def labs(self) -> list[LabId]:
         return labs_in_order({work.lab for account in self for work in account.works})
+
+    def file_of(self, name: str) -> Path:
+        return self.folder / f"{name}.json"
 
     def open_account(self, wanted: str, student: Student, lms: str) -> Account:
         """Add an account, under another name if this one is taken."""
@@ -252,7 +265,9 @@ class Term(contextlib.ExitStack):
         self.claim()
         while self.damaged and not accounts:
             path = self.damaged.pop()
-            path.replace(path.with_name(f"{path.stem}.{time.time_ns()}.damaged"))
+            aside = path.with_name(f"{path.stem}.{time.time_ns()}.damaged")
+            self.journal.store(aside, path.read_bytes())
+            self.journal.remove(path)
         # A dropped account must stay on the disk until all that it was merged into are saved.
         for account in filter(None, self._dropped.values()):
             self._write(account)
@@ -263,42 +278,79 @@ class Term(contextlib.ExitStack):
             name, _ = self._dropped.popitem()
             self._remove(name)
         while self._restored and not accounts:
-            self._restored.pop(0).unlink()
+            self.journal.remove(self._restored.pop(0))
 
     def _remove(self, name: str) -> None:
-        path = self.folder / f"{name}.json"
+        path = self.file_of(name)
         # On Windows and macOS, Ann.json is also ann.json, and ann may be the merged account.
         namesakes = [other for other in self.accounts if other.lower() == name.lower()]
-        alike = (self.folder / f"{namesake}.json" for namesake in namesakes)
+        alike = map(self.file_of, namesakes)
         if path.exists() and any(map(path.samefile, alike)):
             return
-        for file in "report.html", "report.md", "results.json":
-            (self.out / name / file).unlink(missing_ok=True)
+        for file in reports.STUDENT_FILES:
+            self.journal.remove(self.out / name / file)
         with contextlib.suppress(OSError):  # the teacher has put a file there
             (self.out / name).rmdir()
-        path.unlink(missing_ok=True)
+        self.journal.remove(path)
+        self._saved.pop(name, None)
 
     def _write(self, account: Account) -> None:
-        text = json.dumps({"format": FORMAT, **asdict(account)})
-        reports.write(self.folder / f"{account.name}.json", text, durable=True)
+        state = _state(account)
+        if self._saved.get(account.name) != state:
+            text = json.dumps({"format": FORMAT, **asdict(account)})
+            self.journal.store(self.file_of(account.name), text)
+            self._saved[account.name] = state
 
     def _lock(self) -> None:
-        self.folder.mkdir(parents=True, exist_ok=True)
-        file = self.enter_context((self.folder / "lock").open("ab"))
-        try:
-            system.lock_byte(file, 0)
-        except (BlockingIOError, PermissionError):
-            raise Unusable(f"another run is writing to {self.out}: wait until it ends") from None
+        self.enter_context(locked(self.out))
         self._is_locked = True
+
+    def _compact(self, lab: LabResult) -> None:
+        """Let recorded results take little memory. A class has the same few rows of the rubric."""
+        for result in lab.results:
+            result.test = self._rubric_rows.setdefault(repr(vars(result.test)), result.test)
+        lab.results = list(map(pack, lab.results))
 
     def _read(self, path: Path) -> None:
         account = read_account(path)
         if not account:
             self.damaged.append(path)
             return
+        for work in account.works:
+            self._compact(work.result)
         self.accounts[account.name] = account
+        if _has_today_s_format(path):
+            self._saved[path.stem] = _state(account)
         if not (self.out / account.name).exists():
             self.to_regrade.add(account.name)
+
+
+@contextlib.contextmanager
+def locked(out: Path) -> Iterator[None]:
+    """Keep other runs away from OUT; raise Unusable if one is at work there."""
+    (out / FOLDER).mkdir(parents=True, exist_ok=True)
+    with (out / FOLDER / "lock").open("ab") as file:
+        try:
+            system.lock_byte(file, 0)
+        except (BlockingIOError, PermissionError):
+            raise Unusable(f"another run is writing to {out}: wait until it ends") from None
+        yield
+
+
+def _has_today_s_format(path: Path) -> bool:
+    start = f'{{"format": {FORMAT},'.encode()
+    with path.open("rb") as file:
+        return file.read(len(start)) == start
+
+
+def _state(account: Account) -> str:
+    """Return a hash that changes with anything in an account, without unpacking its results."""
+
+    def as_plain_data(value: object) -> object:
+        return hash(value) if isinstance(value, bytes) else vars(value)
+
+    text = json.dumps(account, default=as_plain_data)
+    return hashlib.sha256(text.encode()).hexdigest()
 
 
 def read_account(path: Path) -> Account | None:

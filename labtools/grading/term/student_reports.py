@@ -1,0 +1,67 @@
+"""Keep each student's folder in OUT up to date, and render only the reports that would change."""
+
+import hashlib
+from collections.abc import Mapping
+
+from labtools.catalog import LabId
+from labtools.grading import reports
+from labtools.grading.reports.marks import Sheet
+from labtools.grading.submissions import Overrides
+from labtools.grading.term import cache
+from labtools.grading.term.basis import hashed
+from labtools.grading.term.record import Account, Term
+
+_CACHE = "reports"
+
+
+class StudentReports:
+    """Knows by a digest which reports were made from the record that a student has now."""
+
+    def __init__(self, term: Term) -> None:
+        self._term = term
+        # By student: that digest, and the points of the class's labs that the headings show.
+        self._written = cache.load(term, _CACHE)
+
+    def update(self, account: Account, most: Mapping[LabId, float]) -> None:
+        """Bring the reports of a saved account up to date. `most` has the points of each lab."""
+        if not account.works:
+            return
+        digest, most_before = self._written.get(account.name, ("", []))
+        if digest != self._digest(account):
+            write_reports_of(self._term, account, most)
+        elif dict(most_before) != most:
+            before = _sheet(account, dict(most_before))
+            now = _sheet(account, most)
+            reports.replace_headings(self._term.out, before, now, self._term.journal.write)
+        else:
+            return
+        self._written[account.name] = self._digest(account), list(most.items())
+
+    def remember(self, most: Mapping[LabId, float]) -> None:
+        """Tell the next run that all reports are up to date with the records as they are now."""
+        points = list(most.items())
+        written = {account.name: (self._digest(account), points) for account in self._term}
+        cache.save(self._term, _CACHE, written)
+
+    def _digest(self, account: Account) -> str:
+        """Return a hash of a student's record and reports, as they are on the disk."""
+        paths = [self._term.out / account.name / name for name in reports.STUDENT_FILES]
+        digest = hashlib.sha256()
+        for path in self._term.file_of(account.name), *paths:
+            digest.update(path.read_bytes() if path.is_file() else b"missing")
+        return digest.hexdigest()
+
+
+def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] = {}) -> None:
+    """Write a student's folder. `most` has the points of the labs that the class has had."""
+    works = account.current.values()
+    if works:
+        fingerprint = hashed([(work.digest, work.basis) for work in works])
+        reports.write_sheet(term.out, _sheet(account, most), fingerprint, term.journal.write)
+
+
+def _sheet(account: Account, most: Mapping[LabId, float]) -> Sheet:
+    works = account.current.values()
+    results = [work.result for work in works]
+    overrides = Overrides(None, {(account.name, work.lab): work.override for work in works})
+    return Sheet.of(account.as_submission(), results, overrides, most)
