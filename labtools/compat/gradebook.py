@@ -12,6 +12,7 @@ from labtools.grading.reports.review import Overview
 from labtools.grading.submissions import Overrides, Roster, Student
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.term import gradebook as writer
+from labtools.grading.term.feedback import make_feedback
 from labtools.grading.term.record import Account, Work
 
 
@@ -44,6 +45,12 @@ def gradebook(sheets: list[Sheet], labs: list[LabId] | None = None) -> Table:
 def with_gaps(sheets: list[Sheet]) -> list[str]:
     """Return the submissions that have a mark in some of the class's labs, but not in all."""
     return writer.with_gaps([_account(sheet, Student(sheet.submission.name)) for sheet in sheets])
+
+
+def feedback_zip(sheets: list[Sheet], labs: list[LabId]) -> bytes | None:
+    """Return the zip with the final reports on these labs; None if no LMS would take any."""
+    archive, _ = make_feedback(sheets, labs, None)
+    return archive
 
 
 def _account(sheet: Sheet, student: Student) -> Account:

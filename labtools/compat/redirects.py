@@ -175,6 +175,7 @@ _MOVED = {
     " compat.single_names",
     "grading.submissions.overrides": "read_overrides=compat.single_names:read_overrides",
     "grading.submissions.rubrics": "has_test=compat.single_names:has_test",
+    "grading.term.feedback": "feedback_zip=compat.gradebook:feedback_zip",
     "grading.term.older": "grading.term.migration",
     "grading.term.publishing": "write_reports_of=grading.term.student_reports:write_reports_of",
     "grading.trace": "records.trace",

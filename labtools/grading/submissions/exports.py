@@ -2,6 +2,9 @@
 
 Moodle      Jane Doe_123_assignsubmission_file/server.py
             Jane Doe_123_assignsubmission_file_server.py    without "download in folders"
+            Team A_7_assignsubmission_file/server.py        a group and its id, since Moodle 4.1
+            Default group_assignsubmission_file/server.py   all who have no group, since 4.1
+            Team A-Jane Doe_123_assignsubmission_file_/...  a copy for each member, up to 4.0
 Canvas      doejane_123_456_server-1.py                     user id, file id, second upload
             doejane_LATE_123_456_server.py
 Gradescope  submission_789/server.py                        names in submission_metadata.yml
@@ -73,6 +76,12 @@ class Receipt:
     date: float = 0  # of the download, or of the newest file in a folder; seconds since 1970
     place: str = ""  # the path of the download
     group: tuple[str, ...] = ()  # the words that name its group, if it is a group's
+
+    @property
+    def moodle_owner(self) -> Student | None:
+        """The student or group as Moodle's download names it; None if it came another way."""
+        upload = _moodle([self.file]).get(self.file)
+        return upload.students[0] if upload else None
 
 
 def is_export(container: str, names: list[str], owners: Container[str] = ()) -> bool:

@@ -9,6 +9,7 @@ class_lists  reads the LMS's list of the class; students finds a submission's st
 identity     tells whether an id, an email address or a login names one person
 groups       keeps a group's submission with those who have handed it in
 downloads    looks into the submissions; intake enters them
+statuses     reads from Moodle's worksheet which submissions are late, or drafts
 starters     tells a starter from a student's own programs
 decisions    ties the overrides to submissions
 publishing   writes the pages, with gradebook, feedback and similarity

@@ -27,6 +27,9 @@ _STATUS = "status", "statut", "estado", "stato", "статус"
 # Of the parts of a status, an extension also has a number, but after a colon or with a year.
 _LATE = re.compile(r"(?!.*(\d{4}|[:：]|early)).*\d")
 _STATUS_WITH_TIME = re.compile(r" - .*\d")  # Moodle joins the parts alike in every language.
+# Moodle's translations explain a draft in brackets, and no other state of a submission.
+_DRAFT = re.compile(r".+[(（].+[)）]")
+_GROUP_HEADING = re.compile(r"groupe?|groep|grupp?[eo]?|групп?[аы]")
 _CLASSROOM = "identifier", "githubusername", "githubid", "name", "groupname"
 _HEADINGS = {
     "name": r"(full|student)?name|student",
@@ -53,6 +56,7 @@ class Line:
     # In Moodle's words, such as "1 day 2 hours late"; None if the status column is not known.
     late: str | None = ""
     may_be_late: str = ""  # in that case, the cell that looks like a status with a time
+    draft: str = ""  # Moodle's status, if it says that the files are not submitted
 
     @property
     def aliases(self) -> set[str]:
@@ -75,6 +79,7 @@ class ClassList:
     named: dict[LabId, str] = field(default_factory=dict)  # the titles that the teacher has chosen
     identifying: list[int] = field(default_factory=list)  # a class list's name, id, email and group
     has_logins: bool = False  # It is a class list with a column for them.
+    has_groups: bool = False  # It is a worksheet whose column of groups has a known heading.
 
 
 def read_class_list(path: Path) -> ClassList:
@@ -152,13 +157,19 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         if status:
             parts = _text(row[status]).split(" - ")
             line.late = next(filter(_LATE.match, parts), "").rstrip(" -")
+            state = parts[0].rstrip(" -")
+            line.draft = state if _DRAFT.fullmatch(state) else ""
         else:
             line.late = None
             cells = map(_text, row[1:grade])
             line.may_be_late = next(filter(_STATUS_WITH_TIME.search, cells), "").rstrip(" -")
         lines.append(line)
     changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
-    return ClassList(path, MOODLE, table, lines, grade, modified, changeable=changeable)
+    group = next((i for i in range(grade) if _GROUP_HEADING.fullmatch(_word(header[i]))), 0)
+    has_groups = bool(group) and any(_text(row[group]) for row in rows)
+    return ClassList(
+        path, MOODLE, table, lines, grade, modified, changeable=changeable, has_groups=has_groups
+    )
 
 
 def _grade_column(rows: list[list[str]], first_date: int) -> int:

@@ -11,8 +11,7 @@ from labtools.grading.engine.options import Options
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.exports import MOODLE
-from labtools.grading.term import assignments, decisions, downloads, groups, students
-from labtools.grading.term.class_lists import Line
+from labtools.grading.term import assignments, decisions, downloads, groups, statuses, students
 from labtools.grading.term.classroom import ClassroomDirectory, lacks_roster
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
@@ -48,10 +47,9 @@ def take_in(
     if map_file:
         downloads.follow_map(term, hand_ins, map_file, run.labs)
     _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
-    if run.class_list and run.class_list.lms == MOODLE:
-        _enter_lateness(term, run, lines)
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     decisions.tie(term, run.overrides, options, seen, due)
+    statuses.enter(term, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
     _require_a_lab(run, hand_ins, subs)
@@ -89,31 +87,6 @@ def _require_a_lab(run: Run, hand_ins: list[HandIn], subs: Path) -> None:
     elif run.left_out:
         why += f"; {run.left_out}"
     raise Unusable(f"no submission in {subs} holds a lab{why}")
-
-
-def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
-    """Read from Moodle's worksheet which submissions were late. Canvas has that in file names."""
-    late = []
-    unclear = []
-    for line in lines:
-        works = term.accounts[line.account].current.values()
-        own = [work for work in works if work.receipt.id == line.student.id]
-        if line.late is None:
-            if own and line.may_be_late:
-                unclear.append(f"{line.student.name} ({line.may_be_late})")
-            continue
-        for work in own:
-            work.receipt = replace(work.receipt, late=bool(line.late))
-        if own and line.late:  # Without a submission, the time is that since the deadline.
-            late.append(f"{line.student.name} ({line.late})")
-    if late:
-        run.facts.append(f"handed in late: {', '.join(late)}")
-    if unclear:
-        run.notices.append(
-            f"These may have handed in late: {', '.join(unclear)}. The reports do not show it, "
-            "since the worksheet has no heading that the grader knows for Moodle's status: "
-            "rename that column to Status, and repeat this command"
-        )
 
 
 def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:

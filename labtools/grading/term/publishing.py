@@ -15,7 +15,7 @@ from labtools.grading.reports.review import Overview, Reason, remaining_cap, som
 from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.term import columns, decisions, gradebook, similarity, students
 from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
-from labtools.grading.term.feedback import feedback_zip, left_out
+from labtools.grading.term.feedback import make_feedback
 from labtools.grading.term.migration import RECORDED
 from labtools.grading.term.notices import of_lab
 from labtools.grading.term.record import Account, Run, Term
@@ -32,12 +32,9 @@ def publish(term: Term, run: Run) -> Overview:
     overview = Overview(facts, notices=[*run.notices, *_notices(term, run)])
     overview.is_complete = not run.doubts
     _export(term, run, overview)
-    _write_or_remove(term, term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
-    if names := left_out(sheets, run.due):
-        overview.facts.append(
-            f"feedback.zip leaves out {some(names)}: Canvas needs the name of an upload that is "
-            "text or an archive. Send them their report.html"
-        )
+    feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
+    _write_or_remove(term, term.out / "feedback.zip", feedback, overview)
+    overview.facts += feedback_facts
     for account in term:
         overview.reasons[account.name] = [
             *(Reason(doubt) for name, doubt in run.doubts if name == account.name),

@@ -184,8 +184,7 @@ class Directory:
     def _listed_group(self, submission: Submission) -> list[tuple[Account, str]]:
         if not self._list or self._list.lms not in ("", submission.lms):
             return []
-        name = _letters(submission.title)
-        lines = [line for line in self._lines if name and name in map(_letters, line.groups)]
+        lines = lines_of_group(self._lines, submission.title)
         has_ids = bool(self._list.lms)
         return [(self.of_line(line), line.student.id if has_ids else "") for line in lines]
 
@@ -306,6 +305,12 @@ def _students_from(lms: str, download: list[Submission]) -> list[Student]:
         if submission.lms == lms:
             students += submission.students
     return students
+
+
+def lines_of_group(lines: list[Line], title: str) -> list[Line]:
+    """Return the rows of today's members of the group that a download or a folder calls so."""
+    name = _letters(title)
+    return [line for line in lines if name and name in map(_letters, line.groups)]
 
 
 def is_of_group(receipt: Receipt, title: str) -> bool:

@@ -143,7 +143,7 @@ def test_a_group_s_mark_goes_to_its_members_and_never_to_the_student_with_its_id
     teacher.decide("Team A,1,,10", "Bob Roe,1,,-20")
     teacher.grade("week1.zip", *roster)
     assert ([row[5] for row in teacher.table()[1:]], teacher.graded) == (["14", "10", ""], 0)
-    assert [name.split("_")[1] for name in feedback(teacher)] == ["11", "12"]
+    assert not (teacher.out / "feedback.zip").exists()  # Both members would get either report.
     teacher.grade("week1.zip")
     assert teacher.marks() == {"Ann Lee": ["70"], "Bob Roe": ["50"], "Cy Wu": [""]}
     assert [row[0] for row in teacher.table()[1:]] == ["Participant 11", "Participant 12"]
