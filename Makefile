@@ -171,10 +171,10 @@ wine:
 	$(call apt_install,wine wine64)
 
 JOBS ?=
-LABS ?= 1,2,3,4,5,6
+LABS ?=
 ## Grade a class: SUBS=submissions OUT=grades JOBS=4 LABS=1,2
 grade: $(VENV)/ready
-	$(RUN) -m labtools grade $(if $(SUBS),"$(SUBS)") $(if $(OUT),"$(OUT)")$(if $(JOBS), --jobs $(JOBS)) --labs $(LABS)
+	$(RUN) -m labtools grade $(if $(SUBS),"$(SUBS)") $(if $(OUT),"$(OUT)")$(if $(JOBS), --jobs $(JOBS))$(if $(LABS), --labs $(LABS))
 
 ## Test the grader with right and wrong programs: ZOO="1 6"
 zoo: $(VENV)/ready

@@ -7,5 +7,6 @@ chord, raft, udp    the scripts and invariants that the scenarios of labs 5, 6 a
 walks               checks by a model and random steps, which `labtools.author` imports on demand
 zeromq              the socket that ZmqPeer has replaced
 gradebook           the gradebook's functions that take sheets of marks
+planning            `plan`, which takes a command line
 single_names        single functions and constants that have no other user
 """

@@ -22,7 +22,8 @@ _MOVED = {
     "course.kit": "TEMPLATES=course.templates:TEMPLATES",
     "demo": "demo.cli",
     "demo.__main__": "demo.cli",
-    "grading.__main__": "grading.commands.grade_class",
+    "grading.__main__": "grading.commands.grade_class grading.commands.batch"
+    " plan=compat.planning:plan",
     "grading.budget": "grading.runner.budget",
     "grading.check": "grading.commands.check_lab",
     "grading.checks": "compat.single_names",

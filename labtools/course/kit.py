@@ -22,9 +22,11 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.rubrics import (
     DEFAULT_RUBRIC,
+    Rubric,
+    ignored_fields,
     labs_left_out,
+    load_rubric,
     lost_caps,
-    read_rubric,
 )
 
 GRADER = (
@@ -131,10 +133,10 @@ def for_gradescope(labs: list[LabId], tests: list[Test], simulated: Sequence[Lab
     return files
 
 
-def _rows(args: argparse.Namespace, lab: LabId, tests: list[Test]) -> list[Test]:
+def _rows(args: argparse.Namespace, lab: LabId, source: Rubric) -> list[Test]:
     """Return a lab's rows of the rubric, with the edition of its task."""
-    rows = [test for test in tests if test.lab == lab]
-    task = tasks.of_class(lab, args.rubric, rows, cli.task_edition(args))
+    rows = [test for test in source.tests if test.lab == lab]
+    task = tasks.of_class(lab, source, cli.task_edition(args))
     if warning := tasks.guessed_waivers(lab, task):
         # Only a kit with our own task shows which edition the class has.
         if args.gradescope or known.get(lab).folder:
@@ -156,18 +158,18 @@ def write(args: argparse.Namespace) -> str:
     """Write the kit; return what to do with it. Raise Unusable for a mistake of the user."""
     if args.out.exists() and (args.out.is_file() or any(args.out.iterdir())):
         raise Unusable(f"{args.out} is already there: remove it, or choose another name")
-    tests = read_rubric(args.rubric)
-    in_rubric = {test.lab for test in tests}
+    source = load_rubric(args.rubric)
+    in_rubric = {test.lab for test in source.tests}
     if args.labs:
         labs = args.labs
     else:
         labs = _default_labs(in_rubric)
-        if warning := labs_left_out(args.rubric, tests, labs):
+        if warning := labs_left_out(source, labs):
             print(warning, file=sys.stderr)
     if absent := set(labs) - in_rubric:
         raise Unusable(f"the rubric has no check of lab {label(min(absent, key=order))}")
-    tests = [test for lab in labs for test in _rows(args, lab, tests)]
-    if warning := lost_caps(args.rubric, tests):
+    tests = [test for lab in labs for test in _rows(args, lab, source)]
+    for warning in filter(None, [ignored_fields(source), lost_caps(args.rubric, tests)]):
         print(warning, file=sys.stderr)
     simulated = cli.labs_to_simulate(args, labs)
     if args.gradescope:

@@ -14,6 +14,7 @@ from labtools.course import kit, rubric
 from labtools.grading.common.editions import LATER_RULES, Task
 from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
+from labtools.grading.submissions.rubrics import load_rubric
 from tests.grading.samples import put
 from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
@@ -164,15 +165,14 @@ def test_a_held_answer_is_named_and_costs_from_1_10_on(edition, points, tmp_path
 def test_the_rubric_and_the_task_of_an_earlier_kit_let_an_answer_wait(release, kit_of):
     kit = kit_of(release)
     assert lacking(kit / KIT_RUBRIC, 3)[0] == 1
-    todays = tasks.of_class(3, DEFAULT_RUBRIC, [])
+    todays = tasks.of_class(3, load_rubric(DEFAULT_RUBRIC))
     assert todays.lacking == []
     assert tasks.of_student(todays, kit / "lab3").lacking == [LATE_ANSWER.words]
 
 
 def lacking(path, lab=6, edition=""):
     """Return how many rules a rubric waives, and its edition."""
-    tests = [test for test in read_rubric(path) if test.lab == lab]
-    task = tasks.of_class(lab, path, tests, edition)
+    task = tasks.of_class(lab, load_rubric(path), edition)
     return len(task.lacking), task.edition
 
 
@@ -225,7 +225,7 @@ def test_a_rubric_stands_for_the_task_only_if_it_has_sentences(tmp_path):
     def task(**more):
         row = {"lab": 1, "test": "start_is_acked", "points": 1, **more}
         path = put(tmp_path, {"rubric.json": json.dumps([row])}) / "rubric.json"
-        return tasks.of_class(1, path, read_rubric(path)).text
+        return tasks.of_class(1, load_rubric(path)).text
 
     assert (task(), task(sentence="Answer.")) == ("", "Answer.")
 

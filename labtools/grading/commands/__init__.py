@@ -3,7 +3,10 @@
 check_lab      `labs check`; progress shows its run, and last_failures remembers it for the next
 attach         `labs check --attach`, for a server in a debugger
 lab_folders    lets `labs check` find a teacher's lab by the name that a report gives
-grade_class    `labs grade`; dask_workers spreads it over several machines
+grade_class    `labs grade`; batch runs its checks, and dask_workers does so on several machines
+request        what was typed after `labs grade`; settings joins it with what OUT remembers
+due_labs       which labs a download is for; older_out, which options an older release had
+undo           `labs grade --undo`
 regrading      the command lines that regrade a lab with today's checks
 gradescope     the autograder
 cli            the options and the error handling that they share

@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
+from typing import Protocol
 
 from labtools.catalog import PACKAGE, LabId, label
 from labtools.common import system
@@ -25,9 +26,21 @@ from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.reports.console import wrap
 from labtools.grading.runner.machine import Machine
-from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, tasks
+from labtools.grading.submissions.rubrics import Rubric, ignored_fields, load_rubric
 
 LATE = "the deadline of the run has passed"
+NOTHING_TO_SIMULATE = "--simulate has no effect: it is only for labs 6, 6b and 6c"
+
+
+class Limits(Protocol):
+    """What a command line, or the settings of `labs grade`, allow a run."""
+
+    @property
+    def jobs(self) -> int | None: ...
+
+    @property
+    def deadline(self) -> float | None: ...
 
 
 def parse_path(text: str) -> Path:
@@ -77,7 +90,7 @@ def labs_to_simulate(args: argparse.Namespace, labs: list[LabId]) -> list[LabId]
         return []
     simulated: list[LabId] = [lab for lab in labs if lab in SIMULATED_LABS]
     if not simulated:
-        _print_to_stderr("--simulate has no effect: it is only for labs 6, 6b and 6c")
+        _print_to_stderr(NOTHING_TO_SIMULATE)
     return simulated
 
 
@@ -115,7 +128,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         default=[],
         metavar="PACKAGE",
-        help="install these packages for the programs, for this run; needs pip or uv",
+        help="install these packages for the programs; needs pip or uv",
     )
     add_task_edition(parser)
 
@@ -125,19 +138,35 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
 
     The packages that a teacher's lab asks for are added to those of --with.
     """
-    asked = (package for lab in labs for package in known.get(lab).packages)
-    args.packages = list(dict.fromkeys([*args.packages, *asked]))
-    paths = [str(path.resolve()) for path in (args.rubric, *hidden) if path]
-    options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)
+    args.packages = with_those_of_labs(args.packages, labs)
+    rubric = load_rubric(args.rubric)
+    if warning := ignored_fields(rubric):
+        _print_to_stderr(warning)
+    options = options_of(labs, rubric, task_edition(args), hidden)
+    options.seed = args.seed
     options.hurried = bool(args.deadline)
-    for lab in labs:
-        lab_folders.remember(known.get(lab))
-        tests = options.tests(lab)
-        options.tasks[lab] = tasks.of_class(lab, args.rubric, tests, task_edition(args))
     if not any(map(options.tests, labs)):
         labels = ", ".join(map(label, labs))
         raise Unusable(f"the rubric {args.rubric} has no check of lab {labels}")
     return options
+
+
+def options_of(
+    labs: list[LabId], rubric: Rubric, edition: str, hidden: Iterable[Path | None]
+) -> Options:
+    """Return how to grade these labs by a rubric, which the programs do not see either."""
+    paths = [str(path.resolve()) for path in (rubric.path, *hidden) if path]
+    options = Options(labs, rubric.tests, hidden=paths)
+    for lab in labs:
+        lab_folders.remember(known.get(lab))
+        options.tasks[lab] = tasks.of_class(lab, rubric, edition)
+    return options
+
+
+def with_those_of_labs(packages: Iterable[str], labs: list[LabId]) -> list[str]:
+    """Return some packages, and those that a teacher's labs ask for."""
+    asked = (package for lab in labs for package in known.get(lab).packages)
+    return list(dict.fromkeys([*packages, *asked]))
 
 
 def as_argument(lab: LabId) -> str:
@@ -186,7 +215,7 @@ def _installer() -> list[str]:
 
 
 @contextlib.contextmanager
-def this_machine(args: argparse.Namespace) -> Iterator[Machine]:
+def this_machine(args: Limits) -> Iterator[Machine]:
     """Yield the machine, which stops at the deadline."""
     begun = time.monotonic()
     with Machine(args.jobs) as machine:

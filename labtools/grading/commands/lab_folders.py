@@ -12,6 +12,8 @@ from pathlib import Path
 
 from labtools.catalog import LAB_NAME, PACKAGE, LabId
 from labtools.grading.commands.last_failures import cache_folder
+from labtools.grading.common.files import Unusable
+from labtools.grading.common.results import Test
 from labtools.grading.loader import known
 
 
@@ -38,6 +40,15 @@ def parse_lab(text: str) -> LabId:
             raise argparse.ArgumentTypeError(f"{error}. {hint}") from None
     print(f"Using the checks in {folder}", file=sys.stderr)
     return known.parse_lab(str(folder))
+
+
+def default_rubric(lab: LabId) -> list[Test]:
+    """Return the rubric of a teacher's lab that this run has not loaded; none if it is gone."""
+    folder = _recall(str(lab))
+    try:
+        return known.read(folder).rubric() if folder else []
+    except Unusable:
+        return []
 
 
 def _recall(name: str) -> Path | None:

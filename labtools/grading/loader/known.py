@@ -197,15 +197,21 @@ def load(folder: Path) -> KnownLab:
         for lab in _loaded.values():
             if lab.folder == folder:
                 return lab
-        if not (folder / "checks.py").is_file():
-            raise Unusable(f"{folder} has no checks.py: `labs author new DIR` writes an example")
-        try:
-            found = _collect_lab(_import_folder(folder), folder)
-            _ = found.recipe  # A mistake in it shows now, and not while a submission is read.
-        except Exception as error:
-            raise Unusable(f"{folder / 'checks.py'}: {explain(error, folder)}") from error
+        found = read(folder)
         _loaded[found.id] = found  # on a Dask worker, it replaces that of an earlier run
         return found
+
+
+def read(folder: Path) -> KnownLab:
+    """As `load`, but this run will not look for the lab in submissions."""
+    if not (folder / "checks.py").is_file():
+        raise Unusable(f"{folder} has no checks.py: `labs author new DIR` writes an example")
+    try:
+        found = _collect_lab(_import_folder(folder), folder)
+        _ = found.recipe  # A mistake in it shows now, and not while a submission is read.
+    except Exception as error:
+        raise Unusable(f"{folder / 'checks.py'}: {explain(error, folder)}") from error
+    return found
 
 
 def explain(error: Exception, folder: Path) -> str:

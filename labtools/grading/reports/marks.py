@@ -183,6 +183,11 @@ class Sheet:
         skipped = {lab: most for lab, most in of_class.items() if lab not in marks}
         return cls(submission, marks, skipped)
 
+    def only(self, labs: Collection[LabId]) -> "Sheet":
+        """Return the part of it that is about some labs."""
+        marks = {lab: mark for lab, mark in self.marks.items() if lab in labs}
+        return Sheet(self.submission, marks)
+
     @property
     def score(self) -> float:
         return rounded(sum(mark.score for mark in self.marks.values()))

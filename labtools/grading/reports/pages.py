@@ -38,7 +38,7 @@ def markdown_text(text: str) -> str:
     return escaped.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
 
-def _date(seconds: float) -> str:
+def local_time(seconds: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M", time.localtime(seconds))
 
 
@@ -55,7 +55,7 @@ def environment() -> "jinja2.Environment":
         keep_trailing_newline=True,
     )
     jinja.filters.update(
-        number=words.number, label=label, plain=plain, text=markdown_text, date=_date
+        number=words.number, label=label, plain=plain, text=markdown_text, date=local_time
     )
     jinja.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout)
     jinja.globals.update(simulations=simulations, LOST=LOST, BUSY=BUSY)

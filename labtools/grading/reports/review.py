@@ -49,6 +49,7 @@ class Overview:
     files: list[str] = field(default_factory=list)  # to upload, beside the gradebook
     gradebook: str = ""  # the text of gradebook.csv
     is_complete: bool = True  # the gradebook has a place for each mark
+    settings: list[str] = field(default_factory=list)  # that are in force
 
     def to_review(self, sheets: list[Sheet]) -> list[tuple[Sheet, list[Reason]]]:
         """Return each student who needs a look, with the semester's reasons and the results'."""
@@ -261,7 +262,7 @@ def failure_rates(sheets: list[Sheet]) -> dict[LabId, list[Rate]]:
         if result.status in (*PASSED, *LOST):
             rate = rates.setdefault((result.test.lab, result.test.test), Rate(result.test))
             rate.ran += 1
-            if result.status in LOST:
+            if result.status in (*LOST, "remarked"):
                 rate.failed += 1
     by_lab = defaultdict(list)
     for rate in sorted(rates.values(), key=lambda rate: (order(rate.test.lab), -rate.percent)):

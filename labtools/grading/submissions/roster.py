@@ -29,7 +29,7 @@ MAX_EXPORT_FILES = 1_000_000
 # These lie in OUT beside the folders of the submissions.
 CLASS_FILES = (
     *("index.html", "summary.csv", "gradebook.csv", "junit.xml", "overrides.csv"),
-    *("feedback.zip", "gradebooks", "record", "similarity"),
+    *("feedback.zip", "gradebooks", "record", "settings.json", "similarity"),
 )
 
 

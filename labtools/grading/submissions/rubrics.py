@@ -1,7 +1,9 @@
 """Read a rubric: the checks and their points, as a JSON list or a CSV table."""
 
 import json
+import re
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.catalog import PACKAGE, LabId, label, order
@@ -20,23 +22,57 @@ OPTIONAL = (
 VISIBILITIES = "visible", "hidden", "after_due_date", "after_published"
 YES = ("true", "yes", "1")
 NO = ("false", "no", "0")
+_ABOUT_HIDING = re.compile(r"(is.?)?(hid(e|den)|(in)?visible|secret|private|public|shown?)\??")
+
+
+@dataclass(frozen=True)
+class Rubric:
+    """A rubric as it was read."""
+
+    path: Path
+    tests: list[Test]  # of the labs that this run knows
+    rows: list[tables.Row]  # of all labs; none for the built-in rubric, unless a kit stores it
+
+    @property
+    def has_sentences(self) -> bool:
+        """Whether it has sentences of its own, and not only those of today's checks."""
+        return any("sentence" in row for row in self.rows)
+
+    def has_same_rows(self, lab: LabId, other: Path) -> bool:
+        """Tell whether another file says just the same of a lab."""
+        own = [row for row in self.rows if _key(row)[0] == lab]
+        return own == [row for _, row in _all_rows(other) if _key(row)[0] == lab]
 
 
 def read_rubric(path: Path) -> list[Test]:
-    """Return the checks in a file, or in a folder of JSON files; raise Unusable for a mistake.
+    """Return the checks of a rubric; see `load_rubric`."""
+    return load_rubric(path).tests
+
+
+def load_rubric(path: Path) -> Rubric:
+    """Read a file, or a folder of JSON files; raise Unusable for a mistake.
 
     A row that has no name, sentence or milestone gets that of its check, but a cap only from the
-    rubric. Rows of a teacher's lab that this run does not know are left out.
+    rubric.
     """
     default = {(test.lab, test.test): test for lab in known.every() for test in lab.rubric()}
     if path == DEFAULT_RUBRIC and not path.exists():
-        return list(default.values())
+        return Rubric(path, list(default.values()), [])
+    rows = dict(_all_rows(path))
+    return Rubric(path, _tests(path, rows, default), list(rows.values()))
+
+
+def _tests(
+    path: Path, rows: dict[str, tables.Row], default: dict[tuple[LabId, str], Test]
+) -> list[Test]:
+    """Return the checks in some rows, which are given by their place in the file."""
     tests: dict[tuple[LabId, str], Test] = {}
     unknown = []  # the lab of each row that is left out
     without_cap = []  # rows that have neither an outcome nor a cap
     caps: dict[tuple[LabId, str], float | None] = {}  # by lab and stated outcome
-    for place, row in _all_rows(path):
+    for place, row in rows.items():
         with tables.located(place):
+            _require_known_visibility(row)
             key = _key(row)
             lab, name = key
             if key in tests:
@@ -68,30 +104,42 @@ def _require_one_edition(new: Test, tests: Iterable[Test]) -> None:
         raise ValueError(f"lab {label(new.lab)} has the task_edition {both}: write one in all rows")
 
 
-def has_sentences(path: Path) -> bool:
-    """Tell whether a rubric has sentences of its own, and not only those of today's checks."""
-    is_stored = path.is_file() or path.is_dir()  # A pipe cannot be read a second time.
-    return is_stored and any("sentence" in row for _, row in _all_rows(path))
+def _unknown_fields(row: tables.Row) -> list[str]:
+    return [name for name in row if name not in REQUIRED + OPTIONAL]
 
 
-def labs_left_out(path: Path, tests: list[Test], taken: list[LabId]) -> str:
-    """Return a line that names the labs of a teacher's rubric that are not among those taken.
+def _require_known_visibility(row: tables.Row) -> None:
+    """Raise ValueError if a row tries to hide its check in a way that would have no effect."""
+    if "visibility" in row:
+        return
+    for name in _unknown_fields(row):
+        if _ABOUT_HIDING.fullmatch(name) or row[name].lower() in VISIBILITIES:
+            raise ValueError(
+                f"the field {name!r} is not known: to hide a check, set its 'visibility' to hidden"
+            )
 
-    Args:
-        tests: what `read_rubric` has returned, which lacks the labs that this run does not know.
-    """
-    if path == DEFAULT_RUBRIC:
+
+def ignored_fields(rubric: Rubric) -> str:
+    """Return a warning if a rubric has fields that the grader does not know."""
+    names = sorted({name for row in rubric.rows for name in _unknown_fields(row)})
+    if not names:
         return ""
-    labs = {test.lab for test in tests}
-    if path.is_file() or path.is_dir():  # A pipe cannot be read a second time.
-        labs |= {_key(row)[0] for _, row in _all_rows(path)}
+    listed = ", ".join(map(repr, names))
+    return f"the rubric {rubric.path} has unknown fields, which have no effect: {listed}"
+
+
+def labs_left_out(rubric: Rubric, taken: list[LabId]) -> str:
+    """Return a line that names the labs of a teacher's rubric that are not among those taken."""
+    if rubric.path == DEFAULT_RUBRIC:
+        return ""
+    labs = {_key(row)[0] for row in rubric.rows}
     left_out = sorted(labs.difference(taken), key=order)
     if not left_out:
         return ""
     advice = "name all labs that you want in --labs"
     if any(isinstance(lab, str) for lab in left_out):
         advice += ", and your own by their folders"
-    return f"left out lab {', '.join(map(label, left_out))} of the rubric {path}: {advice}"
+    return f"left out lab {', '.join(map(label, left_out))} of the rubric {rubric.path}: {advice}"
 
 
 def lost_caps(path: Path, tests: list[Test]) -> str:

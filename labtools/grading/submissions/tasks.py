@@ -16,14 +16,15 @@ from labtools.grading.common.editions import LATER_RULES, Task, release_order
 from labtools.grading.common.files import Unusable
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
-from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, has_sentences
+from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, Rubric
 from labtools.grading.submissions.tables import read_text
 
 _MOST = 100_000  # bytes, about ten times our longest task
 
 
-def of_class(lab: LabId, rubric: Path, tests: list[Test], edition: str = "") -> Task:
+def of_class(lab: LabId, rubric: Rubric, edition: str = "") -> Task:
     """Return what the teacher's files show of a lab's task. `edition` overrules theirs."""
+    tests = [test for test in rubric.tests if test.lab == lab]
     known_lab = known.get(lab)
     variation = known_lab.lab.varies
     rules = LATER_RULES.get(parse_lab(variation.lab) if variation else lab, {})
@@ -72,11 +73,11 @@ def guessed_waivers(lab: LabId, task: Task) -> str:
     )
 
 
-def _of_rubric(lab: LabId, rubric: Path, tests: list[Test]) -> str:
-    if not has_sentences(rubric):
+def _of_rubric(lab: LabId, rubric: Rubric, tests: list[Test]) -> str:
+    if not rubric.has_sentences:
         return ""
     # The rubrics of 1.3.0 and 1.4.0 are the same in lab 1, so only a kit's task tells them apart.
-    path = rubric.resolve()
+    path = rubric.path.resolve()
     in_kit = DEFAULT_RUBRIC.relative_to(PACKAGE.parent)
     handed_out = [
         _read(top / slug(lab)) for top in path.parents if path.is_relative_to(top / in_kit)

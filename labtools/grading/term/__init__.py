@@ -2,7 +2,9 @@
 
 record       students, their submissions by lab, and every mark with its date and its reasons
 basis        what a mark depends on, and so when a submission is graded again
-own_rubrics  warns if a run without --rubric replaces the teacher's rubric
+packed       keeps the evidence of recorded results compressed in memory
+journal      makes each change to OUT, so that it can be taken back
+copies       of the teacher's files; saved_settings has the options that name them
 violations   keeps a safety violation that a later run does not show
 migration    takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students
@@ -11,8 +13,10 @@ groups       keeps a group's submission with those who have handed it in
 downloads    looks into the submissions; intake enters them
 statuses     reads from Moodle's worksheet which submissions are late, or drafts
 starters     tells a starter from a student's own programs
-decisions    ties the overrides to submissions
+decisions    ties the overrides to submissions; override_files joins those of several files
 publishing   writes the pages, with gradebook, feedback and similarity
+cache        lets student_reports and similarity redo only what is new
 columns      finds a lab's column in the gradebook; assignments, the marks of a Moodle worksheet
 comparable   chooses the files, and the parts of their code, that similarity compares
+pairing      finds the closest pairs among them, by their fingerprints
 """

@@ -180,12 +180,6 @@ class ClassroomDirectory(Directory):
         self._term.drop(folder.name)
 
 
-def lacks_roster(term: Term, run: Run) -> bool:
-    """Tell whether an earlier run had a roster with logins, and this one has none."""
-    aliases = (alias for account in term for alias in account.aliases)
-    return not run.class_list and any(alias.startswith("@") for alias in aliases)
-
-
 def _merge(account: Account, other: Account, lab: LabId) -> None:
     """Give an account the submissions and marks that both have in a lab, the later ones last."""
     both = [holder for holder in (account, other) if lab in holder.current]

@@ -1,32 +1,31 @@
 """Find the column of each lab in Canvas's gradebook or a class list.
 
 A wrong column overwrites other marks, so a title must leave no doubt, or the teacher must name it.
-OUT keeps the names for later weeks.
 """
 
-import json
 import re
-from pathlib import Path
 
 from labtools.catalog import TASKS, LabId, label, slug
-from labtools.grading import reports
 from labtools.grading.submissions import Unusable, tables
 from labtools.grading.submissions.exports import CANVAS, MOODLE
 from labtools.grading.term.class_lists import ClassList, number_in
-from labtools.grading.term.record import FOLDER
 
-_FILE = Path(FOLDER, "columns")  # JSON, but each *.json in that folder is a student
 _NUMBER = re.compile(r"\((\d+)\)\s*$")  # by which Canvas knows an assignment
 _LAB = r"(?:labs?|labor[^\W\d]*|лаб[^\W\d]*)(?: ?work| работа)?[\W_]*0*"
 _ENDING = re.compile(r"(?<=\w{3})(?:s|ed|ing)$")  # so that "threaded" fits "threads"
 
 
-def choose(sheet: ClassList | None, wishes: list[str], out: Path) -> None:
-    """Give a roster the columns named in earlier runs and by --column; raise Unusable if wrong."""
+def choose(
+    sheet: ClassList | None, wishes: list[str], earlier: dict[LabId, str]
+) -> dict[LabId, str]:
+    """Give a roster the columns of earlier runs and of --column; raise Unusable if one is wrong.
+
+    Return the columns for later runs.
+    """
     if not sheet or sheet.lms == MOODLE:
         if wishes:
             raise Unusable("--column needs --roster with Canvas's gradebook or a class list")
-        return
+        return earlier
     named: dict[LabId, str] = {}
     for wish in wishes:
         with tables.located(f"--column {wish}"):
@@ -40,14 +39,9 @@ def choose(sheet: ClassList | None, wishes: list[str], out: Path) -> None:
                 raise ValueError(f"that is the column of lab {label(others[0])}")
             named[lab] = title
     taken = {_key(sheet, title) for title in named.values()}
-    earlier = {lab: title for lab, title in _stored(out) if _key(sheet, title) not in taken}
-    sheet.named = earlier | named
-
-
-def remember(sheet: ClassList, out: Path) -> None:
-    """Keep the named columns for later runs."""
-    if sheet.named:
-        reports.write(out / _FILE, json.dumps(list(sheet.named.items())), durable=True)
+    kept = {lab: title for lab, title in earlier.items() if _key(sheet, title) not in taken}
+    sheet.named = kept | named
+    return sheet.named
 
 
 def of_lab(sheet: ClassList, lab: LabId) -> int | None:
@@ -61,16 +55,6 @@ def of_lab(sheet: ClassList, lab: LabId) -> int | None:
         free = (i for i in titles if _key(sheet, titles[i]) not in named.values())
         fitting = [i for i in free if _is_for_marks(sheet, i) and _is_title_of(lab, titles[i])]
     return fitting[0] if len(fitting) == 1 else None
-
-
-def _stored(out: Path) -> list[tuple[LabId, str]]:
-    path = out / _FILE
-    if not path.exists():
-        return []
-    try:
-        return [(lab, str(title)) for lab, title in json.loads(path.read_bytes())]
-    except (ValueError, TypeError):
-        raise Unusable(f"{path} is damaged: delete it, and give --column again") from None
 
 
 def _titles(sheet: ClassList) -> dict[int, str]:

@@ -7,7 +7,7 @@ run. The column `work` names another.
 
 import contextlib
 from collections import defaultdict
-from collections.abc import Container
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -19,6 +19,7 @@ from labtools.grading.reports.words import number
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
+from labtools.grading.term import override_files
 from labtools.grading.term.record import NOTHING, Account, Term, Work
 
 
@@ -31,8 +32,10 @@ class _Row:
 
 def tie(
     term: Term, path: Path | None, options: Options, seen: Container[Work], due: Container[Work]
-) -> None:
-    """Give each submission its overrides; raise Unusable for a row that cannot be applied.
+) -> list[str]:
+    """Give each submission a file's overrides; raise Unusable for a row that cannot be applied.
+
+    Return what the teacher must know about the rows of other files.
 
     Args:
         seen: the submissions that the record had before this run.
@@ -41,27 +44,66 @@ def tie(
     is_default = not path or path.resolve() == (term.out / "overrides.csv").resolve()
     source = str(path.resolve()) if path and not is_default else ""
     rows = _read(term, path, options) if path else {}
+    notices: list[str] = []
     for account in term:
         for lab, current in account.current.items():
             own = rows.get((account.name, lab), [])
-            if not own and current.rows_file != source:
-                continue  # each week may have a file of its own
             works = account.works_on(lab)
-            tied = _assign(own, works, seen)
-            is_edited = [row.cells for row in tied[-1]] != current.rows
-            findings = current.override.findings
-            if current in due:
-                current.override = _override(tied[-1], lab, options.tests(lab))
-            elif is_edited:
-                current.override = _override(tied[-1], lab, current.tests)
-            if current.like and current.override.findings - findings:
-                current.is_explained = True
-            last = account.last_mark(lab)
-            if is_edited and tied[-1] and last:
-                last.answered = True
+            if not own and not any(source in work.rows_by_file for work in works):
+                continue
+            rows_before = current.rows
+            of_other_files = _of_other_files(current, source)
+            tied = _assign(own, works, source, seen)
             for work, of_work in zip(works, tied, strict=True):
-                work.rows = [row.cells for row in of_work]
-                work.rows_file = source
+                override_files.enter(work, source, [row.cells for row in of_work])
+            is_edited = current.rows != rows_before
+            if current in due or is_edited:
+                _apply(current, tied[-1], options.tests(lab) if current in due else current.tests)
+            if is_edited and tied[-1]:
+                notices += _joined(account, current, source, of_other_files)
+                if last := account.last_mark(lab):
+                    last.answered = True
+    return notices
+
+
+def _apply(work: Work, read: list[_Row], tests: list[Test]) -> None:
+    """Make a submission's override of its rows in force, of which some have just been read."""
+    override = Override()
+    for file, cells in override_files.in_force(work):
+        places = (row.place for row in read if row.cells == cells)
+        with tables.located(next(places, f"a recorded row of {_name(file)}")):
+            apply_row(cells, override, work.lab, tests)
+    if work.like and override.findings - work.override.findings:
+        work.is_explained = True
+    work.override = override
+
+
+def _of_other_files(work: Work, source: str) -> list[tuple[str, tables.Row]]:
+    """Return the rows in force that can change a mark, and that another file has."""
+    rows = override_files.in_force(work)
+    return [(file, cells) for file, cells in rows if file != source and _said(cells)]
+
+
+def _joined(
+    account: Account, work: Work, source: str, before: list[tuple[str, tables.Row]]
+) -> Iterator[str]:
+    """Yield what a new decision has done to those in other files, which it may have overlooked."""
+    now = _of_other_files(work, source)
+    for file, cells in before:
+        start = f"{account.name}: Lab {label(work.lab)}: your row in {_name(file)} ({_said(cells)})"
+        if (file, cells) in now:
+            yield f"{start} still counts, beside those in {_name(source)}"
+        elif _normalized(cells) not in map(_normalized, work.rows):
+            yield f"{start} is overruled by one in {_name(source)}"
+
+
+def _name(file: str) -> str:
+    return Path(file).name or "OUT/overrides.csv"
+
+
+def _said(row: tables.Row) -> str:
+    """Return the cells of a row that can change a mark."""
+    return ", ".join(f"{key} {row[key]}" for key in override_files.DECIDING if key in row)
 
 
 def lapsed(account: Account, lab: LabId) -> list[str]:
@@ -71,10 +113,10 @@ def lapsed(account: Account, lab: LabId) -> list[str]:
     lines = []
     for count, work in enumerate(replaced, 1):
         for row in work.rows:
-            said = [f"{key} {row[key]}" for key in ("points", "adjust", "command") if key in row]
+            said = _said(row)
             if said and "work" not in row:
                 lines.append(
-                    f"your override ({', '.join(said)}) was for submission {count} and does not "
+                    f"your override ({said}) was for submission {count} and does not "
                     f"apply to submission {len(works)}: delete its row, or write under `work` the "
                     "number of the submission that it is for"
                 )
@@ -164,12 +206,16 @@ def _steps_back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
     return count - int(named)
 
 
-def _assign(rows: list[_Row], works: list[Work], seen: Container[Work]) -> list[list[_Row]]:
+def _assign(
+    rows: list[_Row], works: list[Work], source: str, seen: Container[Work]
+) -> list[list[_Row]]:
     """Return the rows of each submission."""
     tied: list[list[_Row]] = [[] for _ in works]
     left = []  # for each submission, its recorded rows that no row of the file has matched yet
     for work in works:
-        left.append([_normalized(cells) for cells in work.rows if "work" not in cells])
+        # The file may have begun as a copy of another.
+        recorded = work.rows_by_file.get(source) or work.rows
+        left.append([_normalized(cells) for cells in recorded if "work" not in cells])
     visible = max((i for i, work in enumerate(works) if work in seen), default=-1)
     for row in rows:
         normalized = _normalized(row.cells)
@@ -190,14 +236,6 @@ def _normalized(cells: tables.Row) -> dict[str, object]:
     """Return a row in a form that stays equal if Excel reformats a number or a comment changes."""
     said: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
     for column in cells.keys() & {"points", "adjust"}:
-        with contextlib.suppress(ValueError):  # `_override` reports it, with the place
+        with contextlib.suppress(ValueError):  # `_apply` reports it, with the place
             said[column] = tables.parse_number(cells[column], column)
     return said if said.keys() - {"test"} else dict(cells)
-
-
-def _override(rows: list[_Row], lab: LabId, tests: list[Test]) -> Override:
-    override = Override()
-    for row in rows:
-        with tables.located(row.place):
-            apply_row(row.cells, override, lab, tests)
-    return override

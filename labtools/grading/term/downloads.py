@@ -56,6 +56,7 @@ class HandIn:
     works: list[tuple[Account, Work]] = field(default_factory=list)  # its labs that count
     doubts: list[tuple[str, str]] = field(default_factory=list)  # see Run.doubts
     members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # if a group has changed
+    mapped_in_vain: set[LabId] = field(default_factory=set)  # It lacks the map's folder for these.
 
     def of(self, lab: LabId) -> Files:
         return self.files.get(lab, Files())
@@ -192,8 +193,14 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
     return everything
 
 
-def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]) -> None:
-    """Scan the submissions that the map names again, with the folders that it gives."""
+def follow_map(
+    term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId], is_remembered: bool = False
+) -> None:
+    """Scan the submissions that the map names again, with the folders that it gives.
+
+    Args:
+        is_remembered: the map was not given for this download, which may have another layout.
+    """
     roster = term.roster()
     for hand_in in hand_ins:
         for lab in hand_in.labs:
@@ -208,12 +215,23 @@ def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]
             is_due = lab in hand_in.labs
             tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})
             _scan(tried, labs)
+            if is_remembered and lab in tried.mapped_in_vain:
+                continue
             # The row may be about another week's download.
             if is_due or lab in tried.files:
                 hand_in.mapped = tried.mapped
                 hand_in.files = tried.files
                 due = {*hand_in.labs, *tried.mapped}
                 hand_in.labs = [allowed for allowed in labs if allowed in due]
+
+
+def labs_found(roster: Roster) -> list[LabId]:
+    """Return those of all known labs that some submission has."""
+    labs = known.ids()
+    hand_ins = [HandIn(submission) for submission in roster.submissions.values()]
+    for hand_in in hand_ins:
+        _scan(hand_in, labs)
+    return _labs_in(hand_ins, labs)
 
 
 def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
@@ -238,6 +256,7 @@ def _scan(hand_in: HandIn, labs: list[LabId]) -> None:
         try:
             top = submissions.unpack(hand_in.submission.path, Path(scratch)).folder.resolve()
             mapped = {lab: path for lab, path in hand_in.mapped.items() if (top / path).is_dir()}
+            hand_in.mapped_in_vain = hand_in.mapped.keys() - mapped.keys()
             found = submissions.find(top, mapped)
             places = [found_lab.folder for found_lab in found.values()]
             hand_in.files = {lab: _read(found[lab], places) for lab in labs if lab in found}

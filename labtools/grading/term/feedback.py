@@ -109,8 +109,7 @@ def _reports(sheet: Sheet, labs: list[LabId]) -> Iterator[_Report]:
             upload = Receipt(receipt.lms, id=receipt.id, file=receipt.file, group=receipt.group)
             together[upload].append(lab)
     for upload, own_labs in together.items():
-        marks = {lab: sheet.marks[lab] for lab in own_labs}
-        yield _Report(Sheet(sheet.submission, marks), upload)
+        yield _Report(sheet.only(own_labs), upload)
 
 
 def _final(reports: list[_Report]) -> list[_Report]:

@@ -12,7 +12,7 @@ from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import assignments, decisions, downloads, groups, statuses, students
-from labtools.grading.term.classroom import ClassroomDirectory, lacks_roster
+from labtools.grading.term.classroom import ClassroomDirectory
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
@@ -45,10 +45,11 @@ def take_in(
     for hand_in in hand_ins:
         groups.keep_members(term, run, hand_in)
     if map_file:
-        downloads.follow_map(term, hand_ins, map_file, run.labs)
+        downloads.follow_map(term, hand_ins, map_file, run.labs, run.is_map_remembered)
     _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
-    decisions.tie(term, run.overrides, options, seen, due)
+    for path in *run.more_overrides, run.overrides:
+        run.notices += decisions.tie(term, path, options, seen, due)
     statuses.enter(term, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
@@ -93,8 +94,6 @@ def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options)
     for lab in options.labs:
         if lab not in run.labs and any(lab in hand_in.others for hand_in in hand_ins):
             run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no check of it")
-    if lacks_roster(term, run):
-        run.notices.append("Repeat this with the --roster of logins, or students may get two rows")
     for path in term.damaged:
         run.notices.append(f"{path} was damaged, so that student's history starts again")
     first, *others = hand_ins

@@ -57,7 +57,7 @@ class Journal:
         self._command = command
         self._key = key
         last = self.last_step()
-        if last and last.key == key and not last.has_ended and not self._undone.exists():
+        if last and last.key == key and not last.has_ended and not self.has_undone:
             self._step = last
 
     def end(self) -> None:
@@ -94,9 +94,10 @@ class Journal:
         folders = [self._undoing] if self.is_undoing else self._steps()
         return _read_step(folders[-1]) if folders else None
 
-    def undone_step(self) -> Step | None:
-        """Return the step that was taken back, unless a run has changed something since."""
-        return _read_step(self._undone) if self._undone.exists() else None
+    @property
+    def has_undone(self) -> bool:
+        """Whether a step was taken back, and no run has changed anything since."""
+        return self._undone.exists()
 
     @property
     def is_undoing(self) -> bool:

@@ -13,7 +13,7 @@ from labtools.grading import reports
 from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, remaining_cap, some
 from labtools.grading.submissions.overrides import WHOLE_LAB
-from labtools.grading.term import columns, decisions, gradebook, similarity, students
+from labtools.grading.term import decisions, gradebook, similarity, students
 from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
 from labtools.grading.term.feedback import make_feedback
 from labtools.grading.term.migration import RECORDED
@@ -30,6 +30,7 @@ def publish(term: Term, run: Run) -> Overview:
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     facts = [*run.facts, *decisions.split_groups(term, run.due), *_remaining_caps(sheets, run.due)]
     overview = Overview(facts, notices=[*run.notices, *_notices(term, run)])
+    overview.settings = run.settings
     overview.is_complete = not run.doubts
     _export(term, run, overview)
     feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
@@ -60,8 +61,6 @@ def _remaining_caps(sheets: list[Sheet], labs: list[LabId]) -> Iterator[str]:
 
 
 def _export(term: Term, run: Run, overview: Overview) -> None:
-    if run.class_list:
-        columns.remember(run.class_list, term.out)
     of_labs = gradebook.export(term, run, overview)
     for lab in term.labs:
         path = term.out / "gradebooks" / f"{slug(lab)}.csv"

@@ -59,13 +59,15 @@ class Work:
     sources: dict[str, str] = field(default_factory=dict)  # for the similarity report
     basis: Basis = field(default_factory=dict)  # of the result
     sandbox: str = ""  # what the sandbox lacked, if anything
-    rows: list[dict[str, str]] = field(default_factory=list)  # its rows of the overrides
-    rows_file: str = ""  # where they stand; empty for OUT/overrides.csv
+    rows: list[dict[str, str]] = field(default_factory=list)  # of the overrides, those in force
+    rows_file: str = ""  # the file that last changed them; empty for OUT/overrides.csv
     override: Override = field(default_factory=Override)  # what they say
     like: str = ""  # the submission that the teacher has been told it resembles
     is_explained: bool = False  # the teacher has written a comment on the lab since
     adopted: bool = False  # it comes from an OUT without a record
     checks: str = ""  # that gave the result; see basis.checks
+    # Its rows as each file has them, the file that was edited last at the end.
+    rows_by_file: dict[str, list[dict[str, str]]] = field(default_factory=dict)
 
     @property
     def lab(self) -> LabId:
@@ -172,6 +174,9 @@ class Run:
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
     # It returns the commands that give today's marks to these submissions of one lab.
     to_regrade: Callable[[list[Work]], list[str]] = lambda works: []
+    more_overrides: list[Path] = field(default_factory=list)  # that are read before `overrides`
+    is_map_remembered: bool = False
+    settings: list[str] = field(default_factory=list)  # lines on what is in force
 
 
 class Term(contextlib.ExitStack):
@@ -400,4 +405,7 @@ def _work_from_json(stored: dict[str, Any]) -> Work:
     override = Override(**stored.pop("override"))
     override.comments = [(test, text) for test, text in override.comments]
     receipt["group"] = tuple(receipt["group"])
-    return Work(Receipt(**receipt), result, override=override, **stored)
+    work = Work(Receipt(**receipt), result, override=override, **stored)
+    if work.rows and not work.rows_by_file:  # Up to format 9, all its rows came from one file.
+        work.rows_by_file = {work.rows_file: work.rows}
+    return work

@@ -155,6 +155,7 @@ def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
         if new.rows:
             old.rows = new.rows
             old.rows_file = new.rows_file
+            old.rows_by_file = new.rows_by_file
             old.override = new.override
         return True
     if works and not intake.is_later(new, works, files):
@@ -164,6 +165,7 @@ def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
     own = [row for row in new.rows if row not in earlier_rows]
     if own != new.rows:
         new.rows = own
+        new.rows_by_file = {new.rows_file: own} if own else {}
         new.override = Override()
         for row in own:
             apply_row(row, new.override, new.lab, new.tests)

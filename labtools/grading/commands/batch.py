@@ -1,0 +1,208 @@
+"""Grade and simulate the submissions of a class side by side, and record each result at once."""
+
+import contextlib
+import sys
+import time
+from collections.abc import Callable, Generator, Iterable
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import replace
+from pathlib import Path
+
+from tqdm import tqdm
+
+from labtools.catalog import LabId, label
+from labtools.grading import reports
+from labtools.grading.commands import cli
+from labtools.grading.commands.settings import Settings
+from labtools.grading.common import seen_rules
+from labtools.grading.common.results import LabResult
+from labtools.grading.common.simulations import SIMULATED_LABS, Simulation
+from labtools.grading.engine.grade import Grader, Method, simulation_in
+from labtools.grading.engine.options import Options
+from labtools.grading.reports import simulations
+from labtools.grading.reports.marks import Sheet, most_by_lab
+from labtools.grading.submissions import Overrides, Roster
+from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.record import STARTER, Term
+from labtools.grading.term.student_reports import StudentReports
+
+Work = dict[str, tuple[Path, Options]]  # by the name of the submission
+Graded = tuple[str, list[LabResult]]
+
+
+def say(line: str) -> None:
+    print(reports.plain(line), file=sys.stderr, flush=True)
+
+
+def grade_all(
+    work: Work,
+    args: Settings,  # Older programs pass their command line, which has the same fields.
+    warn: Callable[[str], object] = str,
+    method: Method = Grader.grade,
+) -> Generator[Graded, None, None]:
+    """Yield the results of each submission as they come; `warn` hears what the sandbox lacks."""
+    if not work:
+        return
+    if args.scheduler:
+        from labtools.grading.commands.dask_workers import over_a_cluster  # only this needs Dask
+
+        yield from over_a_cluster(work, args.scheduler, args.deadline, method)
+        return
+    with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
+        warn(machine.warning)
+
+        def grade(name: str) -> Graded:
+            path, options = work[name]
+            return name, method(Grader(machine, replace(options, site=site)), path)
+
+        widest = max(len(options.labs) for _, options in work.values())
+        # Enough submissions are open that their tests fill the budget.
+        with ThreadPoolExecutor(2 + machine.budget.most // widest) as executor:
+            try:
+                for task in as_completed([executor.submit(grade, name) for name in work]):
+                    yield task.result()
+            finally:
+                machine.stop("the run was interrupted")
+
+
+def show_progress(sheets: Iterable[Sheet], total: int) -> None:
+    """Print each submission's points."""
+
+    def line(sheet: Sheet) -> str:
+        mark = f"has {reports.number(sheet.score)} points" if sheet.judged else "is not judged"
+        return f"{sheet.submission.name} {mark}"
+
+    say(f"{reports.submissions(total)} to grade")
+    _count_off(map(line, sheets), total)
+
+
+def _count_off(lines: Iterable[str], total: int) -> None:
+    """Print each line with its number; on a terminal, above a bar with the time left."""
+    form = "{n} of {total} |{bar}| {remaining} left"
+    tqdm.monitor_interval = 0  # its thread would outlive the bar
+    disable = None if total else True  # With None, only a terminal gets the bar.
+    with tqdm(total=total, disable=disable, leave=False, smoothing=0, bar_format=form) as bar:
+        for done, line in enumerate(lines, 1):
+            bar.update()
+            bar.write(reports.plain(f"{done} of {total}: {line}"), sys.stderr)
+
+
+def bring_up_to_date(
+    settings: Settings, term: Term, hand_ins: list[HandIn], student_reports: StudentReports
+) -> None:
+    """Grade the submissions that need it, and then search those that need that."""
+    by_name = {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
+    planned = _plan(by_name, settings.options)
+    begun = time.monotonic()
+    _grade_outdated(settings, term, by_name, planned, student_reports)
+    # A search keeps a processor busy, which must not delay a check. So they come last.
+    labs: list[LabId] = [lab for lab in settings.labs if lab in SIMULATED_LABS]
+    if settings.simulate and labs:
+        _simulate_outdated(_with_time_left(settings, begun), term, by_name, planned, labs)
+
+
+def _plan(by_name: dict[str, HandIn], options: Options) -> Work:
+    roster = Roster({name: hand_in.submission for name, hand_in in by_name.items()})
+    decided = {(name, w.lab): w.override for name in by_name for _, w in by_name[name].works}
+    mapped = {(name, lab): to for name in by_name for lab, to in by_name[name].mapped.items()}
+    return with_choices(roster, Overrides(None, decided), options, mapped)
+
+
+def with_choices(
+    roster: Roster, overrides: Overrides, options: Options, mapped: dict[tuple[str, LabId], str]
+) -> Work:
+    """Return the path of each submission, and the options with the teacher's choices for it."""
+    paths = [submission.path for submission in roster.submissions.values()]
+    hidden = [*options.hidden, *(str(path.resolve()) for path in paths if path.is_symlink())]
+    work = {}
+    for name, submission in roster.submissions.items():
+        folders = {lab: folder for (owner, lab), folder in mapped.items() if owner == name}
+        commands = {lab: overrides.commands(name, lab) for lab in options.labs}
+        own = replace(options, mapped=folders, commands=commands, hidden=hidden)
+        work[name] = submission.path, own
+    return work
+
+
+def _with_time_left(settings: Settings, begun: float) -> Settings:
+    """Return the settings with what is left of --deadline. That is never 0, which means none."""
+    if not settings.deadline:
+        return settings
+    seconds_left = begun + settings.deadline - time.monotonic()
+    return replace(settings, deadline=max(seconds_left, sys.float_info.min))
+
+
+def _grade_outdated(
+    settings: Settings,
+    term: Term,
+    by_name: dict[str, HandIn],
+    planned: Work,
+    student_reports: StudentReports,
+) -> None:
+    """Grade the works in SUBS that have no result by today's rubric, grader and overrides."""
+    work: Work = {}
+    for name, (path, own) in planned.items():
+        if labs := by_name[name].outdated(term, own, settings.packages, settings.new_marks):
+            work[name] = path, replace(own, labs=labs)
+    if before := len(by_name) - len(work):
+        say(f"{reports.submissions(before)} graded before")
+    warnings: list[str] = []
+
+    def record(name: str, results: list[LabResult]) -> Sheet:
+        hand_in = by_name[name]
+        is_forced = settings.new_marks or any(
+            one.name in term.to_regrade for one, _ in hand_in.works
+        )
+        options, sandbox = work[name][1], "".join(warnings)
+        accounts = hand_in.record(results, options, settings.packages, sandbox, is_forced)
+        term.save(*accounts)
+        most = most_by_lab(term.graded())
+        for account in accounts:
+            student_reports.update(account, most)
+        marks = {result.lab: accounts[0].mark(result.lab) for result in results}
+        return Sheet(hand_in.submission, marks)
+
+    with contextlib.closing(grade_all(work, settings, warnings.append)) as outcomes:
+        show_progress((record(*outcome) for outcome in outcomes), len(work))
+
+
+def _simulate_outdated(
+    settings: Settings,
+    term: Term,
+    by_name: dict[str, HandIn],
+    planned: Work,
+    labs: list[LabId],
+) -> None:
+    """Search these labs of the works in SUBS, unless today's simulation has searched them."""
+    work: Work = {}
+    for name, (path, options) in planned.items():
+        hand_in = by_name[name]
+        results = [one.result for _, one in hand_in.works if one.lab in labs]
+        ignored = {result.lab: seen_rules.to_ignore(result) for result in results}
+        own = replace(options, ignored=ignored)
+        due = []
+        for lab in labs:
+            if not hand_in.needs_search(term, lab, own, settings.packages):
+                continue
+            if hand_in.of(lab).content == STARTER:  # Its gaps would count as bugs of the class.
+                skipped = Simulation(obstacle="it is still the starter")
+                term.save(*hand_in.record_search(lab, skipped, own, settings.packages))
+            else:
+                due.append(lab)
+        if due:
+            work[name] = path, replace(own, labs=due)
+
+    def record(name: str, results: list[LabResult]) -> str:
+        _, options = work[name]
+        verdicts = []
+        for result in results:
+            simulation = simulation_in(result)
+            accounts = by_name[name].record_search(
+                result.lab, simulation, options, settings.packages
+            )
+            term.save(*accounts)
+            verdicts.append(f"lab {label(result.lab)}: {simulations.verdict(simulation)}")
+        return f"{name}, {'; '.join(verdicts)}"
+
+    say(f"{reports.submissions(len(work))} to simulate")
+    with contextlib.closing(grade_all(work, settings, method=Grader.simulate)) as outcomes:
+        _count_off((record(*outcome) for outcome in outcomes), len(work))

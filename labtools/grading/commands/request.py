@@ -1,0 +1,106 @@
+"""What the teacher has typed after `labs grade`, and that command with an option put right."""
+
+import argparse
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from labtools.catalog import REQUIRED, LabId
+from labtools.common.words import typed
+from labtools.grading.commands import cli
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable
+
+DEFAULT_LABS: list[LabId] = list(REQUIRED)
+# The options that OUT remembers: their names in the code, and on the command line.
+REMEMBERED = {
+    "labs": "labs",
+    "rubric": "rubric",
+    "roster": "roster",
+    "column": "column",
+    "map": "map",
+    "overrides": "overrides",
+    "seed": "seed",
+    "task_edition": "task-edition",
+    "simulate": "simulate",
+    "packages": "with",
+}
+
+
+class WouldGuess(Unusable):
+    """A run stops before it writes, and offers the commands that leave no doubt."""
+
+    def __init__(self, reason: str, *commands: str) -> None:
+        super().__init__("\n    ".join([f"nothing was changed. {reason}", *commands]))
+
+
+@dataclass(frozen=True)
+class Request:
+    """A command line. Of the remembered options, `given` has only those that were typed."""
+
+    subs: Path
+    out: Path
+    given: dict[str, Any]  # None stands for the default
+    new_marks: bool
+    jobs: int | None
+    deadline: int | None
+    scheduler: str | None
+
+    @classmethod
+    def of(cls, args: argparse.Namespace) -> "Request":
+        values = vars(args)  # An older program that builds `args` by itself lacks later options.
+        given = {name: values[name] for name in REMEMBERED if _was_typed(values.get(name))}
+        if given.get("rubric") == DEFAULT_RUBRIC:
+            given["rubric"] = None
+        if given.get("labs") == list(REQUIRED):
+            given["labs"] = None
+        if given.get("overrides") == args.out / "overrides.csv":  # It is read without the option.
+            del given["overrides"]
+        for name, flag in REMEMBERED.items():
+            if flag in values.get("reset", ()):
+                if given.get(name) is not None:
+                    raise Unusable(f"give either --{flag} or --reset {flag}")
+                given[name] = None
+        new_marks = values.get("new_marks", False)
+        return cls(args.subs, args.out, given, new_marks, args.jobs, args.deadline, args.scheduler)
+
+    def command(self, **changes: object) -> str:
+        """Return this command as a line to paste, with other values for some options."""
+        words: list[object] = ["grade", self.subs, self.out]
+        for name, value in (self.given | changes).items():
+            words += _as_words(name, value)
+        if self.new_marks:
+            words.append("--new-marks")
+        for name in "jobs", "deadline", "scheduler":
+            if value := getattr(self, name):
+                words += [f"--{name}", value]
+        return typed(words)
+
+
+def as_typed(path: Path) -> Path:
+    """Return an absolute path without the current folder at its start."""
+    return Path(os.path.relpath(path)) if path.is_relative_to(Path.cwd()) else path
+
+
+def _was_typed(value: object) -> bool:
+    # Programs rely on the parser's defaults. A typed value may equal one, but is another object.
+    is_default = any(value is default for default in (None, False, DEFAULT_LABS, DEFAULT_RUBRIC))
+    return not is_default and value != []
+
+
+def _as_words(name: str, value: Any) -> Iterator[object]:
+    flag = f"--{REMEMBERED[name]}"
+    if value is None:
+        yield from ("--reset", REMEMBERED[name])
+    elif value is True:
+        yield flag
+    elif not isinstance(value, list):
+        yield from (flag, value)
+    elif name == "labs":
+        yield from (flag, ",".join(map(cli.as_argument, value)))
+    elif name == "column":
+        for wish in value:
+            yield from (flag, wish)
+    else:
+        yield from (flag, *value)

@@ -1,0 +1,101 @@
+"""`labs grade --undo OUT`: take back the last run that changed something, and say what it was."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from labtools.catalog import LabId, label
+from labtools.common.words import counted, typed
+from labtools.grading import reports
+from labtools.grading.commands.request import WouldGuess
+from labtools.grading.reports.marks import labs_in_order, most_by_lab
+from labtools.grading.reports.pages import local_time
+from labtools.grading.submissions import Unusable
+from labtools.grading.term import saved_settings
+from labtools.grading.term.journal import Journal, Step
+from labtools.grading.term.record import Account, Term, locked, read_account
+from labtools.grading.term.student_reports import write_reports_of
+
+
+def undo(out: Path, number: int | None) -> int:
+    """Take back the last step, which must have this number if one is given; return the status."""
+    term = Term(out)
+    if not term.folder.is_dir():
+        raise Unusable(f"{out} is not a folder that `labs grade` has written")
+    with locked(out):
+        step = _step_to_undo(term.journal, out, number)
+        _say(f"taking back the run of {_describe(step)}")
+        discarded = term.journal.undo()
+        records = [path for path in sorted(discarded) if path == term.file_of(path.stem)]
+        changes = [line for path in records for line in _changes(discarded[path], path)]
+    if any(path.exists() and not (out / path.stem).exists() for path in records):
+        _write_deleted_reports(out, {path.stem for path in records})
+    for line in changes:
+        _say(line)
+    others = counted(len(discarded) - len(records), "other file")
+    _say(f"restored the records of {counted(len(records), 'student')}, and {others}")
+    if out / saved_settings.FILE in discarded:
+        saved = saved_settings.read(out)
+        lines = saved.describe(out) if saved else ["none are saved"]
+        _say("\n  ".join(["restored the settings:", *lines]))
+    _say("Your own files are unchanged, so the next run applies the rows of your overrides again.")
+    if changes:
+        _say("If you have imported that run's marks or reports, correct them in your LMS too.")
+    return 0
+
+
+def _say(line: str) -> None:
+    print(reports.plain(line), flush=True)
+
+
+def _describe(step: Step) -> str:
+    return f"{local_time(step.date)}: {step.command}"
+
+
+def _step_to_undo(journal: Journal, out: Path, number: int | None) -> Step:
+    """Return the last step. To repeat a command, by a slip or after a kill, takes back no more."""
+    step = journal.last_step()
+    if not step:
+        raise Unusable(f"{out} has no run that can be taken back")
+    if journal.is_undoing or number == step.number:
+        return step
+    command = typed(["grade", "--undo", out, "--step", step.number])
+    if number is not None:
+        reason = f"The last run is now step {step.number} ({_describe(step)}). To take it back:"
+        raise WouldGuess(reason, command)
+    if journal.has_undone:
+        raise WouldGuess(
+            "The last run is already taken back. To take back the one before it too "
+            f"({_describe(step)}), run:",
+            command,
+        )
+    return step
+
+
+def _changes(discarded: Path, restored: Path) -> Iterator[str]:
+    """Yield a line for each lab in which two versions of a student's record differ."""
+    before = _marks(discarded)
+    now = _marks(restored)
+    for lab in labs_in_order([*before, *now]):
+        if before.get(lab) != now.get(lab):
+            change = f"from {before.get(lab, 'no mark')} back to {now.get(lab, 'no mark')}"
+            yield f"{restored.stem}: Lab {label(lab)}: {change}"
+
+
+def _marks(path: Path) -> dict[LabId, str]:
+    account = read_account(path) if path.exists() else None
+    return {lab: _mark(account, lab) for lab in account.current} if account else {}
+
+
+def _mark(account: Account, lab: LabId) -> str:
+    mark = account.mark(lab)
+    text = reports.number(mark.score) if mark.is_given else "no mark"
+    count = len(account.works_on(lab))
+    return f"{text} (submission {count})" if count > 1 else text
+
+
+def _write_deleted_reports(out: Path, names: set[str]) -> None:
+    """Write the folders that the teacher had deleted, or the next run would regrade them again."""
+    with Term(out) as term:
+        most = most_by_lab(term.graded())
+        for name in term.to_regrade & names:
+            write_reports_of(term, term.accounts[name], most)
