@@ -20,6 +20,7 @@ import psutil
 from labtools.catalog import REPLICATION, REQUIRED, ROOT, label
 from labtools.common.waiting import Failure
 from labtools.grading.common.simulations import SIMULATED_LABS
+from tests.benchmarks import semester
 from tests.benchmarks.measure import Goal, Peer, Row
 from tests.benchmarks.processes import earlier_release, folder
 from tests.grading.zoo import specimens
@@ -77,6 +78,17 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     what = f"a class of {CLASS_SIZE} with six labs, a third with bugs"
     yield compared(what, "1/h", "higher", class_rate, {"120 an hour": 120})
     yield compared(f"memory for {what}", "MB", "lower", class_memory, {"1 GB": 1000})
+    for week in semester.WEEKS:
+        what = f"a semester of {semester.STUDENTS} students, {week}"
+        cost = functools.partial(semester.cost, week)
+        yield timed(f"processor time for {what}", lambda root, cost=cost: cost(root).seconds, 15)
+        yield compared(
+            f"memory for {what}",
+            "MB",
+            "lower",
+            lambda root, cost=cost: cost(root).megabytes,
+            {"200 MB": 200},
+        )
     for lab in SIMULATED_LABS:
         what = f"labs grade --simulate of {CLASS_SIZE} right labs {label(lab)}, for each"
         contestants = {

@@ -70,8 +70,8 @@ class Failure:
         failure = cls(**fields)
         if "is_intermittent" not in fields:  # It was stored in format 7.
             failure.is_intermittent = failure.untraced == "not repeated"
-        code = [Excerpt(**excerpt) for excerpt in fields["code"]]
-        return replace(failure, code=code)
+        failure.code = [Excerpt(**excerpt) for excerpt in fields["code"]]
+        return failure
 
 
 def gaps_due(seen: str, milestone: int) -> list[int]:

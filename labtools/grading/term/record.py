@@ -6,11 +6,10 @@ added.
 """
 
 import contextlib
-import hashlib
 import json
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any
 
@@ -192,8 +191,8 @@ class Term(contextlib.ExitStack):
         self.to_regrade: set[str] = set()  # the students whose folders the teacher has deleted
         self._dropped: dict[str, Account | None] = {}
         self._restored: list[Path] = []
-        self._saved: dict[str, str] = {}  # the `_state` of each account that is on the disk
-        self._rubric_rows: dict[str, Test] = {}
+        self._saved: dict[str, int] = {}  # the `_state` of each account that is on the disk
+        self._rubric_rows: dict[tuple[object, ...], Test] = {}
         self._is_locked = False
 
     def __enter__(self) -> "Term":
@@ -302,7 +301,7 @@ class Term(contextlib.ExitStack):
     def _write(self, account: Account) -> None:
         state = _state(account)
         if self._saved.get(account.name) != state:
-            text = json.dumps({"format": FORMAT, **asdict(account)})
+            text = json.dumps({"format": FORMAT, **_fields(account)}, default=_fields)
             self.journal.store(self.file_of(account.name), text)
             self._saved[account.name] = state
 
@@ -313,7 +312,8 @@ class Term(contextlib.ExitStack):
     def _compact(self, lab: LabResult) -> None:
         """Let recorded results take little memory. A class has the same few rows of the rubric."""
         for result in lab.results:
-            result.test = self._rubric_rows.setdefault(repr(vars(result.test)), result.test)
+            cells = tuple(vars(result.test).values())
+            result.test = self._rubric_rows.setdefault(cells, result.test)
         lab.results = list(map(pack, lab.results))
 
     def _read(self, path: Path) -> None:
@@ -348,14 +348,21 @@ def _has_today_s_format(path: Path) -> bool:
         return file.read(len(start)) == start
 
 
-def _state(account: Account) -> str:
+def _state(account: Account) -> int:
     """Return a hash that changes with anything in an account, without unpacking its results."""
 
-    def as_plain_data(value: object) -> object:
-        return hash(value) if isinstance(value, bytes) else vars(value)
+    def in_brief(part: object) -> object:
+        if isinstance(part, bytes):
+            return hash(part)
+        values = tuple(vars(part).values())
+        return hash(values) if isinstance(part, Test) else values
 
-    text = json.dumps(account, default=as_plain_data)
-    return hashlib.sha256(text.encode()).hexdigest()
+    return hash(json.dumps(account, default=in_brief))
+
+
+def _fields(part: Any) -> dict[str, object]:
+    """Return the fields of a dataclass. `asdict` would copy each value, which is slow."""
+    return {entry.name: getattr(part, entry.name) for entry in fields(part)}
 
 
 def read_account(path: Path) -> Account | None:

@@ -1,6 +1,6 @@
 """Keep each student's folder in OUT up to date, and render only the reports that would change."""
 
-import hashlib
+import zlib
 from collections.abc import Mapping
 
 from labtools.catalog import LabId
@@ -44,12 +44,10 @@ class StudentReports:
         cache.save(self._term, _CACHE, written)
 
     def _digest(self, account: Account) -> str:
-        """Return a hash of a student's record and reports, as they are on the disk."""
-        paths = [self._term.out / account.name / name for name in reports.STUDENT_FILES]
-        digest = hashlib.sha256()
-        for path in self._term.file_of(account.name), *paths:
-            digest.update(path.read_bytes() if path.is_file() else b"missing")
-        return digest.hexdigest()
+        """Return the checksums of a student's record and reports, as they are on the disk."""
+        paths = [self._term.file_of(account.name)]
+        paths += [self._term.out / account.name / name for name in reports.STUDENT_FILES]
+        return " ".join(f"{zlib.crc32(path.read_bytes()):x}" for path in paths if path.is_file())
 
 
 def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] = {}) -> None:
