@@ -124,7 +124,8 @@ def test_the_record_of_a_newer_grader_stays(machine, arguments, out, capsys):
 def test_a_mistake_is_one_line_before_anything_is_graded(arguments, out, capsys, more, complaint):
     with pytest.raises(SystemExit, match="2"):
         sys.exit(grading.main([*arguments, *more.split()]))
-    [line] = capsys.readouterr().err.splitlines()
+    said = capsys.readouterr().err.removeprefix(f"grading {arguments[0]} into {out}\n")
+    [line] = said.splitlines()
     assert complaint in line and not out.exists()
 
 

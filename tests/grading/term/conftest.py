@@ -5,6 +5,7 @@ import csv
 import io
 import itertools
 import os
+import shlex
 from pathlib import Path
 from unittest import mock
 
@@ -74,6 +75,23 @@ class Teacher:
         said = self._capsys.readouterr().err
         assert ended == status, said
         return said
+
+    def run(self, arguments, status=0):
+        """Run `labs grade` with just these arguments; return all that it prints."""
+        self.machine.jobs.clear()
+        self._capsys.readouterr()
+        ended = grading.main(shlex.split(arguments))
+        said = "".join(self._capsys.readouterr())
+        assert ended == status, said
+        return said
+
+    def stopped(self, arguments):
+        """Run a command that must change nothing; return the arguments of those that it offers."""
+        before = contents(self.out)
+        lines = self.run(arguments, status=2).splitlines()
+        assert contents(self.out) == before
+        start = "    labs grade "
+        return [line.removeprefix(start) for line in lines if line.startswith(start)]
 
     def grade_with(self, commit, subs, *more, status=0):
         """Run `labs grade` of a release since 1.3.0, with its own ReadingMachine."""

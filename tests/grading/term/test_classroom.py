@@ -120,11 +120,11 @@ def test_overrides_and_own_folders_take_a_username_or_an_identifier(teacher):
     assert filled(teacher) == {ANN: "7,", MARY: "57,100", BOB: "8,40", CY: "9,"}
 
 
-def test_a_forgotten_roster_is_pointed_out_and_the_joined_mark_is_a_change(teacher):
+def test_after_a_run_without_the_roster_the_joined_mark_is_a_change(teacher):
     teacher.decide("bob,1,0")
     teacher.grade(clone(teacher, "udp", {"ann": 100}), *roster(teacher))
     subs = clone(teacher, "udp", {"bob": 60})
-    assert "--roster of logins" in teacher.grade(subs)
+    teacher.grade(subs, "--reset", "roster")
     assert f"{BOB}: Lab 1: changed from 0 to 60" in teacher.grade(subs, *roster(teacher))
 
 

@@ -84,7 +84,7 @@ def test_a_summary_without_a_record_gives_back_the_names_as_they_were(teacher):
     teacher.grade("subs", "--roster", teacher.write("class.csv", "Name,ID\n=A1;=A2,-b2\n"))
     shutil.rmtree(teacher.out / "record")
     teacher.download("week2.zip", work("ann/", 2))
-    teacher.grade("week2.zip")
+    teacher.grade("week2.zip", "--reset", "roster")
     assert ["'=A1;'=A2", "'-b2"] in [row[-2:] for row in teacher.table("summary.csv")]
 
 

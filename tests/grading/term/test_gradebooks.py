@@ -144,7 +144,7 @@ def test_a_group_s_mark_goes_to_its_members_and_never_to_the_student_with_its_id
     teacher.grade("week1.zip", *roster)
     assert ([row[5] for row in teacher.table()[1:]], teacher.graded) == (["14", "10", ""], 0)
     assert not (teacher.out / "feedback.zip").exists()  # Both members would get either report.
-    teacher.grade("week1.zip")
+    teacher.grade("week1.zip", "--reset", "roster")
     assert teacher.marks() == {"Ann Lee": ["70"], "Bob Roe": ["50"], "Cy Wu": [""]}
     assert [row[0] for row in teacher.table()[1:]] == ["Participant 11", "Participant 12"]
 
@@ -185,7 +185,7 @@ def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
     teacher.download("week1.zip", canvas("leeann_LATE_1", 10))
     teacher.grade("week1.zip", "--roster", teacher.write("class.csv", "Name,ID\nAnn Lee,2"))
     assert teacher.table()[1] == ["Ann Lee", "2", "100", "lab1"]
-    teacher.grade("week1.zip")
+    teacher.grade("week1.zip", "--reset", "roster")
     assert teacher.table()[1:] == [["Ann Lee", "1", "", "", "", "100"]]
 
 

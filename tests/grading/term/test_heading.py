@@ -32,3 +32,9 @@ def test_files_in_which_no_lab_is_found_are_a_submission(teacher):
 def test_the_work_of_a_group_is_one_submission(teacher):
     expected = "1 submission from 2 students; 1 student handed in nothing"
     assert heading(teacher, work("Red/")) == expected
+
+
+def test_the_last_line_counts_only_the_submissions_of_this_run_s_labs(teacher, monkeypatch):
+    heading(teacher, work("Ann/") | work("Bob/"))
+    monkeypatch.chdir(put(teacher.folder, work("week2/Ann/", 2)))
+    assert "1 submission; 2 students handed in nothing: " in teacher.run("week2 out")

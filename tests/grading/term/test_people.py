@@ -30,7 +30,8 @@ def test_a_change_of_groups_moves_no_mark_and_is_named(week1):
     said = week1.grade("subs", *teams(week1, SWAPPED))
     assert (week1.marks(), week1.graded) == (MARKS, 0)
     assert "Lab 1: red counts for Ann, Bob, although the group is now Ann, Cy" in said
-    assert "although" not in week1.grade("subs") + week1.grade("subs", *teams(week1, BEFORE))
+    assert "although" not in week1.grade("subs", "--reset", "roster")
+    assert "although" not in week1.grade("subs", *teams(week1, BEFORE))
 
 
 @pytest.mark.slow

@@ -165,7 +165,9 @@ def test_graded_work_is_searched_without_its_checks_and_only_once(teacher):
 def test_new_work_does_not_inherit_a_finding(teacher):
     teacher.download("week6.zip", raft("ann"), raft("bob"))
     search(teacher, FINDING, FINDING)
-    teacher.grade(teacher.download("appeal.zip", raft("ann", "# with a lock")))
+    teacher.grade(
+        teacher.download("appeal.zip", raft("ann", "# with a lock")), "--reset", "simulate"
+    )
     assert column(teacher) == ["not simulated: graded without --simulate", BROKEN]
     assert "1 of 1 submission; 1 more not simulated" in teacher.section("simulation")
     search(teacher, NOTHING, subs="appeal.zip")
@@ -215,8 +217,7 @@ def test_the_marks_of_an_earlier_release_stay_when_their_work_is_searched(teache
     assert teacher.marks() == {"ann": ["10"]}
     assert column(teacher) == [BROKEN]
     assert "Explained it" in teacher.section("marks")
-    if release not in since("1.10.0"):  # Its format is older than today's.
-        assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)
+    assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)
 
 
 def test_a_finding_of_format_8_is_kept_and_names_its_own_kit(teacher):

@@ -57,15 +57,21 @@ def test_the_command_names_the_archive_around_a_download(teacher, monkeypatch):
     assert "different versions" not in teacher.section("review")
 
 
-def test_the_command_has_a_placeholder_for_each_file_that_this_run_lacks(teacher, monkeypatch):
-    mapped = "--map", teacher.write("map.csv", "ann,1,old")
-    teacher.grade(teacher.download("in.zip", work("ann/old/"), work("di/")), *mapped)
+def test_the_command_has_a_placeholder_for_a_download_that_was_overwritten(teacher, monkeypatch):
+    teacher.grade(teacher.download("in.zip", work("ann/")))
     monkeypatch.setattr(basis, "edition", lambda: "next")
-    said = teacher.grade(teacher.download("in.zip", work("bob/")), "--task-edition", "1.3")
-    assert "grade THEIR_DOWNLOAD" in said and "--map ITS_MAP" in said
-    teacher.write("rubric.csv", RUBRIC.replace("60", "70"))
-    said = teacher.grade(teacher.download("week2.zip", work("bob/", 2)))
-    assert "--rubric ITS_RUBRIC --task-edition 1.3.0" in said
+    assert "grade THEIR_DOWNLOAD" in teacher.grade(teacher.download("in.zip", work("bob/")))
+
+
+def test_the_command_regrades_an_earlier_lab_with_that_lab_s_own_files(teacher, monkeypatch):
+    mapped = "--map", teacher.write("map.csv", "ann,1,old")
+    teacher.grade(teacher.download("in.zip", work("ann/old/", 1, 60), work("ann/lab1/")), *mapped)
+    monkeypatch.setattr(basis, "edition", lambda: "next")
+    teacher.grade(teacher.download("late.zip", work("bob/")))
+    other = "--rubric", teacher.write("other.csv", RUBRIC.replace("60", "70"))
+    week2 = teacher.download("week2.zip", work("bob/", 2))
+    assert regrade(teacher.grade(week2, *other, "--reset", "map")) == 1
+    assert teacher.marks() == {"ann": ["60", ""], "bob": ["100", "110"]}
 
 
 def test_the_teacher_s_points_settle_a_kept_mark(upgraded):

@@ -310,3 +310,9 @@ def test_a_damaged_file_in_a_download_leaves_only_its_student_unjudged(teacher):
     teacher.grade("week1.zip", status=2)
     assert [row[1:3] for row in teacher.table()[1:]] == [["Ann", ""], ["Bob", "100"]]
     assert "notes.txt cannot be unpacked" in teacher.section("review")
+
+
+def test_the_failure_rates_count_a_check_without_points(week1):
+    week1.write("rubric.csv", RUBRIC.replace("40", "0"))
+    week1.grade("week1.zip")
+    assert "(1 of 2)" in week1.section("rates")

@@ -41,7 +41,7 @@ def test_a_retake_s_mark_does_not_go_into_the_first_worksheet(week1):
 
 
 def test_an_appeal_belongs_to_the_worksheet_of_the_work_that_it_replaces(week1):
-    week1.grade(put(week1.folder / "appeal", work("Bob Roe/")))
+    week1.grade(put(week1.folder / "appeal", work("Bob Roe/")), "--reset", "roster")
     week1.grade("week1.zip", *sheet(week1, 11))
     assert grades(week1) == ["20", "20", "0"]
     week1.grade(week1.download("retake.zip", moodle("Ann Lee_21", 1, 60)), *sheet(week1, 21))
@@ -91,7 +91,7 @@ def test_lateness_is_shown_for_the_worksheet_s_own_lab_and_is_kept(week1, status
     text = worksheet(11).replace("Neu", status, 1)
     said = week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
     assert (f"Ann Lee ({status.split(' - ')[1]})" in said) == bool(late)
-    week1.grade("week1.zip")
+    week1.grade("week1.zip", "--reset", "roster")
     assert week1.table("summary.csv")[1][8:] == late.split()
 
 

@@ -1,0 +1,238 @@
+"""OUT remembers the options, and a run stops where "as before" would be a guess."""
+
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from labtools.grading.commands import cli
+from labtools.grading.submissions import rubrics
+from tests.grading.samples import put
+from tests.grading.scripted import SCRIPTED
+from tests.grading.term.test_gradebooks import worksheet
+from tests.grading.term.works import CHECKS, RUBRIC, moodle, work
+from tests.support.marks import next_stage, one_now
+from tests.support.releases import unpacked
+from tests.tools.commands import python
+
+V1_10 = "9ee315ae"
+HIDING = "lab,test,points,visibility\n" + "".join(
+    f"{lab},{first},60,visible\n{lab},{second},40,hidden\n"
+    for lab, (first, second) in CHECKS.items()
+)
+OPTIONS = {
+    "rubric": "--rubric rubric.csv",
+    "roster": "--roster class.csv",
+    "column": "--column 2=Sockets",
+    "map": "--map map.csv",
+    "overrides": "--overrides decided.csv",
+    "seed": "--seed 0",
+    "task-edition": "--task-edition 1.3.0",
+    "with": "--with six",
+    "simulate": "--simulate",
+}
+
+
+@pytest.fixture
+def teacher(teacher, monkeypatch):
+    """Ann hands in all her work each week, and has mended lab 1 after its deadline."""
+    monkeypatch.chdir(teacher.folder)
+    monkeypatch.setattr(cli, "_installer", lambda: ["true"])
+    teacher.write("rubric.csv", HIDING)
+    teacher.write("class.csv", "Name,ID,Sockets\nAnn,1,\nBob,2,\n")
+    teacher.write("map.csv", "ann,2,old\n")
+    teacher.write("decided.csv", "submission,lab,adjust\nann,2,-5\n")
+    teacher.download("week1.zip", work("ann/lab1/", 1, 60))
+    second = work("ann/lab2/", 2), work("ann/old/", 2, 60), work("bob/lab2/", 2)
+    teacher.download("week2.zip", work("ann/lab1/"), *second)
+    return teacher
+
+
+@pytest.fixture
+def week1(teacher):
+    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
+    return teacher
+
+
+def shows_hidden_check(lab):
+    return CHECKS[lab][1] in Path("out/ann/report.html").read_text("utf-8")
+
+
+def outcome(out):
+    names = "settings.json", "gradebook.csv", "ann/report.html", "ann/results.json"
+    return [Path(out, name).read_text("utf-8") for name in names]
+
+
+@pytest.mark.parametrize("forgotten", one_now(*OPTIONS))
+def test_a_week_without_an_option_ends_like_a_week_with_it(teacher, forgotten):
+    everything = " ".join(OPTIONS.values())
+    teacher.run(f"week1.zip out --labs 1 {everything}")
+    shutil.copytree("out", "twin")
+    teacher.run(f"week2.zip twin --labs 2 {everything}")
+    said = teacher.run(f"week2.zip out --labs 2 {everything.replace(OPTIONS[forgotten], '')}")
+    assert outcome("out") == outcome("twin")
+    assert teacher.marks()["ann"] == ["60", "55"] and not shows_hidden_check(2)
+    [line] = [line for line in said.splitlines() if "(as before)" in line]
+    assert line.startswith(f"  {forgotten}: ")
+    assert "--rubric ../rubric.csv, --map ../map.csv, --seed 0" in teacher.section("settings")
+
+
+@next_stage
+def test_each_option_has_a_way_back_to_its_default(teacher):
+    teacher.run(f"week1.zip out --labs 1 {' '.join(OPTIONS.values())}")
+    resets = " ".join(f"--reset {name}" for name in ("labs", *OPTIONS))
+    teacher.run(f"week1.zip out {resets}")
+    teacher.run("week1.zip twin")
+    assert Path("out/settings.json").read_text() == Path("twin/settings.json").read_text()
+    assert shows_hidden_check(1)
+    assert "either --seed or" in teacher.run("week1.zip out --seed 1 --reset seed", status=2)
+
+
+def test_a_new_download_needs_its_labs_and_a_known_one_keeps_them(week1):
+    assert week1.stopped("week2.zip out") == ["week2.zip out --labs 2"]
+    week1.run("week2.zip out --labs 2")
+    os.replace("week2.zip", "week1.zip")
+    assert "labs: 2 (as before)" in week1.run("week1.zip out")
+    assert week1.marks()["ann"] == ["60", "100"]
+
+
+def test_a_lab_in_which_some_only_work_ahead_is_not_graded_unasked(teacher):
+    gap = '\nraise NotImplementedError("milestone 1")'
+    starter = {name: text + gap for name, text in work("bob/lab2/", 2).items()}
+    teacher.download("in.zip", work("ann/lab1/"), work("ann/lab2/", 2), work("bob/lab1/"), starter)
+    assert teacher.stopped("in.zip out") == ["in.zip out --labs 1", "in.zip out --labs 1,2"]
+    assert not teacher.out.exists()
+
+
+def test_each_lab_keeps_its_own_rubric(week1):
+    week1.write("open.csv", RUBRIC)
+    week1.run("week2.zip out --labs 2 --rubric open.csv")
+    week1.run("week1.zip out")
+    assert week1.graded == 0 and shows_hidden_check(2) and not shows_hidden_check(1)
+    apart = ["week2.zip out --labs 1", "week2.zip out --labs 2"]
+    assert week1.stopped("week2.zip out --labs 1,2") == apart
+
+
+def test_an_edited_rubric_is_a_choice_between_two_commands(week1):
+    week1.write("rubric.csv", RUBRIC)
+    edited, as_before = week1.stopped("week1.zip out")
+    week1.run(as_before)
+    assert not shows_hidden_check(1)
+    week1.run(edited)
+    assert shows_hidden_check(1)
+
+
+@next_stage
+def test_an_edit_for_another_lab_is_confirmed_only_once(week1):
+    week1.write("rubric.csv", HIDING.replace("results,60", "results,70"))
+    week1.run("week2.zip out --labs 2 --rubric rubric.csv")
+    week1.run("week1.zip out")
+    assert week1.marks()["ann"] == ["60", "110"]
+
+
+def test_the_copy_stands_in_for_a_file_that_is_gone(week1):
+    os.remove("rubric.csv")
+    assert "the saved copy of rubric.csv" in week1.run("week2.zip out --labs 2")
+    assert not shows_hidden_check(2)
+    shutil.rmtree("out/record/copies")
+    assert week1.stopped("week2.zip out")[0].endswith("--rubric FILE")
+
+
+@next_stage
+def test_a_rubric_from_a_pipe_is_kept(teacher):
+    reader, writer = os.pipe()
+    with open(writer, "w") as pipe:
+        pipe.write(HIDING)
+    with open(reader):
+        teacher.run(f"week1.zip out --labs 1 --rubric /dev/fd/{reader}")
+    teacher.run("week2.zip out --labs 2")
+    assert not shows_hidden_check(1) and not shows_hidden_check(2)
+
+
+@next_stage
+def test_a_moved_course_follows_its_own_class_list(week1, monkeypatch, tmp_path_factory):
+    week1.run("week1.zip out --roster class.csv")
+    monkeypatch.chdir(shutil.copytree(".", tmp_path_factory.mktemp("moved") / "course"))
+    Path("class.csv").write_text("Name,ID\nAnn,1\nCy,3\n")
+    assert "class.csv, with your edits" in week1.run("week1.zip out")
+    assert "Cy" in Path("out/gradebook.csv").read_text()
+
+
+def test_the_roster_of_an_lms_is_never_taken_unasked(teacher):
+    teacher.download("first.zip", moodle("Ann Lee_11"))
+    teacher.download("second.zip", moodle("Ann Lee_21", 2))
+    teacher.write("sheet.csv", worksheet(11))
+    teacher.run("first.zip out --rubric rubric.csv --roster sheet.csv")
+    assert teacher.stopped("first.zip out")[0] == "first.zip out --roster sheet.csv"
+    assert teacher.stopped("second.zip out")[0] == "second.zip out --roster FILE"
+
+
+@next_stage
+def test_a_remembered_map_does_not_hide_an_appeal_with_another_layout(week1):
+    week1.run("week2.zip out --labs 2 --map map.csv")
+    put(week1.folder, work("appeal/ann/", 2))
+    assert "changed from 60 to 100" in week1.run("appeal out --labs 2")
+
+
+def test_a_package_that_cannot_be_installed_is_not_remembered(week1, monkeypatch):
+    monkeypatch.setattr(cli, "_installer", lambda: ["false"])
+    assert week1.stopped("week1.zip out --with nunpy") == []
+
+
+@pytest.mark.parametrize("edit", one_now({"seed": "7"}, {"sede": 7}, {"rubric": "other.csv"}))
+def test_a_mistake_in_the_settings_stops_the_run(week1, edit):
+    settings = json.loads(Path("out/settings.json").read_text())
+    settings["of_labs"]["1"] |= edit
+    Path("out/settings.json").write_text(json.dumps(settings))
+    assert "settings.json is damaged" in week1.run("week1.zip out", status=2)
+    os.remove("out/settings.json")
+    assert week1.stopped("week1.zip out")[0].endswith("--rubric FILE")
+
+
+def test_a_run_parses_its_rubric_once(teacher, monkeypatch):
+    parsed = []
+    rows = rubrics._rows
+    monkeypatch.setattr(rubrics, "_rows", lambda path: parsed.append(path) or rows(path))
+    teacher.run("week1.zip out --rubric rubric.csv")
+    assert parsed == [Path("rubric.csv")]
+
+
+@pytest.mark.parametrize("field, cell", [("hidden", "true"), ("Public", "0"), ("mode", "hidden")])
+def test_an_unknown_way_to_hide_a_check_stops_the_run(teacher, field, cell):
+    teacher.write("rubric.csv", f"lab,test,points,{field}\n1,start_is_acked,5,{cell}\n")
+    assert "set its 'visibility'" in teacher.grade("week1.zip", status=2)
+
+
+def test_any_other_unknown_field_is_named(teacher):
+    teacher.write("rubric.csv", "lab,test,points,notes\n1,start_is_acked,5,ask Kim\n")
+    assert "have no effect: 'notes'" in teacher.grade("week1.zip")
+
+
+@next_stage
+def test_an_older_out_asks_once_for_what_its_record_shows(teacher):
+    files = "--roster", teacher.folder / "class.csv", "--column", "2=Sockets"
+    teacher.grade_with(V1_10, "week1.zip", "--labs", 1, "--task-edition", "1.3", *files)
+    command = teacher.stopped("week2.zip out")[0].replace("FILE", "class.csv")
+    command = teacher.stopped(command)[0].replace("FILE", "rubric.csv")
+    command = teacher.stopped(command)[0]
+    assert command == "week2.zip out --rubric rubric.csv --roster class.csv --labs 2"
+    assert "task-edition: 1.3.0 (as before)" in teacher.run(command)
+    teacher.run("week1.zip out --labs 1")
+    assert teacher.table()[:2] == [["Name", "ID", "Sockets", "Lab 1"], ["Ann", "1", "100", "60"]]
+    assert not shows_hidden_check(1) and not shows_hidden_check(2)
+
+
+@next_stage
+def test_an_older_out_asks_for_its_map(teacher):
+    teacher.grade_with(V1_10, "week2.zip", "--labs", 2, "--map", teacher.folder / "map.csv")
+    assert teacher.stopped("week2.zip out --labs 2 --rubric rubric.csv")[0].endswith("--map FILE")
+
+
+@next_stage
+@pytest.mark.parametrize("release", ["6aaaec8", "8452a99", V1_10])
+def test_an_older_out_of_the_built_in_rubric_goes_on_without_a_question(teacher, release):
+    paths = teacher.folder / "week2.zip", teacher.out
+    assert python("-c", SCRIPTED, *paths, cwd=unpacked(release)).returncode == 0
+    assert "rubric: built-in" in teacher.run("week2.zip out")
