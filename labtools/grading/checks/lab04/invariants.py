@@ -24,8 +24,12 @@ def replies_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
         sent = " ".join(map(str, values(list(call.requests))))
         for subject in _WORD.findall(sent) + re.findall(r"\d{4,}", sent):
             askers.setdefault(subject, {})[call.sender] = call
+    # A server that misreads numbers can name one that another client happens to have sent.
+    misreads = any(subject.isdigit() and subject not in askers for _call, subject in told)
     for call, subject in told:
         if subject in askers and call.sender not in askers[subject]:
+            if misreads and subject.isdigit() and _is_always_named(subject, call, calls):
+                continue
             other = next(iter(askers[subject].values()))
             return Unsafe(
                 f"the {call.sender} gets replies to its own requests only",
@@ -35,6 +39,13 @@ def replies_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
             )
     understood = {call.sender for call, subject in told if subject in askers}
     return None if len(understood) > 1 else NothingToJudge()
+
+
+def _is_always_named(number: str, call: Call, calls: list[Call]) -> bool:
+    """Tell whether every finished call with the same requests has a reply about this number."""
+    finished = [other for other in calls if other.done and not other.error]
+    repeats = [other for other in finished if other.requests == call.requests]
+    return all(number in subjects(texts(repeat.replies)) for repeat in repeats)
 
 
 def subjects(replies: list[str]) -> list[str]:

@@ -2,9 +2,12 @@
 
 import functools
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any
 
-from labtools.author import GRADER, Scene, check, each_row, require, setting_up
+from google.protobuf.message import Message
+
+from labtools.author import GRADER, Failed, Scene, check, each_row, relying_on, require, setting_up
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab04 import invariants
 from labtools.grading.checks.lab04.habits import check_answers
@@ -57,20 +60,30 @@ def four_streams_at_once(scene: Scene) -> None:
     _serve_beside_streams(scene, 3)
 
 
-def _ask(server: Server, function: str, lane: str, items: Sequence[Any]) -> Sequence[object]:
-    """Return the verdicts on some numbers, or the words that the replies to some are about."""
+@dataclass
+class _Run:
+    """A client's replies to the same requests, without and with other clients at the same time."""
+
+    lane: str
+    alone: list[Message]
+    together: list[Message]
+
+
+def _ask(server: Server, function: str, lane: str, items: Sequence[Any]) -> list[Message]:
+    """Call a function with some numbers or words; return all replies."""
     if function == "isprime":
-        return verdicts(server.ask(list(items), lane))
+        return server.ask(list(items), lane)
     replies = []
     for word in items:
         replies += server.call(function, word, " ", lane=lane)
-    return invariants.subjects(texts(replies))
+    return replies
 
 
-def _interleave_streams(server: Server, lists: Sequence[Sequence[object]]) -> list[list[bool]]:
-    """Send numbers into open streams, in a seeded order; return the verdicts of each."""
-    server.scene.note_step("open two isprime streams, and send numbers into them in turns")
-    calls = [Call(server, "isprime", lane) for lane in _LANES[: len(lists)]]
+def _stream_in_turns(
+    server: Server, lanes: list[str], lists: Sequence[Sequence[object]]
+) -> list[list[Message]]:
+    """Send numbers into one open stream for each lane, in a seeded order; return their replies."""
+    calls = [Call(server, "isprime", lane) for lane in lanes]
     answers_at_once = True
     for count, numbers in enumerate(zip(*lists, strict=True), 1):
         turns = list(zip(calls, numbers, strict=True))
@@ -80,7 +93,7 @@ def _interleave_streams(server: Server, lists: Sequence[Sequence[object]]) -> li
             call.send(number)
             if answers_at_once:
                 answers_at_once = call.has_replies(count, idle=0.5)
-    return [verdicts(call.finish()) for call in calls]
+    return [call.finish() for call in calls]
 
 
 _CHECK_OF = {
@@ -88,6 +101,48 @@ _CHECK_OF = {
     "split": "server_splits",
     "isprime": "each_number_has_an_answer_in_order",
 }
+
+
+def _answers(function: str, replies: list[Message]) -> Sequence[object]:
+    """Return the verdicts of isprime, or the words that another function's replies are about."""
+    if function == "isprime":
+        return verdicts(replies)
+    return invariants.subjects(texts(replies))
+
+
+def _only_order_differs(first: list[Message], second: list[Message]) -> bool:
+    """Tell whether two lists of replies have the same lines, each about a number that it names."""
+    first_lines = "\n".join(texts(first)).splitlines()
+    second_lines = "\n".join(texts(second)).splitlines()
+    are_named = len(invariants.subjects(first_lines)) == len(verdicts(first))
+    return are_named and sorted(first_lines) == sorted(second_lines)
+
+
+def _require_same(function: str, run: _Run) -> None:
+    wanted = _answers(function, run.alone)
+    got = _answers(function, run.together)
+    require(got == wanted, f"the {run.lane} gets {wanted}, as when it is alone", got)
+
+
+def _require_own_answers(function: str, runs: list[_Run]) -> None:
+    """Raise Failed if other clients have changed more than the order of a client's answers."""
+    for run in runs:
+        if function != "isprime" or not _only_order_differs(run.alone, run.together):
+            _require_same(function, run)
+
+
+def _interleave_streams(server: Server, lists: Sequence[Sequence[object]]) -> list[_Run]:
+    """Let two clients stream their numbers, first alone and then in turns."""
+    lanes = _LANES[: len(lists)]
+    # `Server.ask` is no baseline: it may put all numbers in one request, which runs other code.
+    alone = []
+    with setting_up(_CHECK_OF["isprime"]):
+        for lane, numbers in zip(lanes, lists, strict=True):
+            server.scene.note_step(f"open an isprime stream, and send {numbers} one by one")
+            alone += _stream_in_turns(server, [lane], [numbers])
+    server.scene.note_step("open two isprime streams, and send numbers into them in turns")
+    together = _stream_in_turns(server, lanes, lists)
+    return list(map(_Run, lanes, alone, together))
 
 
 @check(
@@ -112,10 +167,19 @@ def each_client_gets_its_own_answers(scene: Scene) -> None:
         with setting_up(_CHECK_OF[function]):
             alone = [ask() for ask in asks]
         scene.note_step("let the four clients do the same at once")
-        found = list(enumerate(scene.concurrently(*asks)))
-        if function == "isprime" and method_of(scene, function).client_streaming:
-            found += enumerate(_interleave_streams(server, lists[:2]))
-        for k, got in found:
-            require(got == alone[k], f"the {_LANES[k]} gets {alone[k]}, as when it is alone", got)
+        together = scene.concurrently(*asks)
+        runs = list(map(_Run, _LANES, alone, together))
+        try:
+            if function == "isprime" and method_of(scene, function).client_streaming:
+                runs += _interleave_streams(server, lists[:2])
+        except Failed:
+            _require_own_answers(function, runs)  # An excused set-up must hide no mixed answer.
+            raise
+        _require_own_answers(function, runs)
+        # Only the order can still differ, and some servers do not keep it for one client either.
+        for run in runs:
+            if _answers(function, run.alone) != _answers(function, run.together):
+                with relying_on(scene, _CHECK_OF[function]):
+                    _require_same(function, run)
 
     each_row(scene, served, take)
