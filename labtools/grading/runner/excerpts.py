@@ -54,7 +54,8 @@ def _ranked(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:
         return causes.rank(step) + is_elsewhere
 
     own = (step for step in causes.of if step.frame is answer.frame and not step.is_telling)
-    in_step = (step for step in own if step_at(step.time, spans) >= number)
+    # Go by a line's end: the one that receives the request has been waiting since an earlier step.
+    in_step = (step for step in own if step_at((step.following or step).time, spans) >= number)
     plain = [step for step in in_step if not step.statement.is_block]
     return sorted([*causes.ranked(), *plain], key=rank)
 
