@@ -13,6 +13,7 @@ from labtools.grading.reports import words
 from labtools.grading.runner import judge
 from tests.grading.failing import THREADS, planted
 from tests.grading.samples import lab, put, result
+from tests.support.edits import change
 
 
 def call_of(rpc, sender="grader"):
@@ -117,3 +118,31 @@ def test_a_wrong_answer_shows_no_lines_of_the_other_worker(unhurried, tmp_path):
     work = planted(tmp_path, 3, "gcd.py", 'f"gcd for', 'f"gcd of')
     out = unhurried(3, work, "--only", "answers_have_the_given_words")
     assert "What gcd.py ran" in out and "prime.py ran" not in out and "in prime.py" not in out
+
+
+IGNORES_FURTHER_WORDS = {
+    "prime": ("command, word =", "command, word, *_ ="),
+    "gcd": ("map(int, words)", "map(int, words[:2])"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("worker, other", [("prime", "gcd"), ("gcd", "prime")])
+def test_a_wrong_result_shows_its_worker_even_if_the_other_crashes(
+    unhurried, tmp_path, worker, other
+):
+    right, wrong = IGNORES_FURTHER_WORDS[worker]
+    work = planted(tmp_path, 3, f"{worker}.py", right, wrong)
+    change(work / f"{other}.py", "suppress(ValueError)", "suppress()")
+    out = unhurried(3, work, "--only", "other_lines_change_nothing")
+    marked = [row for row in out.splitlines() if row.startswith("  >")]
+    assert f"send to {worker}:" in marked[-1]
+    assert f"What {worker}.py ran" in out and wrong in out
+    assert f"in {other}.py" not in out and "Stack trace" not in out
+
+
+@pytest.mark.slow
+def test_a_workers_crash_among_all_programs_shows_no_lines_of_the_client(unhurried, tmp_path):
+    work = planted(tmp_path, 3, "gcd.py", "    while b:", "    assert a < 1000\n    while b:")
+    out = unhurried(3, work, "--only", "own_programs_answer_two_clients")
+    assert "Stack trace of gcd" in out and "What client.py ran" not in out

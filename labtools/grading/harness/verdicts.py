@@ -28,6 +28,7 @@ class Notes:
     hung: str = ""  # as in a Failure
     case: str = ""  # as in an Outcome, if a table has that function as a row
     has_a_reply: bool = False  # A reply came, and the check waited for a better one: no hang.
+    culprit: str = ""  # the lane of the only program that can be the cause, if that is known
 
 
 class Failed(Exception):

@@ -99,7 +99,7 @@ class Leads:
         with self._lock, contextlib.suppress(RecursionError, OSError):
             if self._log:
                 found.code = lines.behind(failure, scene, self._log, has_waited)
-            elif crash := self._stacks.of_crash(failure.lane):
+            elif crash := self._stacks.of_crash(failure.lane, notes.culprit):
                 self._note_crash(crash, failure, found)
                 is_located = bool(found.stacks)
             else:

@@ -235,8 +235,10 @@ def _of_messages(failure: Failed, span: Span, scene: Scene, log: LineLog) -> lis
     ended = max((scene.trace._begun + event.time for event in events), default=span.ended)
     roles = {program.lane: program.role for program in scene.programs if not program.stopped}
     _own_words, output = split_off_output(failure.seen)
+    culprit = failure._labtools_notes.culprit
+    lanes = [culprit] if culprit else list(roles or log.runs)
     starts = list[Step]()
-    for lane in roles or list(log.runs):
+    for lane in lanes:
         latest = log.before(lane, ended)
         if roles.get(lane) == "client" and output:  # What it prints may be wrong.
             prints = [step for step in latest if "print" in step.statement.calls]

@@ -80,9 +80,16 @@ class Stacks:
         self._log = scene.enter_context(python.add_probe("stacks", sandbox.environment))
         self._reported: set[Traceback] = set()  # with earlier failures
 
-    def of_crash(self, suspect: str) -> Crash | None:
-        """Return the exception behind a failure, if there is one."""
+    def of_crash(self, suspect: str, culprit: str) -> Crash | None:
+        """Return the exception behind a failure, if there is one.
+
+        Args:
+            suspect: the lane to prefer, if several programs have raised one.
+            culprit: if not empty, the only lane to look at.
+        """
         programs = [program for program in self._scene.programs if not program.stopped]
+        if culprit:
+            programs = [program for program in programs if program.lane == culprit]
         for program in programs:
             if crash := _syntax_error(program):
                 return crash
@@ -98,8 +105,8 @@ class Stacks:
         raised = [program for program in programs if unreported[program]]
         if not raised:
             return None
-        culprit = min(raised, key=rank)
-        return self._crash(culprit, unreported[culprit])
+        likeliest = min(raised, key=rank)
+        return self._crash(likeliest, unreported[likeliest])
 
     def _new_exceptions(self, program: Program) -> list[Traceback]:
         """Return the exceptions that no earlier failure has shown, and one that ended the program.

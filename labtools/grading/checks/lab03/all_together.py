@@ -117,6 +117,7 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
             raise
         failed.seen = scene.with_exceptions(failed.seen)
         failed.steps = failed.steps or list(scene.tried)
+        scene._on_row_failure(failed)  # Once a program is stopped, no report shows its exception.
         scene.stop_programs()
         _check_conversation(scene, [PRIME])  # A worker may have ended at the other's command.
         with relying_on(scene, "each_worker_keeps_to_its_own"):

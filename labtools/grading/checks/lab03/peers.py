@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 import zmq
 
-from labtools.author import HOST, Program, Scene, ZmqPeer, listening_ports, wait
+from labtools.author import HOST, Failed, Program, Scene, ZmqPeer, listening_ports, wait
 from labtools.grading.checks.habits import Role
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
@@ -37,6 +37,7 @@ NUDGE = "isprime 2"
 NUDGE_ANSWER = "2 is prime"
 JOIN_TIME = 0.1  # s from a handshake until the grader's own subscription has arrived
 POLL_TIME = 4.0  # s for which a program may wait on one socket before it looks at the other
+_RESULT_TIME = 0.2  # s to listen to a worker after a line that needs no answer
 _BUSY_TIME = 2.0  # s for which a client may wait for answers before it reads the next line
 
 
@@ -146,9 +147,18 @@ class Worker:
         """Return its answer to a command."""
         self.tell(command, 0)
         expected = f"{self.program.title} answers `{command}` on worker_outputs"
-        return wait(self.outputs.take, self.program, expected=expected)[0]
+        try:
+            return wait(self.outputs.take, self.program, expected=expected)[0]
+        except Failed as failed:
+            self.blame(failed)
+            raise
 
-    def tell(self, line: str, seconds: float) -> list[str]:
+    def blame(self, failed: Failed) -> None:
+        """Make a failure show only this worker's code, since no other program sends to it."""
+        failed.lane = self.program.lane
+        failed._labtools_notes.culprit = self.program.lane
+
+    def tell(self, line: str, seconds: float = _RESULT_TIME) -> list[str]:
         """Send a line; return what is left of earlier ones, and what comes within this time."""
         texts = []
         for _ in range(10):

@@ -106,7 +106,7 @@ class Bench:
             self.server.confirmation()
         texts = []
         for worker in self.workers.values():
-            texts += worker.tell(line, 0.2)
+            texts += worker.tell(line)
         return "\n".join(texts)
 
 

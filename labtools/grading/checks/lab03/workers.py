@@ -1,13 +1,14 @@
 """The checks of the two workers, with the grader as their server where it can be."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from labtools.author import Failed, Scene, check, each_row, relying_on, require
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role, attempt
 from labtools.grading.checks.lab03.habits import check_alone, insist_on_who_binds
-from labtools.grading.checks.lab03.peers import GCD, PRIME
+from labtools.grading.checks.lab03.peers import GCD, PRIME, Worker
 from labtools.grading.checks.lab03.systems import (
     WORKERS,
     Bench,
@@ -19,6 +20,17 @@ from labtools.grading.checks.lab03.systems import (
     system,
     working,
 )
+
+
+def _wrong_result(
+    expected: str, seen: str, worker: Worker | None, steps: Sequence[str] = ()
+) -> Failed:
+    """Return the failure for a result, which came straight from `worker` if one is given."""
+    failed = Failed(expected, seen, certain=True, steps=steps)
+    failed._labtools_notes.has_a_reply = True  # A later wait for the other worker may time out.
+    if worker:
+        worker.blame(failed)
+    return failed
 
 
 def _check_verdicts(scene: Scene, numbers: list[int]) -> None:
@@ -85,7 +97,10 @@ def answers_have_the_given_words(scene: Scene) -> None:
             result = r"-?\d+" if command.startswith("gcd") else "(not )?prime"  # right or wrong
             pattern = rf"\b{wanted.split(' is ')[0]} is {result}\b[.!]?"
             is_right = fits(pattern, " ".join(answer.lower().split()))
-            require(is_right, wanted, repr(answer), certain=True)
+            if not is_right:
+                word = command.split()[0]
+                worker = programs.workers[word] if isinstance(programs, Bench) else None
+                raise _wrong_result(wanted, repr(answer), worker)
 
     hard = "small_numbers_and_squares_are_right"
     rows = [["isprime 17"], ["isprime 15"], ["isprime 2", hard], ["isprime 1000002", hard]]
@@ -125,12 +140,30 @@ def is_result(text: str, known: str) -> bool:
     return is_plain and bool(re.search(r"\b(prime|composite|true|false)\b|(is|=) -?\d+\W*$", text))
 
 
-def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[str]) -> None:
-    said = {}
-    steps = {}
+@dataclass
+class _Reaction:
+    """What came back after a line that needs no answer."""
+
+    line: str
+    text: str
+    steps: list[str]  # up to the one that sent the line
+    worker: Worker | None = None  # unknown if the text is a client's output
+
+
+def _reactions(programs: Bench | Together, lines: list[str]) -> Iterator[_Reaction]:
+    """Send each line; yield what each worker says to it, or else what the client prints."""
     for line in lines:
-        said[line] = programs.tell(line).replace(line, "").splitlines()
-        steps[line] = list(programs.scene.tried)
+        if isinstance(programs, Bench):
+            for worker in programs.workers.values():
+                text = "\n".join(worker.tell(line))
+                yield _Reaction(line, text, list(programs.scene.tried), worker)
+        else:
+            text = programs.tell(line)
+            yield _Reaction(line, text, list(programs.scene.tried))
+
+
+def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[str]) -> None:
+    reactions = list(_reactions(programs, lines))
     known = " ".join(lines)
     try:
         for worker in workers:
@@ -139,11 +172,13 @@ def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[
             if answer := re.search(any_answer(command), programs.ask(command) + "\n"):
                 known += f" {answer[0]}"
     finally:  # A worker that has stopped must not hide a result.
-        for line, texts in said.items():
+        for reaction in reactions:
+            texts = reaction.text.replace(reaction.line, "").splitlines()
             results = [text.strip() for text in texts if is_result(text, known)]
             if results:
+                expected = f"no result after `{reaction.line}`"
                 seen = "\n".join(results)
-                raise Failed(f"no result after `{line}`", seen, certain=True, steps=steps[line])
+                raise _wrong_result(expected, seen, reaction.worker, reaction.steps)
 
 
 @check(points=5, requirement="R4", milestone=2, name="Lines of another format do not stop a worker")
