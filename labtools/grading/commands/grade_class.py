@@ -30,7 +30,7 @@ from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster
 from labtools.grading.submissions.rubrics import ignored_fields, labs_left_out, lost_caps
-from labtools.grading.term import intake, migration, publishing, restoring
+from labtools.grading.term import decisions, intake, migration, publishing, restoring
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Run, Term
 from labtools.grading.term.student_reports import StudentReports
@@ -51,7 +51,7 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         restoring.take_back(term, run)
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, settings.subs, scratch, settings.options, settings.map)
-        _require_no_guess(request, resolver, settings, term, hand_ins, run.due)
+        _require_no_guess(request, resolver, settings, term, hand_ins, run)
         resolver.try_new_packages()
         term.claim()  # Up to here, nothing was written.
         if kept:
@@ -85,18 +85,19 @@ def _require_no_guess(
     settings: Settings,
     term: Term,
     hand_ins: list[HandIn],
-    due: list[LabId],
+    run: Run,
 ) -> None:
     """Raise WouldGuess if the submissions or the record show that an option is missing."""
-    unsaved = [lab for lab in due if lab not in resolver.saved.of_labs]
+    unsaved = [lab for lab in run.due if lab not in resolver.saved.of_labs]
     # The first settings pass on to all later labs, so they must suit the whole semester.
     to_compare = unsaved if resolver.has_saved_settings else term.labs
     older_out.require_rubric(request, term, settings.options, to_compare)
     older_out.require_map(request, hand_ins, unsaved)
     if "labs" not in request.given and not settings.are_labs_named:
-        due_labs.require_begun(request, term, hand_ins, due)
+        due_labs.require_begun(request, term, hand_ins, run.due)
         if not resolver.has_saved_settings:
-            older_out.require_labs(request, term, hand_ins, due)
+            warning = older_out.replaced_marks(request, term, hand_ins, run.due)
+            run.notices += [warning] if warning else []
 
 
 def _grade_and_publish(settings: Settings, term: Term, run: Run, hand_ins: list[HandIn]) -> int:
@@ -110,6 +111,7 @@ def _grade_and_publish(settings: Settings, term: Term, run: Run, hand_ins: list[
     due_tests = [test for test in rubric.tests if test.lab in run.due]
     warnings = ignored_fields(rubric), lost_caps(rubric.path, due_tests), run.left_out
     run.facts += filter(None, warnings)
+    run.facts += decisions.unread_files(term, settings.overrides)
     overview = publishing.publish(term, run)
     student_reports.remember(most)
     roster = term.roster()

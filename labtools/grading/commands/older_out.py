@@ -1,7 +1,7 @@
 """What the record tells of the options of runs that saved none, as those up to 1.10.0.
 
-It tells the task's edition. Of a rubric, a roster or a map, it tells only that there was one, so a
-run that lacks it stops.
+It tells the task's edition and the seed. Of a rubric, a roster or a map, it tells only that there
+was one, so a run that lacks it stops.
 """
 
 import json
@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import LabId, label
+from labtools.common.words import typed
 from labtools.grading.commands import lab_folders
 from labtools.grading.commands.request import Request, WouldGuess
 from labtools.grading.common.editions import release_order
@@ -29,7 +30,9 @@ def first_settings(term: Term) -> SavedSettings:
     """Return the settings of an OUT that has saved none."""
     editions = [_task_edition(term, lab) for lab in term.labs]
     newest = max(editions, key=release_order, default="")
-    return SavedSettings(LabOptions(task_edition=newest), columns=_columns(term.out))
+    return SavedSettings(
+        LabOptions(seed=_seed(term), task_edition=newest), columns=_columns(term.out)
+    )
 
 
 def options_of(term: Term, lab: LabId, of_new_labs: LabOptions) -> LabOptions:
@@ -78,17 +81,18 @@ def require_map(request: Request, hand_ins: list[HandIn], labs: list[LabId]) -> 
                 )
 
 
-def require_labs(request: Request, term: Term, hand_ins: list[HandIn], due: list[LabId]) -> None:
-    """Raise WouldGuess if a run without --labs brings a new lab, and would replace older marks."""
+def replaced_marks(request: Request, term: Term, hand_ins: list[HandIn], due: list[LabId]) -> str:
+    """Return a warning if a run without --labs brings a new lab, and replaces older marks too.
+
+    The run goes on, since the earlier runs may have had no --labs either.
+    """
     new = [lab for lab in due if not _last_graded(term, lab)]
     works = (pair for hand_in in hand_ins for pair in hand_in.works)
-    if new and any(account.last_mark(work.lab) and not work.basis for account, work in works):
-        raise WouldGuess(
-            f"{request.subs} has a new lab, and also changes to labs that have their marks. Run "
-            "the first command to keep those marks, or the second to grade all labs:",
-            request.command(labs=new),
-            request.command(labs=None),
-        )
+    has_changes = any(account.last_mark(work.lab) and not work.basis for account, work in works)
+    if not (new and has_changes):
+        return ""
+    text = "Without --labs, changes to earlier labs count as resubmissions. To leave them out, run:"
+    return "\n    ".join([text, typed(["grade", "--undo", request.out]), request.command(labs=new)])
 
 
 def _last_graded(term: Term, lab: LabId) -> list[Work]:
@@ -98,6 +102,21 @@ def _last_graded(term: Term, lab: LabId) -> list[Work]:
         graded = [work for work in account.works_on(lab) if work.basis]
         works += graded[-1:]
     return works
+
+
+def _seed(term: Term) -> int | None:
+    """Return the seed of --seed, if all runs had it. Without it, other programs get other seeds."""
+    works = [work for lab in term.labs for work in _last_graded(term, lab)]
+    works = [work for work in works if work.sources and work.result.seed is not None]
+    seeds = {work.result.seed for work in works}
+    if len(seeds) != 1:
+        return None
+    # `found` names the programs, of which the default seed is a hash.
+    programs = set()
+    for work in works:
+        texts = [text for name, text in work.sources.items() if name in work.result.found]
+        programs.add(frozenset(text.replace("\r", "") for text in texts))
+    return seeds.pop() if len(programs) > 1 else None
 
 
 def _task_edition(term: Term, lab: LabId) -> str:

@@ -131,6 +131,8 @@ class Resolver:
         own = self._lab_options
         given = {name: value for name, value in vars(own).items() if name in self._request.given}
         saved.of_new_labs = _with_edited_map(replace(saved.of_new_labs, **given), own.map)
+        if not saved.of_labs.keys() >= set(due):
+            saved.rubric_of_last_new_lab = own.rubric
         saved.of_labs |= dict.fromkeys(due, own)
         for lab, options in saved.of_labs.items():
             options = _with_edited_map(options, own.map)
@@ -144,7 +146,9 @@ class Resolver:
             saved.needs_labs = settings.are_labs_named
         labs = tuple(settings.labs) if settings.are_labs_named else ()
         roster = saved.roster.path if saved.roster else None
-        saved.downloads[self._digest] = Download(settings.subs.resolve(), labs, roster)
+        own = self._lab_options
+        download = Download(settings.subs.resolve(), labs, roster, own.map, own.packages)
+        saved.downloads[self._digest] = download
         for lab in labs:
             folder = known.get(lab).folder
             if folder and not folder.is_relative_to(PACKAGE):
@@ -155,6 +159,11 @@ class Resolver:
         given = self._request.given
         if name in given:
             return getattr(LabOptions(), name) if given[name] is None else given[name]
+        # A late student's download may have had a map or packages for that student alone.
+        download = self.saved.downloads.get(self._digest)
+        is_repeat = download and download.labs in ((), tuple(labs))
+        if is_repeat and name in ("map", "packages") and getattr(download, name):
+            return getattr(download, name)
         labs_by_value: dict[object, list[LabId]] = {}
         for lab in labs:
             options = self.saved.of_labs.get(lab)
@@ -219,7 +228,34 @@ class Resolver:
             self._show("rubric", "built-in", is_default=True)
         count = sum(test.visibility != "visible" for test in rubric.tests if test.lab in labs)
         self.lines[-1] += f"; it hides {counted(count, 'check') if count else 'no check'}"
+        if "rubric" not in self._request.given:
+            self._compare_with_other_rubrics(file, rubric, labs)
         return file, rubric
+
+    def _compare_with_other_rubrics(
+        self, file: SavedFile | None, rubric: Rubric, labs: list[LabId]
+    ) -> None:
+        """Do not let a remembered rubric show in silence what another of the semester hides."""
+
+        def hides_more(other: SavedFile, in_labs: list[LabId]) -> bool:
+            is_rival = other != file and other.copy.exists()
+            return is_rival and rubric.shows_what_is_hidden_by(other.copy, in_labs)
+
+        new = [lab for lab in labs if lab not in self.saved.of_labs]
+        usual = self.saved.rubric_of_last_new_lab
+        if usual and hides_more(usual, new):
+            is_replaced = not usual.path.exists() or (file and file.path == usual.path)
+            path = as_typed(usual.copy if is_replaced else usual.path)
+            raise WouldGuess(
+                "Your last choice of a rubric was for an earlier lab, and shows checks of lab "
+                f"{_labels(new)} that {path} hides. Choose the rubric:",
+                self._request.command(rubric=path),
+                self._request.command(rubric=rubric.path if file else None),
+            )
+        last = self.saved.of_new_labs.rubric
+        if last and hides_more(last, labs):
+            path = as_typed(last.path)
+            self.lines.append(f"{path} would hide further checks: to use it, give it as --rubric")
 
     def _class_list(self) -> ClassList | None:
         saved = self.saved

@@ -34,9 +34,12 @@ def undo(out: Path, number: int | None) -> int:
     others = counted(len(discarded) - len(records), "other file")
     _say(f"restored the records of {counted(len(records), 'student')}, and {others}")
     if out / saved_settings.FILE in discarded:
-        saved = saved_settings.read(out)
-        lines = saved.describe(out) if saved else ["none are saved"]
-        _say("\n  ".join(["restored the settings:", *lines]))
+        if saved := saved_settings.read(out):
+            heading = f"restored the settings (with paths from {out}):"
+            _say("\n  ".join([heading, *saved.describe(out)]))
+        else:
+            _say("removed the settings, so give all your options again")
+    _say(f"the replaced files are in {term.journal.undone}, until a run changes something")
     _say("Your own files are unchanged, so the next run applies the rows of your overrides again.")
     if changes:
         _say("If you have imported that run's marks or reports, correct them in your LMS too.")
@@ -76,9 +79,10 @@ def _changes(discarded: Path, restored: Path) -> Iterator[str]:
     before = _marks(discarded)
     now = _marks(restored)
     for lab in labs_in_order([*before, *now]):
-        if before.get(lab) != now.get(lab):
-            change = f"from {before.get(lab, 'no mark')} back to {now.get(lab, 'no mark')}"
-            yield f"{restored.stem}: Lab {label(lab)}: {change}"
+        discarded_mark = before.get(lab, "no mark")
+        mark = now.get(lab, "no mark")
+        if discarded_mark != mark:
+            yield f"{restored.stem}: Lab {label(lab)}: from {discarded_mark} back to {mark}"
 
 
 def _marks(path: Path) -> dict[LabId, str]:

@@ -38,6 +38,13 @@ class Rubric:
         """Whether it has sentences of its own, and not only those of today's checks."""
         return any("sentence" in row for row in self.rows)
 
+    def shows_what_is_hidden_by(self, other: Path, labs: list[LabId]) -> bool:
+        """Tell whether it shows a check of these labs that another file hides."""
+        tests = [test for test in self.tests if test.lab in labs]
+        shown = {(test.lab, test.test) for test in tests if test.visibility == "visible"}
+        rows = [row for _, row in _all_rows(other) if _key(row) in shown]
+        return any(_choice(row, "visibility", VISIBILITIES) != "visible" for row in rows)
+
     def has_same_rows(self, lab: LabId, other: Path) -> bool:
         """Tell whether another file says just the same of a lab."""
         own = [row for row in self.rows if _key(row)[0] == lab]
@@ -89,7 +96,8 @@ def _tests(
             else:
                 unknown.append(lab)
     if not tests:
-        why = f" but those of lab {unknown[0]}: name its folder in --labs" if unknown else ""
+        advice = "name its folder in --labs, or give another --rubric"
+        why = f" but those of lab {unknown[0]}: {advice}" if unknown else ""
         raise Unusable(f"the rubric {path} has no checks{why}")
     # A check may show a harm today that only other checks showed when the rubric was written.
     for test in without_cap:

@@ -21,6 +21,7 @@ from labtools.grading.submissions.exports import MOODLE, Receipt
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
 from labtools.grading.term import override_files
 from labtools.grading.term.record import NOTHING, Account, Term, Work
+from labtools.grading.term.saved_settings import from_out
 
 
 @dataclass
@@ -41,8 +42,8 @@ def tie(
         seen: the submissions that the record had before this run.
         due: those that this run grades by its rubric.
     """
-    is_default = not path or path.resolve() == (term.out / "overrides.csv").resolve()
-    source = str(path.resolve()) if path and not is_default else ""
+    _make_files_relative(term)
+    source = _source(term, path)
     rows = _read(term, path, options) if path else {}
     notices: list[str] = []
     for account in term:
@@ -64,6 +65,39 @@ def tie(
                 if last := account.last_mark(lab):
                     last.answered = True
     return notices
+
+
+def unread_files(term: Term, read: list[Path]) -> Iterator[str]:
+    """Yield a line on each kind of file that has overrides, and that this run has not read."""
+    sources = {_source(term, path) for path in read}
+    works = (work for account in term for work in account.current.values())
+    counting = {file for work in works for file, _ in override_files.in_force(work)}
+    if names := ", ".join(map(_name, sorted(counting - sources))):
+        yield (
+            f"the recorded rows of {names} still count; to change them, edit the file and give it "
+            "as --overrides"
+        )
+    in_out = term.out / "overrides.csv"
+    if "" not in sources | counting and in_out.exists():
+        lines = in_out.read_bytes().strip().splitlines()
+        if len(lines) > 1:
+            yield f"{in_out} has rows that do not count: only a run without --overrides reads it"
+
+
+def _source(term: Term, path: Path | None) -> str:
+    """Return how the record names a file: from OUT, so that the course's folder can be moved."""
+    if not path or path.resolve() == (term.out / "overrides.csv").resolve():
+        return ""
+    return from_out(path.resolve(), term.out)
+
+
+def _make_files_relative(term: Term) -> None:
+    """Rename the one file of a submission that formats up to 9 name by its absolute path."""
+    for account in term:
+        for work in account.works:
+            if list(work.rows_by_file) == [work.rows_file] and Path(work.rows_file).is_absolute():
+                work.rows_file = _source(term, Path(work.rows_file))
+                work.rows_by_file = {work.rows_file: work.rows}
 
 
 def _apply(work: Work, read: list[_Row], tests: list[Test]) -> None:
@@ -98,7 +132,7 @@ def _joined(
 
 
 def _name(file: str) -> str:
-    return Path(file).name or "OUT/overrides.csv"
+    return file.removeprefix("../") or "OUT/overrides.csv"
 
 
 def _said(row: tables.Row) -> str:

@@ -47,7 +47,7 @@ class Journal:
         self._out = out
         self._folder = folder
         self._undoing = folder / "undoing"
-        self._undone = folder / "undone"
+        self.undone = folder / "undone"
         self._command = "a program's own run"
         self._key = ""
         self._step: Step | None = None  # this run's, once it has one
@@ -97,7 +97,7 @@ class Journal:
     @property
     def has_undone(self) -> bool:
         """Whether a step was taken back, and no run has changed anything since."""
-        return self._undone.exists()
+        return self.undone.exists()
 
     @property
     def is_undoing(self) -> bool:
@@ -108,15 +108,15 @@ class Journal:
         """Take the last step back; return its files, each with where its discarded version is."""
         if not self.is_undoing:
             self._steps()[-1].replace(self._undoing)
-        self._delete(self._undone)
+        self._delete(self.undone)
         top = self._undoing / "files"
         discarded = {}
         for kept in [*top.rglob(f"*{_NONE}"), *top.rglob(f"*{_OLD}")]:
             if kept.is_file():
                 name = kept.relative_to(top).with_suffix("")
                 _restore(kept, self._out / name)
-                discarded[self._out / name] = self._undone / "files" / f"{name}{_UNDONE}"
-        self._undoing.replace(self._undone)
+                discarded[self._out / name] = self.undone / "files" / f"{name}{_UNDONE}"
+        self._undoing.replace(self.undone)
         return discarded
 
     def _steps(self) -> list[Path]:
@@ -132,7 +132,7 @@ class Journal:
         number = last.number + 1 if last else 1
         self._step = Step(number, self._command, self._key, time.time())
         self._save(self._step)
-        self._delete(self._undone)
+        self._delete(self.undone)
 
     def _save(self, step: Step) -> None:
         path = self._folder / str(step.number) / "run"

@@ -46,6 +46,8 @@ class Download:
     path: Path
     labs: tuple[LabId, ...]  # empty if --labs did not name them
     roster: Path | None
+    map: SavedFile | None
+    packages: tuple[str, ...]
 
 
 @dataclass
@@ -61,12 +63,13 @@ class SavedSettings:
     needs_labs: bool = False  # A run has named its labs, so a new download needs --labs too.
     lab_folders: dict[LabId, Path] = field(default_factory=dict)  # of a teacher's own labs
     downloads: dict[str, Download] = field(default_factory=dict)  # by the digest of their content
+    rubric_of_last_new_lab: SavedFile | None = None
 
     def as_text(self, out: Path) -> str:
         """Return the content of the file."""
 
         def as_plain_data(value: object) -> object:
-            return _relative(value, out) if isinstance(value, Path) else vars(value)
+            return from_out(value, out) if isinstance(value, Path) else vars(value)
 
         fields = {"format": FORMAT, **vars(self)}
         for name in "of_labs", "columns", "lab_folders":
@@ -85,10 +88,10 @@ class SavedSettings:
             labs_by_options.setdefault(_describe(self.of_labs[lab], out), []).append(label(lab))
         lines = [f"Lab {', '.join(labs)}: {text}" for text, labs in labs_by_options.items()]
         lines.append(f"A new lab: {_describe(self.of_new_labs, out)}")
-        lines.append(f"Roster: {_relative(self.roster.path, out) if self.roster else 'none'}")
+        lines.append(f"Roster: {from_out(self.roster.path, out) if self.roster else 'none'}")
         lines += [f"Column of lab {label(lab)}: {title}" for lab, title in self.columns.items()]
         if self.overrides:
-            lines.append(f"Overrides: {_relative(self.overrides.path, out)}")
+            lines.append(f"Overrides: {from_out(self.overrides.path, out)}")
         return lines
 
 
@@ -126,6 +129,7 @@ class _Parser:
             _checked(fields["needs_labs"], bool),
             {self._lab(lab): self._path(path) for lab, path in fields["lab_folders"].items()},
             {digest: self._download(own) for digest, own in fields["downloads"].items()},
+            self._file(fields["rubric_of_last_new_lab"]),
         )
 
     def _options(self, fields: dict[str, Any]) -> LabOptions:
@@ -134,14 +138,20 @@ class _Parser:
             self._file(fields["rubric"]),
             self._file(fields["map"]),
             None if fields["seed"] is None else _checked(fields["seed"], int),
-            tuple(_checked(package, str) for package in _checked(fields["packages"], list)),
+            _words(fields["packages"]),
             parse_edition(fields["task_edition"]) if fields["task_edition"] else "",
             _checked(fields["simulate"], bool),
         )
 
     def _download(self, fields: dict[str, Any]) -> Download:
         roster = self._path(fields["roster"]) if fields["roster"] else None
-        return Download(self._path(fields["path"]), tuple(map(self._lab, fields["labs"])), roster)
+        return Download(
+            self._path(fields["path"]),
+            tuple(map(self._lab, fields["labs"])),
+            roster,
+            self._file(fields["map"]),
+            _words(fields["packages"]),
+        )
 
     def _file(self, fields: dict[str, str] | None) -> SavedFile | None:
         if fields is None:
@@ -167,11 +177,15 @@ def _checked(value: object, kind: type[_T]) -> _T:
     return value
 
 
+def _words(value: object) -> tuple[str, ...]:
+    return tuple(_checked(word, str) for word in _checked(value, list))
+
+
 def _describe(options: LabOptions, out: Path) -> str:
     rubric = options.rubric
-    parts = [f"--rubric {_relative(rubric.path, out)}" if rubric else "the built-in rubric"]
+    parts = [f"--rubric {from_out(rubric.path, out)}" if rubric else "the built-in rubric"]
     if options.map:
-        parts.append(f"--map {_relative(options.map.path, out)}")
+        parts.append(f"--map {from_out(options.map.path, out)}")
     if options.seed is not None:
         parts.append(f"--seed {options.seed}")
     if options.packages:
@@ -183,7 +197,8 @@ def _describe(options: LabOptions, out: Path) -> str:
     return ", ".join(parts)
 
 
-def _relative(path: Path, out: Path) -> str:
+def from_out(path: Path, out: Path) -> str:
+    """Return an absolute path as OUT stores it."""
     try:
         return Path(os.path.relpath(path, out.resolve())).as_posix()
     except ValueError:  # On Windows, it is on another drive.

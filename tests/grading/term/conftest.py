@@ -42,6 +42,12 @@ class Killed(BaseException):
     pass
 
 
+def offered(said):
+    """Return the arguments of the commands that a run has printed."""
+    start = "    labs grade "
+    return [line.removeprefix(start) for line in said.splitlines() if line.startswith(start)]
+
+
 class Teacher:
     def __init__(self, folder, machine, capsys):
         self.folder = folder
@@ -88,10 +94,9 @@ class Teacher:
     def stopped(self, arguments):
         """Run a command that must change nothing; return the arguments of those that it offers."""
         before = contents(self.out)
-        lines = self.run(arguments, status=2).splitlines()
+        said = self.run(arguments, status=2)
         assert contents(self.out) == before
-        start = "    labs grade "
-        return [line.removeprefix(start) for line in lines if line.startswith(start)]
+        return offered(said)
 
     def grade_with(self, commit, subs, *more, status=0):
         """Run `labs grade` of a release since 1.3.0, with its own ReadingMachine."""

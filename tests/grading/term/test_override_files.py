@@ -1,5 +1,7 @@
 """The rows of several files of overrides add up, and none counts twice."""
 
+import shutil
+
 import pytest
 
 from tests.grading.term.works import work
@@ -60,6 +62,20 @@ def test_without_the_option_both_the_last_file_and_that_in_out_are_read(teacher)
     path.unlink()
     teacher.grade("week1.zip")
     assert teacher.marks() == {"ann": ["96"]} and not path.exists()
+
+
+def test_a_run_names_the_files_that_it_has_not_read(teacher):
+    mark_with(teacher, "1.csv", LATE)
+    table(teacher, "out/overrides.csv", ",,-1,Style")
+    said = teacher.grade("week1.zip", "--overrides", table(teacher, "2.csv"))
+    assert "rows of 1.csv still count" in said and "overrides.csv has rows that do not" in said
+
+
+def test_a_file_is_still_the_same_after_the_course_has_moved(teacher, tmp_path_factory):
+    mark_with(teacher, "1.csv", LATE)
+    teacher.folder = shutil.copytree(teacher.folder, tmp_path_factory.mktemp("moved") / "course")
+    teacher.out = teacher.folder / "out"
+    assert mark_with(teacher, "1.csv") == 100
 
 
 @next_stage

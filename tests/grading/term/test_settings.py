@@ -11,6 +11,7 @@ from labtools.grading.commands import cli
 from labtools.grading.submissions import rubrics
 from tests.grading.samples import put
 from tests.grading.scripted import SCRIPTED
+from tests.grading.term.conftest import offered
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import CHECKS, RUBRIC, moodle, work
 from tests.support.marks import next_stage, one_now
@@ -85,7 +86,9 @@ def test_each_option_has_a_way_back_to_its_default(teacher):
     resets = " ".join(f"--reset {name}" for name in ("labs", *OPTIONS))
     teacher.run(f"week1.zip out {resets}")
     teacher.run("week1.zip twin")
-    assert Path("out/settings.json").read_text() == Path("twin/settings.json").read_text()
+    reset = json.loads(Path("out/settings.json").read_text())
+    untouched = json.loads(Path("twin/settings.json").read_text())
+    assert reset | {"rubric_of_last_new_lab": None} == untouched
     assert shows_hidden_check(1)
     assert "either --seed or" in teacher.run("week1.zip out --seed 1 --reset seed", status=2)
 
@@ -130,6 +133,26 @@ def test_an_edit_for_another_lab_is_confirmed_only_once(week1):
     week1.run("week2.zip out --labs 2 --rubric rubric.csv")
     week1.run("week1.zip out")
     assert week1.marks()["ann"] == ["60", "110"]
+
+
+@pytest.mark.parametrize("choice", one_now("--reset rubric", "--rubric open.csv"))
+def test_showing_an_earlier_lab_s_checks_shows_none_of_a_new_lab(week1, choice):
+    week1.write("open.csv", RUBRIC)
+    week1.run(f"week1.zip out {choice}")
+    hiding, showing = week1.stopped("week2.zip out --labs 2")
+    assert showing.endswith(choice)
+    week1.run(hiding)
+    assert shows_hidden_check(1) and not shows_hidden_check(2)
+    assert "rubric.csv would hide further checks" in week1.run("week1.zip out")
+
+
+@next_stage
+def test_a_late_student_s_map_and_packages_do_not_replace_those_of_the_class(week1):
+    week1.run("week2.zip out --labs 2 --map map.csv --with six")
+    put(week1.folder, work("late/cy/mine/", 2) | {"late.csv": "cy,2,mine\n"})
+    week1.run("late out --labs 2 --map late.csv --with idna")
+    week1.run("week2.zip out")
+    assert week1.graded == 0
 
 
 def test_the_copy_stands_in_for_a_file_that_is_gone(week1):
@@ -216,12 +239,23 @@ def test_an_older_out_asks_once_for_what_its_record_shows(teacher):
     teacher.grade_with(V1_10, "week1.zip", "--labs", 1, "--task-edition", "1.3", *files)
     command = teacher.stopped("week2.zip out")[0].replace("FILE", "class.csv")
     command = teacher.stopped(command)[0].replace("FILE", "rubric.csv")
-    command = teacher.stopped(command)[0]
+    said = teacher.run(command)
+    assert "changed from 60 to 100" in said
+    undo, command = offered(said)
+    teacher.run(undo)
     assert command == "week2.zip out --rubric rubric.csv --roster class.csv --labs 2"
     assert "task-edition: 1.3.0 (as before)" in teacher.run(command)
     teacher.run("week1.zip out --labs 1")
     assert teacher.table()[:2] == [["Name", "ID", "Sockets", "Lab 1"], ["Ann", "1", "100", "60"]]
     assert not shows_hidden_check(1) and not shows_hidden_check(2)
+
+
+@next_stage
+@pytest.mark.parametrize("seed", [(), ("--seed", 77)])
+def test_an_older_out_keeps_a_seed_only_if_it_was_given(teacher, seed):
+    teacher.download("week1.zip", work("ann/", 1, 60), work("bob/"))
+    teacher.grade_with(V1_10, "week1.zip", *seed)
+    assert ("seed: " in teacher.grade("week2.zip", "--labs", 2)) == bool(seed)
 
 
 @next_stage
