@@ -96,8 +96,7 @@ def _require_no_guess(
     if "labs" not in request.given and not settings.are_labs_named:
         due_labs.require_begun(request, term, hand_ins, run.due)
         if not resolver.has_saved_settings:
-            warning = older_out.replaced_marks(request, term, hand_ins, run.due)
-            run.notices += [warning] if warning else []
+            older_out.warn_of_replaced_marks(request, term, hand_ins, run)
 
 
 def _grade_and_publish(settings: Settings, term: Term, run: Run, hand_ins: list[HandIn]) -> int:

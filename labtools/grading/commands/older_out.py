@@ -19,7 +19,7 @@ from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.exports import CANVAS, MOODLE
 from labtools.grading.term import basis
 from labtools.grading.term.downloads import HandIn
-from labtools.grading.term.record import FOLDER, Account, Term, Work
+from labtools.grading.term.record import FOLDER, Account, Run, Term, Work
 from labtools.grading.term.saved_settings import LabOptions, SavedSettings
 from labtools.grading.term.upgrades import have_same_rows
 
@@ -81,18 +81,19 @@ def require_map(request: Request, hand_ins: list[HandIn], labs: list[LabId]) -> 
                 )
 
 
-def replaced_marks(request: Request, term: Term, hand_ins: list[HandIn], due: list[LabId]) -> str:
-    """Return a warning if a run without --labs brings a new lab, and replaces older marks too.
+def warn_of_replaced_marks(request: Request, term: Term, hand_ins: list[HandIn], run: Run) -> None:
+    """Add a notice if a run without --labs brings a new lab, and replaces older marks too.
 
     The run goes on, since the earlier runs may have had no --labs either.
     """
-    new = [lab for lab in due if not _last_graded(term, lab)]
+    new = [lab for lab in run.due if not _last_graded(term, lab)]
     works = (pair for hand_in in hand_ins for pair in hand_in.works)
     has_changes = any(account.last_mark(work.lab) and not work.basis for account, work in works)
     if not (new and has_changes):
-        return ""
+        return
     text = "Without --labs, changes to earlier labs count as resubmissions. To leave them out, run:"
-    return "\n    ".join([text, typed(["grade", "--undo", request.out]), request.command(labs=new)])
+    undo = typed(["grade", "--undo", request.out])
+    run.notices.append("\n    ".join([text, undo, request.command(labs=new)]))
 
 
 def _last_graded(term: Term, lab: LabId) -> list[Work]:

@@ -27,9 +27,11 @@ class Copies:
             contents = {file.relative_to(path): file.read_bytes() for file in files}
         except OSError as error:
             raise Unusable(f"{path} cannot be read: {error.strerror}") from error
-        copy = self._term.folder / "copies" / hashed(*contents.values()) / path.name
+        is_pipe = not (path.is_file() or path.is_dir())
+        copy_name = "piped" if is_pipe else path.resolve().name
+        copy = self._term.folder / "copies" / hashed(*contents.values()) / copy_name
         self._unsaved |= {copy / name: content for name, content in contents.items()}
-        if path.is_file() or path.is_dir():
+        if not is_pipe:
             return SavedFile(path.resolve(), copy.resolve()), path
         # A pipe cannot be read a second time.
         self._scratch.mkdir(parents=True, exist_ok=True)
