@@ -42,8 +42,10 @@ def tie(
         seen: the submissions that the record had before this run.
         due: those that this run grades by its rubric.
     """
-    _make_files_relative(term)
     source = _source(term, path)
+    place = str(path.resolve()) if path and source else ""
+    if place:
+        _rename(term, place, source)
     rows = _read(term, path, options) if path else {}
     notices: list[str] = []
     for account in term:
@@ -56,7 +58,7 @@ def tie(
             of_other_files = _of_other_files(current, source)
             tied = _assign(own, works, source, seen)
             for work, of_work in zip(works, tied, strict=True):
-                override_files.enter(work, source, [row.cells for row in of_work])
+                override_files.enter(work, source, place, [row.cells for row in of_work])
             is_edited = current.rows != rows_before
             if current in due or is_edited:
                 _apply(current, tied[-1], options.tests(lab) if current in due else current.tests)
@@ -91,13 +93,15 @@ def _source(term: Term, path: Path | None) -> str:
     return from_out(path.resolve(), term.out)
 
 
-def _make_files_relative(term: Term) -> None:
-    """Rename the one file of a submission that formats up to 9 name by its absolute path."""
+def _rename(term: Term, place: str, source: str) -> None:
+    """Give a file today's name in the record. It has another in format 9, or if OUT has moved."""
     for account in term:
         for work in account.works:
-            if list(work.rows_by_file) == [work.rows_file] and Path(work.rows_file).is_absolute():
-                work.rows_file = _source(term, Path(work.rows_file))
-                work.rows_by_file = {work.rows_file: work.rows}
+            files = list(work.rows_by_file)
+            old_name = files[-1] if files and work.rows_file == place else place
+            work.rows_by_file = {
+                source if file == old_name else file: work.rows_by_file[file] for file in files
+            }
 
 
 def _apply(work: Work, read: list[_Row], tests: list[Test]) -> None:

@@ -16,8 +16,8 @@ DECIDING = "points", "adjust", "command"  # the columns that can change a mark
 _Subject = tuple[str, ...]
 
 
-def enter(work: Work, file: str, rows: list[Row]) -> None:
-    """Note the rows that a file has for a submission."""
+def enter(work: Work, file: str, place: str, rows: list[Row]) -> None:
+    """Note the rows that a file has for a submission. `place` is its absolute path."""
     before = work.rows_by_file.get(file, [])
     if rows == before:
         return
@@ -30,7 +30,7 @@ def enter(work: Work, file: str, rows: list[Row]) -> None:
     by_file[file] = rows
     work.rows_by_file = {name: own for name, own in by_file.items() if own}
     work.rows = [row for _, row in in_force(work)]
-    work.rows_file = file
+    work.rows_file = place if rows else ""
 
 
 def in_force(work: Work) -> list[tuple[str, Row]]:

@@ -59,7 +59,7 @@ class Work:
     basis: Basis = field(default_factory=dict)  # of the result
     sandbox: str = ""  # what the sandbox lacked, if anything
     rows: list[dict[str, str]] = field(default_factory=list)  # of the overrides, those in force
-    rows_file: str = ""  # the file that last changed them; empty for OUT/overrides.csv
+    rows_file: str = ""  # the absolute path of the last file in `rows_by_file`, or empty
     override: Override = field(default_factory=Override)  # what they say
     like: str = ""  # the submission that the teacher has been told it resembles
     is_explained: bool = False  # the teacher has written a comment on the lab since

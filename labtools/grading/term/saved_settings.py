@@ -102,7 +102,7 @@ def read(out: Path) -> SavedSettings | None:
         return None
     try:
         fields = json.loads(tables.read_text(path))
-        if fields.pop("format") > FORMAT:
+        if _checked(fields.pop("format"), int) > FORMAT:
             raise Unusable(f"{path} is from a newer grader: update, or give another folder")
         return _Parser(out).settings(fields)
     except (ValueError, LookupError, TypeError, AttributeError) as error:

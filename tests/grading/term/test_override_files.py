@@ -78,6 +78,12 @@ def test_a_file_is_still_the_same_after_the_course_has_moved(teacher, tmp_path_f
     assert mark_with(teacher, "1.csv") == 100
 
 
+def test_a_file_is_still_the_same_after_out_has_moved(teacher, tmp_path_factory):
+    mark_with(teacher, "1.csv", LATE)
+    teacher.out = teacher.out.rename(tmp_path_factory.mktemp("moved") / "out")
+    assert mark_with(teacher, "1.csv") == 100
+
+
 @next_stage
 def test_a_penalty_in_a_record_of_format_9_stays(teacher):
     teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, "1.csv", LATE))
