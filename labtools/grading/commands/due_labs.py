@@ -44,11 +44,11 @@ def named(
         with contextlib.suppress(Unusable):  # Then that lab is not proposed.
             known.load(folder)
     found = downloads.labs_found(submissions.collect(request.subs, scratch, request.out))
-    likely = [lab for lab in found if lab not in term.labs] or found
-    commands = [request.command(labs=[lab]) for lab in likely]
+    # A lab with marks is no safe example: the download may be for a lab that no run has named yet.
+    commands = [request.command(labs=[lab]) for lab in found if lab not in term.labs]
     raise WouldGuess(
-        f"Earlier runs had --labs, and {request.subs} is new or has changed. Name the labs that it "
-        "is for, and a lab of your own by its folder. For example:",
+        f"Earlier runs had --labs, but none is saved for the files in {request.subs}. Name the "
+        "labs that they are for, and a lab of your own by its folder. For example:",
         *commands or [request.command(labs="LAB")],
     )
 

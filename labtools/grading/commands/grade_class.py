@@ -93,6 +93,7 @@ def _require_no_guess(
     to_compare = unsaved if resolver.has_saved_settings else term.labs
     older_out.require_rubric(request, term, settings.options, to_compare)
     older_out.require_map(request, hand_ins, unsaved)
+    resolver.require_map_for_new_folders(hand_ins)
     if "labs" not in request.given and not settings.are_labs_named:
         due_labs.require_begun(request, term, hand_ins, run.due)
         if not resolver.has_saved_settings:
@@ -106,6 +107,8 @@ def _grade_and_publish(settings: Settings, term: Term, run: Run, hand_ins: list[
     for account in term:
         student_reports.update(account, most)
     run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
+    for name, doubt in run.doubts:  # They make the exit status 2, so the terminal must say why.
+        say(f"{name}: {doubt}")
     rubric = settings.rubric
     due_tests = [test for test in rubric.tests if test.lab in run.due]
     warnings = ignored_fields(rubric), lost_caps(rubric.path, due_tests), run.left_out
@@ -179,7 +182,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--reset", action="append", default=[], choices=options, metavar="OPTION", help=reset)
     taken_back = "grade nothing, but take back the last run that changed something in OUT"
     add("--undo", type=parse_path, metavar="OUT", help=taken_back)
-    further = "with --undo: take back a further run; a second --undo prints its number"
+    further = "with --undo: the serial number of an earlier run, which a second --undo prints"
     add("--step", type=cli.parse_count, metavar="N", help=further)
     args = parser.parse_intermixed_args(argv)
     if args.undo or args.step:

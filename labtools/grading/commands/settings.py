@@ -3,6 +3,7 @@
 This happens once, before anything is written. Where "as before" would be a guess, the run stops.
 """
 
+import contextlib
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -13,12 +14,14 @@ from labtools.grading.commands import cli, due_labs, older_out
 from labtools.grading.commands.request import REMEMBERED, Request, WouldGuess, as_typed
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
+from labtools.grading.reports.review import some
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable
 from labtools.grading.submissions.rubrics import Rubric, load_rubric
 from labtools.grading.term import columns, saved_settings
 from labtools.grading.term.basis import hashed
 from labtools.grading.term.class_lists import ClassList, read_class_list
 from labtools.grading.term.copies import Copies, have_same_content
+from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Term
 from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile
 
@@ -90,6 +93,8 @@ class Resolver:
         options = cli.options_of(wanted, rubric, own.task_edition, private)
         options.seed = own.seed
         options.hurried = bool(request.deadline)
+        if not self.has_saved_settings:
+            self.lines.append(_why_nothing_is_remembered(request.out))
         return Settings(
             subs=request.subs,
             out=request.out,
@@ -107,6 +112,26 @@ class Resolver:
             deadline=request.deadline,
             scheduler=request.scheduler,
         )
+
+    def require_map_for_new_folders(self, hand_ins: list[HandIn]) -> None:
+        """Raise WouldGuess if the map of another download may pass over a student's repair."""
+        request = self._request
+        remembered = self._lab_options.map
+        if not remembered or "map" in request.given or self._digest in self.saved.downloads:
+            return
+        cases = []
+        for hand_in in hand_ins:
+            for lab in hand_in.changed_elsewhere:
+                cases.append(f"{hand_in.submission.name} (lab {label(lab)})")
+        if cases:
+            path = as_typed(remembered.path if remembered.path.exists() else remembered.copy)
+            raise WouldGuess(
+                f"These submissions have changed, but not in the folder that {path} names: "
+                f"{some(cases)}. Keep or correct the map and run the first command, or let the "
+                "grader choose the folders:",
+                request.command(map=path),
+                request.command(map=None),
+            )
 
     def try_new_packages(self) -> None:
         """Raise Unusable if new packages cannot be installed, so that no typo is remembered."""
@@ -130,6 +155,8 @@ class Resolver:
         saved = self.saved
         own = self._lab_options
         given = {name: value for name, value in vars(own).items() if name in self._request.given}
+        if self._is_saved_copy(self._request.given.get("rubric")):
+            del given["rubric"]  # That means "as before", and new labs follow the teacher's file.
         saved.of_new_labs = _with_edited_map(replace(saved.of_new_labs, **given), own.map)
         if not saved.of_labs.keys() >= set(due):
             saved.rubric_of_last_new_lab = own.rubric
@@ -139,6 +166,11 @@ class Resolver:
             if _is_edited_elsewhere(lab, options.rubric, own.rubric, rubric):
                 options = replace(options, rubric=own.rubric)
             saved.of_labs[lab] = options
+
+    def _is_saved_copy(self, rubric: Path | None) -> bool:
+        files = (options.rubric for options in self.saved.of_labs.values())
+        copies = {file.copy for file in files if file}
+        return rubric is not None and rubric.resolve() in copies
 
     def _remember_download(self, settings: Settings) -> None:
         saved = self.saved
@@ -216,10 +248,9 @@ class Resolver:
         value = self._value("rubric", labs)
         file, path = self._file("rubric", value)
         if isinstance(value, SavedFile) and file != value:
-            # Either version may hide a check that the other shows.
             raise WouldGuess(
-                f"The rubric {path} has changed since it was last used. Run the first command to "
-                "grade by it as it is now, or the second to grade as before:",
+                f"The rubric {path} has changed since it was last used{_effect(value, labs)}. Run "
+                "the first command to grade by it as it is now, or the second to grade as before:",
                 self._request.command(rubric=path),
                 self._request.command(rubric=as_typed(value.copy)),
             )
@@ -237,25 +268,27 @@ class Resolver:
     ) -> None:
         """Do not let a remembered rubric show in silence what another of the semester hides."""
 
-        def hides_more(other: SavedFile, in_labs: list[LabId]) -> bool:
-            is_rival = other != file and other.copy.exists()
-            return is_rival and rubric.shows_what_is_hidden_by(other.copy, in_labs)
+        def version_that_hides_more(other: SavedFile | None, in_labs: list[LabId]) -> Path | None:
+            if not other or other == file or not in_labs:
+                return None
+            for version in other.path, other.copy:  # The file may have been edited since its use.
+                if version.exists() and rubric.shows_what_is_hidden_by(version, in_labs):
+                    return as_typed(version)
+            return None
 
         new = [lab for lab in labs if lab not in self.saved.of_labs]
-        usual = self.saved.rubric_of_last_new_lab
-        if usual and hides_more(usual, new):
-            is_replaced = not usual.path.exists() or (file and file.path == usual.path)
-            path = as_typed(usual.copy if is_replaced else usual.path)
+        if path := version_that_hides_more(self.saved.rubric_of_last_new_lab, new):
             raise WouldGuess(
                 "Your last choice of a rubric was for an earlier lab, and shows checks of lab "
                 f"{_labels(new)} that {path} hides. Choose the rubric:",
                 self._request.command(rubric=path),
                 self._request.command(rubric=rubric.path if file else None),
             )
-        last = self.saved.of_new_labs.rubric
-        if last and hides_more(last, labs):
-            path = as_typed(last.path)
-            self.lines.append(f"{path} would hide further checks: to use it, give it as --rubric")
+        # A half-edited rubric of another lab must not stop this one.
+        with contextlib.suppress(Unusable):
+            if path := version_that_hides_more(self.saved.of_new_labs.rubric, labs):
+                advice = "to use it, give it as --rubric"
+                self.lines.append(f"{path} would hide further checks: {advice}")
 
     def _class_list(self) -> ClassList | None:
         saved = self.saved
@@ -283,7 +316,8 @@ class Resolver:
         path = download.roster if download else None
         raise WouldGuess(
             f"The last roster came from {lms.capitalize()}, and an old one would overwrite newer "
-            "grades there. Give one that is up to date, or grade without a roster:",
+            "grades there. If grades have changed since, download it again. Then name it, or "
+            "grade without a roster:",
             self._request.command(roster=as_typed(path) if path and path.exists() else "FILE"),
             self._request.command(roster=None),
         )
@@ -302,6 +336,24 @@ class Resolver:
     def _show(self, name: str, text: str, is_default: bool = False) -> None:
         origin = "" if is_default or name in self._request.given else " (as before)"
         self.lines.append(f"{REMEMBERED[name]}: {text}{origin}")
+
+
+def _effect(edited: SavedFile, labs: list[LabId]) -> str:
+    """Return a clause that says whether the edit of a rubric hides or shows checks of some labs."""
+    effects = []
+    with contextlib.suppress(Unusable):  # The run that uses a broken version reports its mistake.
+        if load_rubric(edited.copy).shows_what_is_hidden_by(edited.path, labs):
+            effects.append("hides checks that it showed")
+        if load_rubric(edited.path).shows_what_is_hidden_by(edited.copy, labs):
+            effects.append("shows checks that it hid")
+    return f": it now {' and '.join(effects)}" if effects else ""
+
+
+def _why_nothing_is_remembered(out: Path) -> str:
+    if not any(out.glob("*")):
+        return f"{out} is a new folder, so no earlier option applies"
+    examples = "such as --task-edition or --with"  # An older record does not always show them.
+    return f"{out} has saved no options, so give any that is missing above, {examples}"
 
 
 def _labs_with_checks(wanted: list[LabId], rubric: Rubric, are_named: bool) -> list[LabId]:

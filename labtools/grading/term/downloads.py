@@ -16,6 +16,7 @@ from labtools.grading.engine.options import Options
 from labtools.grading.loader import known, languages
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
+from labtools.grading.reports.packages import installable
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.grading.term import basis, starters, upgrades, violations
@@ -57,6 +58,8 @@ class HandIn:
     doubts: list[tuple[str, str]] = field(default_factory=list)  # see Run.doubts
     members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # if a group has changed
     mapped_in_vain: set[LabId] = field(default_factory=set)  # It lacks the map's folder for these.
+    # The labs whose folder in the map is unchanged, though the upload is new and has another.
+    changed_elsewhere: list[LabId] = field(default_factory=list)
 
     def of(self, lab: LabId) -> Files:
         return self.files.get(lab, Files())
@@ -118,9 +121,7 @@ class HandIn:
             new = Mark(result, work.override)
             is_worse = work.result.judged and not result.judged
             if is_worse or (account.mark(work.lab).judged and not new.judged):
-                why = next((row.seen for row in result.results if row.status == "unjudged"), "")
-                why = words.cause(why) or f"a program cannot import {', '.join(new.lacking)}"
-                self.doubt(account, work.lab, f"could not be graded again ({why})")
+                self.doubt(account, work.lab, f"could not be graded again ({_why_unjudged(new)})")
             elif not new_marks and upgrades.is_to_keep(work, result, today):
                 upgrades.keep(work, result, today)
             else:
@@ -158,6 +159,14 @@ class HandIn:
             if simulation.is_final or not (earlier and earlier.is_final):
                 work.result = replace(work.result, simulation=simulation)
         return list(works)
+
+
+def _why_unjudged(mark: Mark) -> str:
+    seen = next((row.seen for row in mark.graded.results if row.status == "unjudged"), "")
+    why = words.cause(seen) or f"a program cannot import {', '.join(mark.lacking)}"
+    if packages := installable(mark.graded):
+        why += f"; if you know and allow it, add --with {' '.join(packages)}"
+    return why
 
 
 def _is_skipped(work: Work, result: LabResult) -> bool:
@@ -217,12 +226,22 @@ def follow_map(
             _scan(tried, labs)
             if is_remembered and lab in tried.mapped_in_vain:
                 continue
+            if _has_changed_elsewhere(hand_in, tried.of(lab), account, lab):
+                hand_in.changed_elsewhere.append(lab)
             # The row may be about another week's download.
             if is_due or lab in tried.files:
                 hand_in.mapped = tried.mapped
                 hand_in.files = tried.files
                 due = {*hand_in.labs, *tried.mapped}
                 hand_in.labs = [allowed for allowed in labs if allowed in due]
+
+
+def _has_changed_elsewhere(hand_in: HandIn, mapped: Files, account: Account, lab: LabId) -> bool:
+    """Tell whether a new upload has the recorded files in the map's folder, and others too."""
+    last = account.current.get(lab)
+    if not last or last.upload == hand_in.upload:
+        return False
+    return mapped.digest == last.digest and hand_in.of(lab).digest not in ("", last.digest)
 
 
 def labs_found(roster: Roster) -> list[LabId]:

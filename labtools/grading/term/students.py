@@ -365,7 +365,7 @@ def renamings(names_before: dict[Account, str]) -> list[str]:
     return [
         f"{account.student.name} has the id, email address or login that {before} had, and so "
         f"gets the marks in {account.name}. If they are two students, {removal(account)}, and "
-        "give the earlier assignments again"
+        "give the earlier assignments again. If the roster was the wrong one, use --undo instead"
         for account, before in names_before.items()
         if not identity.names_agree(before, account.student.name)
     ]

@@ -101,6 +101,16 @@ def test_a_new_download_needs_its_labs_and_a_known_one_keeps_them(week1):
     assert week1.marks()["ann"] == ["60", "100"]
 
 
+def test_a_lab_that_has_marks_is_never_proposed_for_a_new_download(week1):
+    week1.download("own.zip", work("ann/lab1/"), {"ann/own/own.py": "", "bob/own/own.py": ""})
+    assert week1.stopped("own.zip out") == ["own.zip out --labs LAB"]
+
+
+def test_a_mistyped_out_is_called_new(week1):
+    assert "oot is a new folder" in week1.run("week1.zip oot")
+    assert "new folder" not in week1.run("week1.zip out")
+
+
 def test_a_lab_in_which_some_only_work_ahead_is_not_graded_unasked(teacher):
     gap = '\nraise NotImplementedError("milestone 1")'
     starter = {name: text + gap for name, text in work("bob/lab2/", 2).items()}
@@ -125,6 +135,44 @@ def test_an_edited_rubric_is_a_choice_between_two_commands(week1):
     assert not shows_hidden_check(1)
     week1.run(edited)
     assert shows_hidden_check(1)
+
+
+@pytest.mark.parametrize(
+    "before, now, effect",
+    [
+        (RUBRIC, HIDING, "used: it now hides checks that it showed."),
+        (HIDING, RUBRIC, "used: it now shows checks that it hid."),
+        (HIDING, "lab,test\nhalf done", "used."),
+    ],
+    ids=["hides", "shows", "broken"],
+)
+def test_the_stop_tells_what_an_edit_of_the_rubric_does(teacher, before, now, effect):
+    teacher.write("rubric.csv", before)
+    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
+    teacher.write("rubric.csv", now)
+    assert effect in teacher.run("week2.zip out --labs 2", status=2)
+
+
+@pytest.mark.parametrize("edited", [HIDING, RUBRIC.replace("60", "70")], ids=["hides", "points"])
+def test_a_saved_copy_that_served_an_appeal_is_no_rubric_for_a_new_lab(teacher, edited):
+    teacher.write("rubric.csv", RUBRIC)
+    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
+    teacher.write("rubric.csv", edited)
+    _, as_before = teacher.stopped("week1.zip out")
+    teacher.run(as_before)
+    teacher.run("week1.zip out")
+    assert teacher.stopped("week2.zip out --labs 2")[0].endswith("--rubric rubric.csv")
+
+
+def test_a_check_that_was_hidden_in_the_usual_rubric_since_its_last_use_stays_hidden(teacher):
+    teacher.write("rubric.csv", RUBRIC)
+    teacher.write("appeal.csv", RUBRIC)
+    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
+    teacher.write("rubric.csv", HIDING)
+    teacher.run("week1.zip out --rubric appeal.csv")
+    hiding, _ = teacher.stopped("week2.zip out --labs 2")
+    teacher.run(hiding)
+    assert not shows_hidden_check(2)
 
 
 @next_stage
@@ -199,6 +247,21 @@ def test_a_remembered_map_does_not_hide_an_appeal_with_another_layout(week1):
     assert "changed from 60 to 100" in week1.run("appeal out --labs 2")
 
 
+@pytest.mark.parametrize("choice, mark", [(0, "60"), (1, "100")], ids=["map", "no map"])
+def test_a_remembered_map_passes_over_no_repair_in_another_folder(teacher, choice, mark):
+    first = work("ann/old/", 2, 60), work("ann/draft/", 2, 0), work("bob/lab2/", 2)
+    teacher.download("first.zip", *first)
+    teacher.download("late.zip", *first, work("cy/lab2/", 2))
+    teacher.download("appeal.zip", *first, work("ann/lab2/", 2))
+    teacher.run("first.zip out --labs 2 --rubric rubric.csv --map map.csv")
+    teacher.run("late.zip out --labs 2")
+    commands = teacher.stopped("appeal.zip out --labs 2")
+    teacher.run(commands[choice])
+    teacher.run("appeal.zip out")
+    teacher.run("first.zip out")
+    assert teacher.marks()["ann"] == [mark]
+
+
 def test_a_package_that_cannot_be_installed_is_not_remembered(week1, monkeypatch):
     monkeypatch.setattr(cli, "_installer", lambda: ["false"])
     assert week1.stopped("week1.zip out --with nunpy") == []
@@ -256,6 +319,12 @@ def test_an_older_out_keeps_a_seed_only_if_it_was_given(teacher, seed):
     teacher.download("week1.zip", work("ann/", 1, 60), work("bob/"))
     teacher.grade_with(V1_10, "week1.zip", *seed)
     assert ("seed: " in teacher.grade("week2.zip", "--labs", 2)) == bool(seed)
+
+
+@next_stage
+def test_an_older_out_names_the_options_that_its_record_may_not_show(teacher):
+    teacher.grade_with(V1_10, "week2.zip", "--labs", 2, "--task-edition", "1.3")
+    assert "such as --task-edition or --with" in teacher.grade("week1.zip", "--labs", 1)
 
 
 @next_stage

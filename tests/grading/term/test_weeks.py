@@ -213,9 +213,17 @@ def test_a_lab_that_lacks_a_package_has_no_mark_until_the_teacher_decides(teache
 
 def test_a_regrade_that_cannot_judge_keeps_the_mark(week1):
     week1.machine.outcomes["gate"] = [Outcome("unjudged", seen="no memory", certain=True)] * 2
-    week1.grade("week1.zip", "--seed", "1", status=2)
+    said = week1.grade("week1.zip", "--seed", "1", status=2)
     assert week1.marks() == {"ann_1": ["100"], "bob_2": ["60"]}
+    assert "ann_1: Lab 1: could not be graded again (no memory)" in said
     assert "could not be graded again (no memory)" in week1.section("review")
+
+
+def test_a_regrade_that_lacks_a_package_names_the_option(week1):
+    seen = "ModuleNotFoundError: No module named 'numpy'"
+    week1.machine.outcomes["start_is_acked"] = [Outcome("failed", seen=seen, certain=True)] * 2
+    assert "add --with numpy" in week1.grade("week1.zip", "--seed", "1", status=2)
+    assert week1.marks() == {"ann_1": ["100"], "bob_2": ["60"]}
 
 
 def test_deleting_a_student_s_folder_grades_again_and_keeps_the_history(week1):
