@@ -107,7 +107,9 @@ def test_an_idle_peer_does_not_stand_in_for_a_program_that_has_left(folders, tmp
 @next_stage
 @with_signals
 def test_a_task_that_hangs_in_the_gate_is_shown_with_its_call(folders, tmp_path, unhurried):
-    put(tmp_path, {"lab/checks.py": GATE, "work/server.py": ASYNCIO.replace("(0.1)", "(999)")})
+    # `main` must not wake up: a task that runs just then is shown as a part of its thread.
+    server = ASYNCIO.replace("(0.1)", "(999)").replace("(0.01)", "(600)")
+    put(tmp_path, {"lab/checks.py": GATE, "work/server.py": server})
     out = unhurried(*folders)
     assert re.search(r"1 task +server.py:20 in main +await", out) and "asyncio.sleep(999)" in out
     assert "server, which has not answered Get from grader" in out and "--only nothing" in out
