@@ -93,7 +93,7 @@ def _require_no_guess(
     to_compare = unsaved if resolver.has_saved_settings else term.labs
     older_out.require_rubric(request, term, settings.options, to_compare)
     older_out.require_map(request, hand_ins, unsaved)
-    resolver.require_map_for_new_folders(hand_ins)
+    resolver.require_map_for_new_folders(settings, hand_ins)
     if "labs" not in request.given and not settings.are_labs_named:
         due_labs.require_begun(request, term, hand_ins, run.due)
         if not resolver.has_saved_settings:

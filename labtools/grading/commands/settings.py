@@ -113,24 +113,21 @@ class Resolver:
             scheduler=request.scheduler,
         )
 
-    def require_map_for_new_folders(self, hand_ins: list[HandIn]) -> None:
+    def require_map_for_new_folders(self, settings: Settings, hand_ins: list[HandIn]) -> None:
         """Raise WouldGuess if the map of another download may pass over a student's repair."""
-        request = self._request
-        remembered = self._lab_options.map
-        if not remembered or "map" in request.given or self._digest in self.saved.downloads:
+        if self._digest in self.saved.downloads:
             return
         cases = []
         for hand_in in hand_ins:
             for lab in hand_in.changed_elsewhere:
                 cases.append(f"{hand_in.submission.name} (lab {label(lab)})")
         if cases:
-            path = as_typed(remembered.path if remembered.path.exists() else remembered.copy)
             raise WouldGuess(
-                f"These submissions have changed, but not in the folder that {path} names: "
+                f"These submissions have changed, but not in the folder that {settings.map} names: "
                 f"{some(cases)}. Keep or correct the map and run the first command, or let the "
                 "grader choose the folders:",
-                request.command(map=path),
-                request.command(map=None),
+                self._request.command(map=settings.map),
+                self._request.command(map=None),
             )
 
     def try_new_packages(self) -> None:

@@ -58,7 +58,7 @@ class HandIn:
     doubts: list[tuple[str, str]] = field(default_factory=list)  # see Run.doubts
     members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # if a group has changed
     mapped_in_vain: set[LabId] = field(default_factory=set)  # It lacks the map's folder for these.
-    # The labs whose folder in the map is unchanged, though the upload is new and has another.
+    # The labs whose folder in a remembered map is unchanged, though a new upload has another.
     changed_elsewhere: list[LabId] = field(default_factory=list)
 
     def of(self, lab: LabId) -> Files:
@@ -226,7 +226,7 @@ def follow_map(
             _scan(tried, labs)
             if is_remembered and lab in tried.mapped_in_vain:
                 continue
-            if _has_changed_elsewhere(hand_in, tried.of(lab), account, lab):
+            if is_remembered and _has_changed_elsewhere(hand_in, tried.of(lab), account, lab):
                 hand_in.changed_elsewhere.append(lab)
             # The row may be about another week's download.
             if is_due or lab in tried.files:
