@@ -11,7 +11,10 @@ import contextlib
 import datetime
 import enum
 import functools
+import gc
+import io
 import itertools
+import sys
 import types
 import weakref
 from collections.abc import Callable, Iterator
@@ -40,7 +43,9 @@ FILE_CHANGES = {
 _FILE_EFFECTS = {*FILE_CHANGES, "fdatasync", "execute", "executemany", "commit"}
 _FILE_READS = {"load", "read", "readline", "readlines", "read_bytes", "read_text", "execute"}
 _READ_MODES = {"r", "rb", "rt"}
+_STANDARD_STREAMS = "<stdin>", "<stdout>", "<stderr>"
 _TUPLE_FIELD = type(vars(collections.namedtuple("Pair", "first"))["first"])
+_FIELDS = _TUPLE_FIELD, types.MemberDescriptorType  # To read one runs no code of the program.
 _MEMBERS = 8  # of a collection, that a comprehension is followed through
 _LONGEST_KEY = 40  # characters
 _UNKNOWN = ...
@@ -101,12 +106,26 @@ class Usage(NamedTuple):
     passed: list[int]  # of those, the functions, futures and the like that it hands on
 
 
+class _Kept:
+    """A strong reference to an object that allows no weak one, such as a list."""
+
+    __slots__ = ("thing",)
+
+    def __init__(self, thing: object) -> None:
+        self.thing = thing
+
+    def __call__(self) -> object:
+        return self.thing
+
+
 class Numbers:
     """Gives each object a number of its own. An `id` would be used again after the object's end."""
 
     def __init__(self) -> None:
         self._next = itertools.count(1)
         self._known: dict[int, tuple[int, Callable[[], object]]] = {}
+        self._in_use: set[_Kept] = set()  # The program may still have these objects.
+        self._unused = _Kept([])
 
     def go_on_from(self, number: int) -> None:
         self._next = itertools.count(number)
@@ -116,22 +135,51 @@ class Numbers:
         is_known = reference is not None and reference() is thing
         if _holds_a_file(thing):  # It cannot be kept, so its `id` has to do.
             is_known |= reference is _nothing
+            if isinstance(reference, _Kept):  # It has got its file only now.
+                self._in_use.discard(reference)
+                reference.thing = None
         elif is_known:
             return number
         if not is_known:
             number = next(self._next)
-        self._known[id(thing)] = number, reference_to(thing)
+        self._known[id(thing)] = number, self._new_reference(thing)
         return number
 
+    def reference_to(self, thing: object) -> Callable[[], object]:
+        """Return a function that gives an object back, or None if that would keep a file open."""
+        self.of(thing)
+        _, reference = self._known[id(thing)]
+        return reference
 
-def reference_to(thing: object) -> Callable[[], object]:
-    """Return a function that gives an object back, or None if that would keep a file open."""
-    if _sort_of(type(thing)) is not _COLLECTION:
-        with contextlib.suppress(TypeError):
-            return weakref.ref(thing)
-    if hasattr(type(thing), "close") or _holds_a_file(thing):
-        return _nothing
-    return lambda: thing
+    def _new_reference(self, thing: object) -> Callable[[], object]:
+        if _sort_of(type(thing)) is not _COLLECTION:
+            with contextlib.suppress(TypeError):
+                return weakref.ref(thing)
+        if hasattr(type(thing), "close") or _holds_a_file(thing):
+            return _nothing
+        kept = _Kept(thing)
+        self._in_use.add(kept)
+        return kept
+
+    def release_dropped(self) -> None:
+        """Let go of what the program has dropped. Call this before each of its statements.
+
+        A file may lie at any depth in such an object, and Python flushes a file when it frees it.
+        """
+        while dropped := self._dropped():  # One object may have held the next.
+            self._in_use.difference_update(dropped)
+            for kept in dropped:
+                if not _has_only_plain_values(kept.thing):
+                    kept.thing = None
+
+    def _dropped(self) -> list[_Kept]:
+        alone = sys.getrefcount(self._unused.thing)  # The number depends on Python's version.
+        in_use = self._in_use.copy()  # Another thread may add to it.
+        return [kept for kept in in_use if sys.getrefcount(kept.thing) == alone]
+
+
+def _has_only_plain_values(thing: object) -> bool:
+    return all(_sort_of(type(member)) in (_PLAIN, _TIME) for member in gc.get_referents(thing))
 
 
 def _nothing() -> None:
@@ -148,16 +196,25 @@ def _holds_a_file(thing: object) -> bool:
 def attributes_of(thing: object) -> dict[str, Any]:
     """Return the attributes that an object has stored. No property or `__getattr__` is run."""
     try:
-        return object.__getattribute__(thing, "__dict__")
+        attributes: dict[str, Any] = object.__getattribute__(thing, "__dict__")
     except AttributeError:
-        pass
-    attributes = {}
-    for name in getattr(type(thing), "__slots__", ()):
-        try:
-            attributes[name] = object.__getattribute__(thing, name)
-        except AttributeError:  # The slot is not set yet.
-            continue
-    return attributes
+        attributes = {}
+    if not hasattr(type(thing), "__slots__"):
+        return attributes
+    in_slots = {}
+    for name, slot in _slots_of(type(thing)):
+        with contextlib.suppress(AttributeError):  # The slot may not be set yet.
+            in_slots[name] = slot.__get__(thing)
+    return in_slots | attributes if in_slots else attributes
+
+
+def _slots_of(kind: type) -> Iterator[tuple[str, types.MemberDescriptorType]]:
+    """Yield the slots of a class and of its bases. `__slots__` lists only a class's own."""
+    for base in reversed(kind.__mro__):
+        if vars(base).get("__slots__"):
+            for name, member in vars(base).items():
+                if type(member) is types.MemberDescriptorType:
+                    yield name, member
 
 
 _TYPES = {
@@ -203,8 +260,9 @@ def _attribute(owner: Any, name: str) -> tuple[object, object]:
     for kind in (owner if is_class else type(owner)).__mro__:
         if name in vars(kind):
             value = vars(kind)[name]
-            if type(value) is _TUPLE_FIELD and not is_class:
-                return owner, value.__get__(owner)
+            if type(value) in _FIELDS and not is_class:
+                with contextlib.suppress(AttributeError):  # A slot may not be set yet.
+                    return owner, value.__get__(owner)
             return kind, value
     return owner, _UNKNOWN
 
@@ -368,6 +426,8 @@ class Reader:
                 self._write(receiver, key, variable)
         if name == "replace" and not is_effect:  # It is that of a text or a record.
             return
+        if any(_is_stream_without_a_file(receiver) for receiver, _ in receivers):
+            return
         is_read = name in _FILE_READS or (name == "open" and _opens_to_read(call))
         if name in _FILE_EFFECTS and (is_effect or not is_read):
             self.usage.writes.append(Access(Place(DISK, WHOLE)))
@@ -504,6 +564,19 @@ def _is_plain_key(key: object) -> bool:
     if type(key) is str:
         return len(key) < _LONGEST_KEY
     return type(key) is int and key >= 0
+
+
+def _is_stream_without_a_file(value: object) -> bool:
+    """Tell whether it has the methods of a file, but saves nothing, as stdout does."""
+    kind = type(value)
+    if issubclass(kind, io.StringIO | io.BytesIO) or kind.__module__ == "logging":
+        return True
+    if not issubclass(kind, io.IOBase):
+        return False
+    try:
+        return getattr(value, "name", None) in _STANDARD_STREAMS
+    except ValueError:  # It has been detached from its buffer.
+        return False
 
 
 def _opens_to_read(call: ast.Call) -> bool:

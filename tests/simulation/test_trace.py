@@ -149,6 +149,49 @@ text = open("state").read()
     assert values_of(traced(source, tmp_path).steps[-1]) == ["'saved'"]
 
 
+WRITER = """
+import collections
+class Writer:
+    {body}
+writer = Writer()
+writer.file = open("state", "w")
+holder = {holder}
+writer.file.write("saved")
+writer = None
+holder = holder and None
+text = open("state").read()
+"""
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+@pytest.mark.parametrize(
+    "body, holder",
+    [
+        ("__slots__ = ('file',)", "None"),
+        ("pass", "[writer]"),
+        ("pass", "collections.deque([writer.file])"),
+        ("pass", "{'log': [(1, writer)]}"),
+        ("pass", "[*range(100), writer.file]"),
+    ],
+)
+def test_a_trace_keeps_no_file_open_that_is_deep_in_a_dropped_object(tmp_path, body, holder):
+    source = WRITER.format(body=body, holder=holder)
+    assert values_of(traced(source, tmp_path).steps[-1]) == ["'saved'"]
+
+
+@pytest.mark.parametrize("slots", ["__slots__ = 'vote'", "pass"])
+def test_a_write_to_an_inherited_slot_has_its_value(tmp_path, slots):
+    source = f"""
+class Base:
+    __slots__ = ("term",)
+class State(Base):
+    {slots}
+state = State()
+state.term = 1 + 2
+"""
+    assert values_of(traced(source, tmp_path).steps[-1]) == ["3"]
+
+
 def test_a_new_collection_is_shown_as_it_was_before_its_first_change(tmp_path):
     source = "votes = {0}\nvotes.add(1)\nvotes = {0}\nvotes.add(1)"
     steps = traced(source, tmp_path).steps
@@ -172,13 +215,26 @@ def test_a_statement_is_shown_in_one_row_with_nothing_left_out(tmp_path):
     [
         ("open('script.py').close()", False),
         ("' a'.strip().replace('a', 'b').strip()", False),
+        ("stdout.flush()", False),
+        ("stdout.buffer.write(b'text')", False),
+        ("memory.write('text')", False),
+        ("handler.flush()", False),
+        ("file.flush()", True),
         ("open('other', mode='a').close()", True),
         ("pathlib.Path('other').open('wb').close()", True),
         ("os.replace('script.py', 'other')", True),
     ],
 )
 def test_only_a_change_of_a_file_is_a_write_to_the_disk(tmp_path, line, writes):
-    (step,) = traced(f"import os, pathlib\n{line}", tmp_path).steps
+    source = f"""
+import io, logging, os, pathlib
+from sys import stdout
+memory = io.StringIO()
+handler = logging.StreamHandler()
+with open("log", "w") as file:
+    {line}
+"""
+    step = traced(source, tmp_path).steps[-1]
     assert any(access.place.owner == DISK for access in step.usage.writes) == writes
 
 

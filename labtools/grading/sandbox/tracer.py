@@ -80,6 +80,7 @@ class _Tracer:
         start = "" if call.is_logged else json.dumps(self._start_of(frame))
         call.is_logged = True
         reader = self._usage.Reader(frame, self._numbers, self._own_name)
+        self._numbers.release_dropped()
         for statement in statements:
             reader.read(statement)
         is_new = reader.usage != self._usages.get(statements[0])

@@ -26,7 +26,6 @@ from labtools.slicing.usage import (
     Reader,
     Sort,
     Usage,
-    reference_to,
     stored_in,
 )
 
@@ -134,6 +133,9 @@ class Trace(trace.Trace):
         """Return the step of the running thread that is about to run this statement."""
         activity = task.activity
         python_frame = _frame_of_program()
+        if self._follows_data:  # The thread may be killed before it resumes.
+            _ = python_frame.f_locals  # Up to Python 3.12, this is a copy that keeps old values.
+            self.numbers.release_dropped()
         turn = self._turn_of(activity, task.scheduler.now)
         frame = self._frames.get(hash(python_frame))
         if statement.is_first or not frame:
@@ -292,7 +294,7 @@ class Trace(trace.Trace):
                 self._close_writes_of(access.variable, step)
             owner = reader.written[place]
             old_text = symbol(stored_in(owner, place.key))
-            write = _Write(step, access, reference_to(owner), old_text)
+            write = _Write(step, access, self.numbers.reference_to(owner), old_text)
             self._open_writes[place.owner][place] = write
 
     def _close_writes_of(self, place: Place, next_writer: Step) -> None:
