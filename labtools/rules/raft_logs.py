@@ -227,14 +227,22 @@ class Logs:
         entry, claim = claimed
         if self._may_grant(entry, vote, end, index_first=False):
             return
+        compares_index_first = self._may_grant(entry, vote, end, index_first=True)
         requirement = Requirement.KEEP_COMMITTED
         expected = "no vote for an older log"
-        if self._may_grant(entry, vote, end, index_first=True):
+        voted = f"has voted for {call.sender}, whose log ends at index {last_index},"
+        voted += f" term {last_term}"
+        seen = f"{call.receiver} has {entry.name}, but {voted}"
+        if claim.call in self._saved:  # The vote may be right for what is left of its log.
+            if compares_index_first:  # The task allows that, so later calls must show a loss.
+                return
+            expected += ", and no entry is lost at a restart (R3 of lab 6c)"
+            seen = f"{call.receiver} had {entry.name} before its restart, but {voted}."
+            seen += " It has lost that entry, or compares the logs wrongly"
+        elif compares_index_first:
             requirement = Requirement.TERM_FIRST
             expected += ", even a longer one, as it can replace committed entries."
             expected += " Comparing the index first costs no points in `labs check`."
-        seen = f"{call.receiver} has {entry.name}, but has voted for {call.sender}, whose"
-        seen += f" log ends at index {last_index}, term {last_term}"
         yield Violation(requirement, call.receiver, call, expected, seen, [claim.call, call])
 
     def _may_grant(self, last: Entry, vote: Sent, end: tuple[int, int], index_first: bool) -> bool:

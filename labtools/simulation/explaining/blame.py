@@ -68,7 +68,7 @@ def places_of(parts: Part, known: RaftVariables, trace: Trace) -> set[Place]:
     }
 
 
-def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
+def causes_of(finding: Finding, run: TracedRun) -> Causes:
     parts = about(finding)
     # If a server should not have asked at all, then no value in its request matters.
     senders = set(run.senders.values()) if parts & (Part.ROLE | Part.VOTE) else set()
@@ -78,7 +78,7 @@ def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
     ]
     if Part.TERM in finding.about:  # It has got that term from another server, and that matters.
         starts += [start._replace(link=Link.START) for start in starts if start.link is Link.CALLER]
-    variables = places_of(parts, known, run.trace)
+    variables = places_of(parts, run.known, run.trace)
     if finding.requirement in _OF_SAVES:
         starts += [
             Cause(step, _OMISSION) for step in _loads(variables, finding.lane, run.trace)[-1:]
@@ -92,7 +92,7 @@ def causes_of(finding: Finding, run: TracedRun, known: RaftVariables) -> Causes:
     other_parts = ~parts if parts or finding.requirement else Part.NONE
     focus = Focus(
         variables,
-        places_of(other_parts, known, run.trace),
+        places_of(other_parts, run.known, run.trace),
         _right_fields(finding, parts),
         is_about_time=Part.TIMERS in parts,
     )

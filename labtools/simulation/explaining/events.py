@@ -11,7 +11,7 @@ from labtools.rules.violations import Requirement
 from labtools.simulation.cluster.calls import Call, brief, reply_in_words, request_in_words
 from labtools.simulation.cluster.servers import CRASH
 from labtools.simulation.explaining.blame import about, places_of
-from labtools.simulation.explaining.raft_variables import FOLLOWER, RaftVariables
+from labtools.simulation.explaining.raft_variables import FOLLOWER
 from labtools.simulation.explaining.steps import Step
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.judging.findings import Finding, Part
@@ -74,7 +74,10 @@ def events_of(
     events += [event for event in step_downs if event.time < wrong.time][-_STEP_DOWNS:]
     for time, lane, term in run.leaders[-_LEADERS:]:
         weight = Weight.CAUSE if lane == finding.lane and not finding.is_hang else Weight.CONTEXT
-        events.append(Event(time, f"{lane} leads term {term}", weight))
+        if began := run.invariants.began_to_lead(lane, term):
+            events.append(Event(began, f"{lane} leads term {term}", weight))
+        else:  # It may have been the leader for a while.
+            events.append(Event(time, f"{lane} sends its first heartbeat of term {term}", weight))
     for fault in run.faults.happened:
         if fault.text and not any(_is_request_of(call, fault) for call in calls):
             weight = Weight.CRASH if fault.kind == CRASH else Weight.FAULT
@@ -92,9 +95,9 @@ def events_of(
     return sorted(filter(is_shown, events), key=_order)
 
 
-def step_downs_of(finding: Finding, run: TracedRun, known: RaftVariables) -> list[Event]:
+def step_downs_of(finding: Finding, run: TracedRun) -> list[Event]:
     """Return the times at which the guilty server's role has fallen back to a follower's."""
-    places = places_of(Part.ROLE, known, run.trace)
+    places = places_of(Part.ROLE, run.known, run.trace)
     is_needed = Part.ROLE in about(finding) or finding.requirement is Requirement.COMMIT_BEFORE_TRUE
     events = []
     old_role = FOLLOWER
@@ -102,7 +105,7 @@ def step_downs_of(finding: Finding, run: TracedRun, known: RaftVariables) -> lis
         for access, value in step.values.items():
             if access.place not in places or step.frame.lane != finding.lane:
                 continue
-            role = known.roles.get(value, old_role)
+            role = run.known.roles.get(value, old_role)
             if role == FOLLOWER != old_role and not step.is_start:
                 text = f"{finding.lane} steps down as {old_role}: {access.place.key} is now {value}"
                 events.append(Event(step.time, text, Weight.CAUSE if is_needed else Weight.CONTEXT))

@@ -1,4 +1,4 @@
-"""Find the variables that hold a server's term, vote, role, log, commit index and timer.
+"""Find the variables that hold a server's term, vote, role, log, indexes and timer.
 
 Their names are never looked at. They are the variables that agree with the server's messages, in a
 run with several leaders and some writes.
@@ -6,18 +6,19 @@ run with several leaders and some writes.
 
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import islice
 from typing import Any
 
 from google.protobuf.message import Message
 
-from labtools.rules.messages import agrees, stated_term
+from labtools.rules.messages import agrees, numbers, stated_term
 from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft_entries import Append
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.cluster.calls import Call
+from labtools.simulation.explaining.peer_indexes import InferredIndexes, PeerVariable, slots_for
 from labtools.simulation.explaining.timers import Source, TimerSurvey
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.judging.findings import Finding, Part
@@ -34,6 +35,8 @@ LEADER = "leader"
 SEED = Seed(1)
 MIX = Mix(seconds=2, attack=1, healing=(0.1,), requests=6)
 _AGREEMENT = 0.8  # the share of the messages; a server with a bug is wrong now and then
+_PREVIOUS_INDEX = 2  # its place among the numbers of AppendEntries
+_DEPTH = 3  # of the parts within an entry
 
 
 @dataclass
@@ -46,6 +49,8 @@ class RaftVariables:
     offsets: dict[Part, int] = field(default_factory=dict)
     term_in_entry: str | int | None = None  # among the `fields_of` an entry
     timer: Source | None = None
+    next_index: PeerVariable | None = None
+    match_index: PeerVariable | None = None
 
     def of(self, variables: Variables) -> dict[Part, Variable]:
         """Return those that a process has now."""
@@ -54,12 +59,23 @@ class RaftVariables:
         by_name = {variable.name: variable for variable in islice(with_name, len(wanted))}
         return {part: by_name[name] for part, name in self.names.items() if name in by_name}
 
+    def means_leader(self, symbol: str) -> bool:
+        return self.roles.get(symbol) == LEADER
+
     def completed_by(self, defaults: "RaftVariables") -> "RaftVariables":
         term_in_entry = defaults.term_in_entry if self.term_in_entry is None else self.term_in_entry
         names = defaults.names | self.names
         offsets = defaults.offsets | self.offsets
         roles = self.roles or defaults.roles
-        return RaftVariables(names, roles, offsets, term_in_entry, self.timer or defaults.timer)
+        timer = self.timer or defaults.timer
+        return replace(
+            self,
+            names=names,
+            roles=roles,
+            offsets=offsets,
+            term_in_entry=term_in_entry,
+            timer=timer,
+        )
 
 
 def fields_of(entry: Any) -> dict[Any, Any]:
@@ -69,6 +85,31 @@ def fields_of(entry: Any) -> dict[Any, Any]:
     if isinstance(entry, list | tuple):
         return dict(enumerate(entry))
     return dict(entry if isinstance(entry, dict) else attributes_of(entry))
+
+
+def values_in(entry: Any, depth: int = _DEPTH) -> dict[tuple, object]:
+    """Return the numbers, texts and flags that an entry has, each by the keys that lead to it."""
+    if isinstance(entry, int | str | bytes):
+        return {(): entry}
+    if not depth:
+        return {}
+    if isinstance(entry, Message):  # Only this tells an optional "" from one that is not set.
+        parts = {field.name: value for field, value in entry.ListFields()}
+    else:
+        parts = fields_of(entry)
+    return {
+        (key, *path): value
+        for key, part in parts.items()
+        for path, value in values_in(part, depth - 1).items()
+    }
+
+
+def _ends_in_term(log: Any, term: int) -> bool:
+    """Tell a log from other lists of its length, such as the offsets of its entries in a file."""
+    if type(log) not in (list, deque) or not log or type(log[-1]) is int:
+        return False
+    is_encoded = isinstance(log[-1], str | bytes)
+    return is_encoded or term in values_in(log[-1]).values()
 
 
 class _Agreement:
@@ -93,18 +134,56 @@ class _Agreement:
             if type(value) is int:
                 self._offsets[name][value - number] += 1
 
+    def hits(self, name: Any, offset: int) -> int:
+        return self._offsets[name][offset]
+
+    def agreeing(self, offset: int) -> list[Any]:
+        """Return all candidates that follow it. A number that never changes proves nothing."""
+        if len(self._numbers) < 2:
+            return []
+        enough = _AGREEMENT * len(self._occasions)
+        return [name for name in self._offsets if self.hits(name, offset) >= enough]
+
     def best(self, offsets: tuple[int, ...]) -> tuple[Any, int] | None:
-        """Return a candidate and its offset. A number that never changes proves nothing."""
-        pairs = [(name, offset) for offset in offsets for name in self._offsets]
+        """Return a candidate and its offset."""
+        pairs = [(name, offset) for offset in offsets for name in self.agreeing(offset)]
+        return max(pairs, key=lambda pair: self.hits(*pair), default=None)
 
-        def hits(pair: tuple[Any, int]) -> int:
-            name, offset = pair
-            return self._offsets[name][offset]
 
-        best = max(pairs, key=hits, default=None)
-        if not best or len(self._numbers) < 2 or hits(best) < _AGREEMENT * len(self._occasions):
-            return None
-        return best
+class _IndexSurvey:
+    """Finds a leader's next and match indexes, by what its requests and their replies say."""
+
+    def __init__(self) -> None:
+        self.calls = InferredIndexes()
+        self._offset = 0  # of the indexes in the requests; -1 if the program counts from 0
+        self._next = _Agreement()
+        self._match = _Agreement()  # after a reply, where even a leader with a bug is often right
+        self._early_match = _Agreement()  # before the first reply
+
+    def see_request(self, append: Append, read: Callable[[], dict]) -> None:
+        call = append.call
+        self.calls.see_request(append)
+        confirmed = self.calls.confirmed(call.sender, append.term, call.receiver)
+        previous = append.last_index - len(append.entries)
+        if previous:
+            self._offset = numbers(call.requests[0])[_PREVIOUS_INDEX] - previous
+        occasion = append.term, call.receiver
+        self._next.see(occasion, previous, read)
+        if previous == confirmed:  # So the leader has dealt with the latest reply.
+            self._match.see(occasion, confirmed, read)
+        elif not confirmed:
+            self._early_match.see(occasion, confirmed, read)
+
+    def result(self) -> tuple[PeerVariable | None, PeerVariable | None]:
+        """Return the next index and the match index."""
+        offset = self._offset
+        # Some keep the length of what they have sent. That differs only before the first reply.
+        early_hits = partial(self._early_match.hits, offset=offset)
+        match = max(self._match.agreeing(offset), key=early_hits, default=None)
+        following = next(iter(self._next.agreeing(offset + 1)), None)
+        next_index = following._replace(offset=offset) if following else None
+        match_index = match._replace(offset=offset) if match else None
+        return next_index, match_index
 
 
 class BusyRun(Run):
@@ -125,6 +204,7 @@ class Survey(BusyRun):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._timers = TimerSurvey()
+        self._indexes = _IndexSurvey()
         self._variables: dict[str, Variables] = {}
         self._agreements: dict[Part, _Agreement] = defaultdict(_Agreement)
         self._last_terms: dict[str, _Agreement] = defaultdict(_Agreement)  # by possible log
@@ -133,6 +213,7 @@ class Survey(BusyRun):
 
     def result(self) -> RaftVariables:
         found = RaftVariables(timer=self._timers.best())
+        found.next_index, found.match_index = self._indexes.result()
         allowed = {Part.TERM: (0,), Part.VOTE: (0,), Part.LOG: (0, 1), Part.COMMIT: (0, -1, 1)}
         for part, offsets in allowed.items():
             if best := self._agreements[part].best(offsets):
@@ -187,15 +268,27 @@ class Survey(BusyRun):
         read = partial(self._values, lane)
         if lane == append.call.sender:
             self._agreements[Part.COMMIT].see(append.term, append.commit, read)
+            if lane != append.call.receiver:
+                self._indexes.see_request(append, partial(self._numbers_for, append))
         elif append.entries:  # The follower's log now ends with these.
-            logs = {name: log for name, log in read().items() if type(log) in (list, deque)}
+            last_term = append.entries[-1].term
+            logs = {name: log for name, log in read().items() if _ends_in_term(log, last_term)}
             lengths = {name: len(log) for name, log in logs.items()}
             self._agreements[Part.LOG].see(lane, append.last_index, lengths.copy)
-            last_term = append.entries[-1].term
             for name, log in logs.items():
-                if log:
-                    read_entry = partial(fields_of, log[-1])
-                    self._last_terms[name].see(append.last_index, last_term, read_entry)
+                read_entry = partial(fields_of, log[-1])
+                self._last_terms[name].see(append.last_index, last_term, read_entry)
+
+    def arrives(self, packet: Packet) -> None:
+        super().arrives(packet)
+        if packet.outcome and packet.rpc in self.calls.of:
+            self._indexes.calls.see_reply(self.calls.of[packet.rpc])
+
+    def _numbers_for(self, append: Append) -> dict[PeerVariable, int]:
+        """Return the numbers that the sender of a request keeps for its receiver."""
+        leader = append.call.sender
+        slots = slots_for(append.call.receiver, leader, self.cluster.lanes, self._variables[leader])
+        return {variable: slot.value for variable, slot in slots}
 
     def _values(self, lane: str) -> dict[str, Any]:
         return {variable.name: variable.value for variable in self._variables[lane].all()}

@@ -14,7 +14,7 @@ from labtools.simulation.explaining import excerpts, races
 from labtools.simulation.explaining.blame import causes_of
 from labtools.simulation.explaining.events import Event, Weight, events_of, step_downs_of
 from labtools.simulation.explaining.experiments import Suspicion
-from labtools.simulation.explaining.raft_variables import RaftVariables
+from labtools.simulation.explaining.origins import Origin, concerns, origin_of
 from labtools.simulation.explaining.steps import Step
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.faults.links import NETWORK
@@ -28,6 +28,7 @@ _DETAILS = 14  # of those rows, at most
 _CODE_SHARE = 0.55  # of the rows for events and lines, that the lines may take in any case
 _FOR_CAUSES = 4  # rows that are kept for the calls that the lines deal with, and for context
 _MOST_LINES = 24  # the best of the causes; the others are not shown even if there is room
+_ORIGIN_LINES = 12  # the same for the lines behind a broken invariant
 _RACES = 3  # the likeliest, that are put to the test
 _RACE_LINES = 12
 _SUSPECT_ROWS = 5
@@ -46,12 +47,18 @@ _NOUNS = {
 class Screen:
     """Explains the finding of a run that has ended."""
 
-    def __init__(self, run: TracedRun, finding: Finding, known: RaftVariables) -> None:
+    def __init__(self, run: TracedRun, finding: Finding) -> None:
         run.trace.finish(run.calls.of)
         self._run = run
         self._finding = finding
-        self._causes = causes_of(finding, run, known)
-        self._step_downs = step_downs_of(finding, run, known)
+        self._causes = causes_of(finding, run)
+        self._step_downs = step_downs_of(finding, run)
+        self._origin = Origin("", [])
+        self._opening: list[str] = []
+        if run.breach:
+            self._origin = origin_of(run.breach, finding, run)
+            cause = f"The likely cause: {run.breach.sentence}. {self._origin.sentence}"
+            self._opening = _paragraph(cause)
         self._verdict = _wrapped("Expected: ", finding.expected, 3)
         self._verdict += _wrapped("Seen:     ", self._without_copy(finding.seen), 4)
         self._verdict += ["", *_paragraph(_needs(run, finding)), *_hints(run, finding)]
@@ -59,6 +66,9 @@ class Screen:
 
     def with_lines(self) -> list[str]:
         """Return the rows with the lines that have led to the wrong step."""
+        if self._origin.ranked:
+            ranked = excerpts.distinct(self._origin.ranked)[:_ORIGIN_LINES]
+            return self._rows(ranked, self._origin_listing, are_lines_first=True)
         ranked = excerpts.distinct(cast(list[Step], self._causes.ranked()))[:_MOST_LINES]
         return self._rows(ranked, self._listing)
 
@@ -77,8 +87,14 @@ class Screen:
                 screens[suspicion] = self._rows(ranked, partial(self._table, race))
         return screens
 
-    def _rows(self, ranked: list[Step], rows_of: Callable[[list[Step]], list[str]]) -> list[str]:
-        room = _ROWS - len(self._verdict)
+    def _rows(
+        self,
+        ranked: list[Step],
+        rows_of: Callable[[list[Step]], list[str]],
+        are_lines_first: bool = False,
+    ) -> list[str]:
+        gap = [""] if self._opening else []
+        room = _ROWS - len(self._opening + gap + self._verdict)
         bare_events = self._events([])
         needed = [event for event in bare_events if event.weight > Weight.CONTEXT]
         bare_story = _rows_of(needed, left_out=0)
@@ -87,23 +103,36 @@ class Screen:
         code = rows_of(steps) if steps else []
         events = self._events(steps)
         story = _story(events, room - len(code))
-        return [_cut(plain(self._without_copy(row))) for row in story + self._verdict + code]
+        if are_lines_first:
+            rows = self._opening + code + gap + story + self._verdict
+        else:
+            rows = self._opening + gap + story + self._verdict + code
+        return [_cut(plain(self._without_copy(row))) for row in rows]
 
     def _without_copy(self, text: str) -> str:
         """The folder in which the program runs has a new name each time."""
         return text.replace(str(self._run.world.folder), ".")
 
     def _events(self, steps: list[Step]) -> list[Event]:
-        is_in_focus = self._causes.is_in_focus
+        breach = self._run.breach
+        is_in_focus = partial(concerns, breach) if breach else self._causes.is_in_focus
         return events_of(self._finding, self._run, steps, is_in_focus, self._step_downs)
 
     def _listing(self, steps: list[Step]) -> list[str]:
         lanes = listed(sorted({step.process.name for step in steps}))
         files = excerpts.files_of(steps)
         lines = f"lines of {files[0]}" if len(files) == 1 else "lines"
-        title = f"Some {lines} that {lanes} ran up to the marked step (others are left out):"
+        title = f"Candidates for the bug: some {lines} that {lanes} ran up to the marked step."
         if self._finding.is_standstill:
             title = f"A guess at the cause: some {lines} that {lanes} ran."
+        rows = excerpts.listing(steps, self._run.trace, WIDTH - 2)
+        return _paragraph(title) + [f"  {row}" for row in rows]
+
+    def _origin_listing(self, steps: list[Step]) -> list[str]:
+        files = excerpts.files_of(steps)
+        lines = f"lines of {files[0]}" if len(files) == 1 else "lines"
+        assert self._run.breach
+        title = f"The last changes of {self._run.breach.variable.name}, and some {lines} near them:"
         rows = excerpts.listing(steps, self._run.trace, WIDTH - 2)
         return _paragraph(title) + [f"  {row}" for row in rows]
 

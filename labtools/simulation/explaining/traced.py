@@ -4,10 +4,15 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from labtools.common.words import plain
+from labtools.rules.raft_entries import Append
 from labtools.simulation.cluster.calls import Call, display_name, reply_in_words, request_in_words
 from labtools.simulation.cluster.clients import REQUEST
+from labtools.simulation.explaining.breaches import Breach
+from labtools.simulation.explaining.invariants import Invariants
 from labtools.simulation.explaining.locksets import Locksets
+from labtools.simulation.explaining.raft_variables import RaftVariables
 from labtools.simulation.explaining.steps import Step, Trace
+from labtools.simulation.judging.findings import Finding
 from labtools.simulation.judging.run import Run
 from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.network import Network, Packet, Rpc
@@ -22,6 +27,7 @@ class TracedRun(Run):
 
     Args:
         trace: is told the steps of these `lanes` (default: of all).
+        watched: the variables whose invariants may explain a finding, in all lanes.
         on_line: if given, gets each call, print and fault at once.
     """
 
@@ -30,10 +36,14 @@ class TracedRun(Run):
         *arguments: Any,
         trace: Trace,
         lanes: Collection[str] | None = None,
+        watched: RaftVariables | None = None,
         on_line: Callable[[str], None] | None = None,
     ) -> None:
         super().__init__(*arguments)
         self.trace = trace
+        self.known = watched or RaftVariables()
+        self.invariants = Invariants(self.known, trace, self.cluster.lanes, self.plan.habits.lab)
+        self.breach: Breach | None = None  # that explains the finding
         self.locksets = Locksets()
         self.senders: dict[Rpc, Step] = {}  # the step that has made each call
         self.actions: list[tuple[float, str]] = []  # of a test: the time and the text of each
@@ -44,6 +54,7 @@ class TracedRun(Run):
         super()._prepare(process, is_restart)
         process.watch_all()
         self.trace.follow(process)
+        self.invariants.see_start(process)
         self._tell(f"{process.name} {'restarts' if is_restart else 'starts'}")
 
     def listens(self, process: Process) -> None:
@@ -64,6 +75,7 @@ class TracedRun(Run):
         if task.process.is_dead:
             return
         task.process.last_statement = statement
+        self.invariants.see_statement(task.process, statement)
         if task.process in self.trace.listening:
             self.locksets.see(task, statement.source)
         if step:
@@ -74,7 +86,10 @@ class TracedRun(Run):
             self._tell(f"{process.name} | {line}")
 
     def record(self, packet: Packet) -> Call | None:
+        self.trace.numbers.release_dropped()  # A crash may come before the next statement.
         call = super().record(packet)
+        if call:
+            self.invariants.see_sent(call, is_reply=packet.outcome is not None)
         if call and self._on_line:
             self._print(reply_in_words(call) if packet.outcome else request_in_words(call))
         return call
@@ -90,12 +105,28 @@ class TracedRun(Run):
     def arrives(self, packet: Packet) -> None:
         super().arrives(packet)
         call = self.calls.of.get(packet.rpc)
+        if call:
+            self.invariants.see_arrival(call, is_reply=packet.outcome is not None)
         if call and self.scheduler.now - (call.answered or call.began) > _LATE and not call.error:
             ends = call.ends(is_reply=packet.outcome is not None)
             sender, receiver = map(display_name, ends)
             what = f"{'reply to ' if packet.outcome else ''}{call.method.name}"
             sent = call.answered or call.began
             self._tell(f"{receiver} gets the {what} that {sender} sent at {sent:.3f} s")
+
+    def _see_claim(self, lane: str, append: Append) -> None:
+        super()._see_claim(lane, append)
+        self.invariants.see_claim(lane, append)
+
+    def _look(self) -> None:
+        self.invariants.look()
+        super()._look()
+
+    def _report(self, finding: Finding) -> None:
+        # A snapshot changes a log and a match index in ways that the invariants do not know.
+        if not self.scheduler.is_stopped and not self.judge.unknown_rpc:
+            self.breach = self.invariants.first_breach(finding, self.scheduler.now)
+        super()._report(finding)
 
     def _tell(self, text: str) -> None:
         if self._on_line and not self.scheduler.is_stopped:

@@ -78,6 +78,7 @@ class Finding:
     activity: Activity | None = None  # that has raised an exception, has exited, or hangs
     place: Place | None = None  # at which it has done so
     is_quiet: bool = False  # It should have sent something.
+    idle_since: float | None = None  # Since then it has had every reason to stand for election.
     about: Part = Part.NONE  # besides what its requirement is about
 
     @property

@@ -5,8 +5,9 @@ No single step is known to be wrong here, so the server whose lines are shown is
 
 from labtools.records.batch import CLIENT
 from labtools.rules.messages import agrees
+from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.task import APPEND, VOTE
-from labtools.simulation.cluster.calls import Call
+from labtools.simulation.cluster.calls import Call, is_followed
 from labtools.simulation.judging.findings import Finding, Health, Part
 
 _LATELY = 5.0  # s within which a server that still tries has sent something
@@ -41,10 +42,10 @@ class Standstill:
         elif votes:
             finding.seen += f", and no server has asked for votes since {votes[0].began:.3f} s"
             finding.calls = [vote for vote in votes if vote.answered]
-            _show_quiet(finding, votes[0].sender)
+            self._show_idle(finding, votes[0].sender)
         else:
             finding.seen = "no server asks for votes"
-            _show_quiet(finding, self._lanes[0])
+            self._show_idle(finding, self._lanes[0])
         return finding
 
     def without_steady_leader(self, seconds: float) -> Finding:
@@ -119,6 +120,32 @@ class Standstill:
         if count > self._size // 2:
             votes = [vote for vote in votes if agrees(vote.reply)]
         _show_round(finding, votes, Part.VOTE)
+        # To refuse an older log is right. But the server with the newer one must then stand itself.
+        refusers = (vote.receiver for vote in votes if vote.reply and not agrees(vote.reply))
+        if idle := next(filter(self._is_idle, refusers), None):
+            finding.seen += f"; {idle} refuses, but does not stand for election itself"
+            finding.peer = ""
+            self._show_idle(finding, idle)
+
+    def _show_idle(self, finding: Finding, lane: str) -> None:
+        _show_quiet(finding, lane)
+        if self._is_idle(lane):
+            finding.idle_since = self._last_timer_reset(lane)
+
+    def _is_idle(self, lane: str) -> bool:
+        return self._last_timer_reset(lane) < self._now - _LATELY
+
+    def _last_timer_reset(self, lane: str) -> float:
+        """Return when a server has last stood, led, granted a vote or followed a leader."""
+        times = [0.0]
+        for call in self._calls:
+            if call.sender == lane and (call.name in (VOTE, APPEND) or is_pre_vote(call)):
+                times.append(call.began)
+            elif call.receiver == lane and call.answered:
+                has_voted = call.name == VOTE and agrees(call.reply)
+                if has_voted or (call.name == APPEND and is_followed(call)):
+                    times.append(call.answered)
+        return max(times)
 
     def _last_round(self, name: str) -> list[Call]:
         """Return what the last server to call this RPC has last sent to each peer in that term."""

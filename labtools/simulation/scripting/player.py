@@ -72,7 +72,8 @@ class Player(Stepper):
         self._close()
         if is_of_seed and (rows := self.show(plan).rows):  # Only that screen can prove a race.
             return rows
-        run = self._open(plan, partial(TracedScript, trace=Trace(end=end)))
+        known = self.raft_variables(plan.habits)
+        run = self._open(plan, partial(TracedScript, trace=Trace(end=end), watched=known))
         run.start()
         for action in self._actions:
             if not run.finding:
@@ -81,7 +82,7 @@ class Player(Stepper):
             return ["A replay has gone another way, so the program uses what is not simulated."]
         self._close()
         self._watchdog.rest()
-        return Screen(run, run.finding, self.raft_variables(plan.habits)).with_lines()
+        return Screen(run, run.finding).with_lines()
 
     def _started(self, plan: Plan, kind: type[_Run]) -> _Run:
         run = self._open(plan, kind)

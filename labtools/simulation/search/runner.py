@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.calls import methods_of
@@ -102,10 +102,7 @@ class Runner:
         known = self.raft_variables(plan.habits)
         locksets = self._surveyed_locks(plan.habits)
 
-        def traced(*arguments: Any) -> TracedRun:
-            return TracedRun(*arguments, trace=Trace(end=first.seconds), lanes=first.suspects)
-
-        result, rows_by_race = self._explain(traced, plan, known, locksets)
+        result, rows_by_race = self._explain(first, first.suspects, known, locksets)
         for suspicion, rows in rows_by_race.items():
             if self._proves(suspicion, result):
                 return replace(result, rows=rows)
@@ -131,19 +128,31 @@ class Runner:
         return self._locksets
 
     def _explain(
-        self, kind: Callable[..., TracedRun], plan: Plan, known: RaftVariables, locksets: Locksets
+        self, found: Result, lanes: tuple[str, ...], known: RaftVariables, locksets: Locksets
     ) -> tuple[Result, dict[Suspicion, list[str]]]:
         """Return a result, and the rows that it is to have instead if a race is proven.
 
         These are only texts, since the run must be gone before the next one uses its folder.
         """
-        with self._played(kind, plan) as run:
-            result = _result_of(run, plan)
+        explained = self._trace(found, lanes, known, locksets)
+        if isinstance(explained, str):
+            return self._explain(found, (*lanes, explained), known, locksets)
+        return explained
+
+    def _trace(
+        self, found: Result, lanes: tuple[str, ...], known: RaftVariables, locksets: Locksets
+    ) -> tuple[Result, dict[Suspicion, list[str]]] | str:
+        """Return what `_explain` does, or else a lane that must be traced as well."""
+        traced = partial(TracedRun, trace=Trace(end=found.seconds), lanes=lanes, watched=known)
+        with self._played(traced, found.plan) as run:
+            result = _result_of(run, found.plan)
             if not run.finding:
                 return result, {}
+            if run.breach and run.breach.lane not in lanes:
+                return run.breach.lane
             self._watchdog.rest()
             run.locksets.add(locksets)
-            screen = Screen(run, run.finding, known)
+            screen = Screen(run, run.finding)
             result.rows = screen.with_lines()
             return result, screen.with_races()
 

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from labtools.grading.reports.diagram import Row
 from labtools.launcher.live.views import LogsView, ServerView, ViolationView
+from labtools.simulation.explaining.peer_indexes import PeerView
 
 
 class Impossible(ValueError):
@@ -57,11 +58,6 @@ class Log(NamedTuple):
 
     entries: dict[int, tuple[int, str]]  # by index: the term, and the texts, as in "x 1"
     commit: int
-
-
-class PeerView(NamedTuple):
-    next_index: int
-    match_index: int
 
 
 class IndexesView(NamedTuple):

@@ -13,6 +13,7 @@ from google.protobuf.message import Message
 from labtools.launcher.live.raft_state import Servers
 from labtools.launcher.live.views import LogsView, LogView, ServerView, entry_box, side_by_side
 from labtools.simulation.explaining import timers
+from labtools.simulation.explaining.peer_indexes import InferredIndexes, PeerVariable, PeerView
 from labtools.simulation.explaining.raft_variables import (
     CANDIDATE,
     FOLLOWER,
@@ -22,7 +23,6 @@ from labtools.simulation.explaining.raft_variables import (
 )
 from labtools.simulation.judging.findings import Part
 from labtools.simulation.stepping.frames import IndexesView, Log
-from labtools.simulation.stepping.indexes import InferredIndexes, read_indexes
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.variables import Variables
 from labtools.slicing.usage import attributes_of
@@ -43,6 +43,8 @@ _STARTER = RaftVariables(
     offsets={Part.LOG: 1},
     term_in_entry="term",
     timer=("deadline",),
+    next_index=PeerVariable("next_index"),
+    match_index=PeerVariable("match_index"),
 )
 
 
@@ -78,7 +80,7 @@ class States:
         return self._parts[lane]
 
     def _extras_of(self, lane: str) -> dict[str, Any]:
-        """Return the attributes of the starter's server. No message shows its votes or indexes."""
+        """Return the attributes of the starter's server. No message shows its votes."""
         is_starter = self._known.names == _STARTER.names and lane in self.variables
         servicers = self.variables[lane].servicers if is_starter else []
         return attributes_of(servicers[0]) if servicers else {}
@@ -151,11 +153,29 @@ class States:
         if not leaders:
             return None
         leader = max(leaders, key=lambda lane: servers[lane].term)
-        peers = read_indexes(self._extras_of(leader), leader, self._lanes)
-        if peers and self._known.offsets[Part.LOG]:  # A log without a placeholder may count from 0.
+        if peers := self._read_indexes(leader):
             return IndexesView(leader, peers, is_read=True)
         peers = self.inferred_indexes.of(leader, servers[leader].term)
         return IndexesView(leader, peers, is_read=False) if peers else None
+
+    def _read_indexes(self, leader: str) -> dict[str, PeerView]:
+        """Return what a leader's variables hold for each peer, counted from 1; or else nothing."""
+        next_index = self._known.next_index
+        match_index = self._known.match_index
+        # A log without a placeholder may count from 0, which only its messages can tell.
+        if self._known.names == _STARTER.names and self._known.offsets[Part.LOG]:
+            next_index = next_index or _STARTER.next_index
+            match_index = match_index or _STARTER.match_index
+        if not next_index or not match_index:
+            return {}
+        nexts = next_index.slots(leader, self._lanes, self.variables[leader])
+        matches = match_index.slots(leader, self._lanes, self.variables[leader])
+        if not len(nexts) == len(matches) == len(self._lanes) - 1:
+            return {}
+        return {
+            peer: PeerView(nexts[peer].value - next_index.offset, match.value - match_index.offset)
+            for peer, match in matches.items()
+        }
 
     def _log_of(self, lane: str, most: int | None = None) -> Log | None:
         """Return the last entries that its variables hold (default: all)."""

@@ -1,0 +1,263 @@
+"""Watch the servers' own variables during the replay of a failing run; see breaches.py.
+
+A variable is judged only when its server sends a message, and not between two statements. A right
+server often changes its state in several steps, and what it has in between tells nothing.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from labtools.rules.messages import agrees, stated_term
+from labtools.rules.pre_votes import is_pre_vote
+from labtools.rules.raft_entries import Append
+from labtools.rules.task import APPEND, VOTE
+from labtools.rules.violations import Requirement
+from labtools.simulation.cluster.calls import Call
+from labtools.simulation.explaining.acknowledged import Acknowledged
+from labtools.simulation.explaining.breaches import Breach, Invariant, Sighting
+from labtools.simulation.explaining.peer_indexes import InferredIndexes
+from labtools.simulation.explaining.raft_variables import LEADER, RaftVariables
+from labtools.simulation.explaining.steps import Trace
+from labtools.simulation.judging.findings import Finding, Health, Part
+from labtools.simulation.world.hooks import Statement
+from labtools.simulation.world.process import Process
+from labtools.simulation.world.variables import Variable
+from labtools.slicing.usage import Place
+
+# The rules that a commit index can break by falling, and a match index by being too high.
+_OF_APPLYING = Requirement.APPLY_COMMITTED, Requirement.READ_WRITTEN, Requirement.LINEARIZABLE
+_OF_COUNTING = Requirement.COMMIT_BY_MAJORITY, Requirement.COMMIT_BEFORE_TRUE
+
+
+@dataclass
+class _Life:
+    """What has been seen of one process."""
+
+    process: Process
+    acknowledged: Acknowledged
+    before: Acknowledged | None  # of the process before it, until the two are compared
+    commit: int | None = None
+    role: str = ""
+    role_set_at: float = 0.0  # the time of the last statement that may have changed its role
+    may_have_new_role: bool = False
+    led: dict[int, float] = field(default_factory=dict)  # when it became the leader of each term
+
+
+class Invariants:
+    """Is told what happens in a run. It sees only the variables that are `known`."""
+
+    def __init__(self, known: RaftVariables, trace: Trace, lanes: list[str], lab: str) -> None:
+        self._known = known
+        self._trace = trace
+        self._lanes = lanes
+        self._has_disks = lab == "6c"
+        self._lives: dict[str, _Life] = {}  # the latest of each lane
+        self._leaderships: dict[tuple[str, int], float] = {}
+        self._indexes = InferredIndexes()
+        self._breaches: list[Breach] = []  # in their order
+        names = (known.names.get(part, "") for part in (Part.ROLE, Part.TERM))
+        self._role_key, self._term_key = (name.rpartition(".")[2] for name in names)
+
+    def began_to_lead(self, lane: str, term: int) -> float | None:
+        """Return when a server's variables made it the leader of a term, if they did."""
+        return self._leaderships.get((lane, term))
+
+    # What happens
+
+    def see_start(self, process: Process) -> None:
+        before = None
+        if self._has_disks and (last := self._lives.get(process.name)):
+            before = last.before or last.acknowledged  # It may have died as it started.
+        acknowledged = Acknowledged(process, self._known, self._trace)
+        self._lives[process.name] = _Life(process, acknowledged, before)
+
+    def see_statement(self, process: Process, statement: Statement) -> None:
+        """Take a statement that is about to run. A server may lead without sending a message."""
+        if not self._role_key:
+            return
+        life = self._lives[process.name]
+        writes = statement.source.writes | statement.source.aliased_writes
+        if life.may_have_new_role or self._role_key in writes or self._term_key in writes:
+            self._note_role(life, self._parts_of(life))
+        life.may_have_new_role = self._role_key in writes
+        if life.may_have_new_role:
+            life.role_set_at = process.around.scheduler.now
+
+    def see_sent(self, call: Call, is_reply: bool) -> None:
+        sender, _ = call.ends(is_reply)
+        life = self._lives.get(sender)
+        is_own = bool(call.reply) if is_reply else not call.is_copy
+        if not life or life.process.is_dead or not is_own:
+            return
+        parts = self._parts_of(life)
+        self._note_role(life, parts)
+        self._judge_commit(life, parts)
+        if call.name in (VOTE, APPEND) and not is_pre_vote(call):
+            term = (stated_term(call.reply) or 0) if is_reply else call.term
+            has_voted = call.name == VOTE and (not is_reply or agrees(call.reply))
+            life.acknowledged.see_term(term, has_voted, parts)
+
+    def see_claim(self, lane: str, append: Append) -> None:
+        """Take an AppendEntries that a server has sent or accepted."""
+        is_sender = lane == append.call.sender
+        if is_sender:
+            self._indexes.see_request(append)
+        if not self._has_disks or not append.last:
+            return
+        life = self._lives[lane]
+        parts = self._parts_of(life)
+        if Part.TERM not in parts or parts[Part.TERM].value != append.term:
+            return  # Its log may be another by now.
+        life.acknowledged.see_entries(append.entries, parts)
+        if not is_sender:
+            life.acknowledged.promise(append.last, append.term)
+        elif self._needs_own_copy(append):
+            committed = (entry for entry in append.last.back_to(0) if entry.index <= append.commit)
+            if last := next(committed, None):
+                life.acknowledged.promise(last, append.term)
+
+    def see_arrival(self, call: Call, is_reply: bool) -> None:
+        if is_reply:
+            self._indexes.see_reply(call)
+        elif life := self._lives.get(call.receiver):
+            self._judge_restart(life)
+            if call.name == APPEND and not life.process.is_dead:
+                life.acknowledged.see_leader(call.term)
+
+    def look(self) -> None:
+        """Call this more often than a server can time out."""
+        for life in self._lives.values():
+            self._judge_restart(life)
+
+    def _parts_of(self, life: _Life) -> dict[Part, Variable]:
+        return self._known.of(self._trace.variables[life.process])
+
+    def _note_role(self, life: _Life, parts: dict[Part, Variable]) -> None:
+        if Part.ROLE not in parts or Part.TERM not in parts:
+            return
+        role = self._known.roles.get(self._text_of(parts[Part.ROLE], life), "")
+        term = parts[Part.TERM].value
+        if role == LEADER != life.role and type(term) is int:
+            life.led[term] = life.role_set_at
+            self._leaderships[life.process.name, term] = life.role_set_at
+        life.role = role
+
+    def _needs_own_copy(self, append: Append) -> bool:
+        """Tell whether a leader's commit index has a majority only with the leader itself."""
+        peers = self._indexes.of(append.call.sender, append.term).values()
+        copies = sum(peer.match_index >= append.commit for peer in peers)
+        return copies == len(self._lanes) // 2
+
+    # The two invariants whose breach may show only long afterwards
+
+    def _judge_commit(self, life: _Life, parts: dict[Part, Variable]) -> None:
+        commit = parts.get(Part.COMMIT)
+        if not commit or type(commit.value) is not int:
+            return
+        if life.commit is not None and commit.value < life.commit:
+            sentence = f"{life.process.name} has lowered {commit.name} from {life.commit} to"
+            sentence += f" {commit.value}, but a commit index should never fall"
+            sighting = self._sighting(commit, life)
+            self._breaches.append(Breach(Invariant.COMMIT_NEVER_FALLS, sentence, sighting))
+        life.commit = commit.value
+
+    def _judge_restart(self, life: _Life) -> None:
+        """Judge a server that has started, before any call or timer changes its state."""
+        process = life.process
+        if not life.before or process.is_dead or process not in self._trace.listening:
+            return
+        if breach := life.before.lost_by(process, self._parts_of(life)):
+            self._breaches.append(breach)
+        life.before = None
+
+    # At a finding
+
+    def first_breach(self, finding: Finding, now: float) -> Breach | None:
+        """Return the first that can have led to a finding, which is being made now."""
+        life = self._lives.get(finding.lane)
+        if not life or life.process.is_dead:
+            life = None
+        parts = self._parts_of(life) if life else {}
+        if life:
+            self._note_role(life, parts)
+            self._judge_commit(life, parts)
+        breaches = [breach for breach in self._breaches if _bears_on(breach, finding)]
+        if life:
+            breaches += self._senders_without_office(finding, life, parts)
+            breaches += self._unconfirmed_matches(finding, life, parts)
+            breaches += self._idle_followers(finding, life, parts, now)
+        return next(iter(breaches), None)
+
+    def _senders_without_office(
+        self, finding: Finding, life: _Life, parts: dict[Part, Variable]
+    ) -> Iterator[Breach]:
+        call = finding.call
+        if not call or call.name != APPEND or call.sender != finding.lane or call.is_copy:
+            return
+        if not life.role or call.term in life.led:
+            return
+        role = parts[Part.ROLE]
+        sentence = f"{finding.lane} sends {call.method.name} in term {call.term}, but has never"
+        sentence += f" become the leader of that term: {role.name} is"
+        related = []
+        if life.role == LEADER and parts[Part.TERM].value == call.term:
+            sentence += " still"
+            related.append(self._sighting(parts[Part.TERM], life))
+        sentence += f" {self._text_of(role, life)}"
+        yield Breach(Invariant.SENDER_HAS_LED, sentence, self._sighting(role, life), related)
+
+    def _unconfirmed_matches(
+        self, finding: Finding, life: _Life, parts: dict[Part, Variable]
+    ) -> Iterator[Breach]:
+        match_index = self._known.match_index
+        has_counted = finding.requirement in _OF_COUNTING
+        is_stuck = finding.rule == Health.COMMITS.text or _is_exception(finding)
+        if not match_index or not life.led or not (has_counted or is_stuck):
+            return
+        lane = finding.lane
+        term = max(life.led)
+        asked = self._indexes.of(lane, term)
+        slots = match_index.slots(lane, self._lanes, self._trace.variables[life.process])
+        for peer, slot in slots.items():
+            confirmed = self._indexes.confirmed(lane, term, peer)
+            is_in_use = has_counted or peer in asked  # Otherwise it may be about to reset it.
+            if not is_in_use or slot.value - match_index.offset <= confirmed:
+                continue
+            what = f"only up to index {confirmed + match_index.offset}" if confirmed else "nothing"
+            sentence = f"{lane} has {slot.name} = {slot.value}, but {peer} has confirmed {what}"
+            sentence += f" in term {term}"
+            places = [Place(self._trace.numbers.of(owner), key) for owner, key in slot.path]
+            sighting = Sighting(slot.name, life.process, places, len(self._trace.steps))
+            role = self._sighting(parts[Part.ROLE], life)
+            yield Breach(Invariant.MATCH_IS_CONFIRMED, sentence, sighting, [role])
+
+    def _idle_followers(
+        self, finding: Finding, life: _Life, parts: dict[Part, Variable], now: float
+    ) -> Iterator[Breach]:
+        if finding.idle_since is None or life.role in ("", LEADER):
+            return
+        sentence = f"{finding.lane} is a {life.role} without a leader, but has not stood for"
+        sentence += f" election in the last {now - finding.idle_since:.0f} s"
+        variables = self._trace.variables[life.process].all()
+        timers = (variable for variable in variables if variable.name in (self._known.timer or ()))
+        related = [self._sighting(timer, life) for timer in timers]
+        yield Breach(
+            Invariant.FOLLOWER_STANDS, sentence, self._sighting(parts[Part.ROLE], life), related
+        )
+
+    def _sighting(self, variable: Variable, life: _Life) -> Sighting:
+        return Sighting.of(variable, life.process, self._trace)
+
+    def _text_of(self, variable: Variable, life: _Life) -> str:
+        return self._trace.variables[life.process].symbol(variable.value)
+
+
+def _bears_on(breach: Breach, finding: Finding) -> bool:
+    """Many servers let their commit index fall, and most of them without harm."""
+    if breach.invariant is not Invariant.COMMIT_NEVER_FALLS:
+        return True
+    return breach.lane == finding.lane and finding.requirement in _OF_APPLYING
+
+
+def _is_exception(finding: Finding) -> bool:
+    return finding.rule.startswith(Health.NO_EXCEPTION.text)

@@ -1,0 +1,207 @@
+"""A finding is explained by the first variable that went wrong, and a right server has none."""
+
+import re
+from functools import partial
+
+import pytest
+
+from labtools.rules.task import APPEND
+from labtools.rules.violations import Requirement
+from labtools.simulation.explaining.steps import Trace
+from labtools.simulation.explaining.traced import TracedRun
+from labtools.simulation.judging.findings import Finding, Health
+from labtools.simulation.world.chance import Seed
+from tests.designs.catalog import HELD_OUT, bugs_of, right_programs
+from tests.simulation.planted import edited, keeps_its_screen, searching
+from tests.support.marks import next_stage
+
+CAUSE = "The likely cause: "
+MOST_RUNS = 600
+RIGHT = {str(program): program for program in right_programs() if program.design not in HELD_OUT}
+UNSAVED_VOTE = (
+    "server.py",
+    "            self.save()\n            return ballot",
+    "            return ballot",
+)
+UNSAVED_SEQUENCE = (
+    "server.py",
+    "            replace_file(self.file,",
+    "            entries = [{**entry, 'sequence': 0} for entry in entries]\n"
+    "            replace_file(self.file,",
+)
+# The paper's rule, word for word. It lets the commit index fall, but no entry is applied twice.
+HARMLESS_FALL = (
+    {
+        "file": "server.py",
+        "old": "if min(request.leader_commit, index) > commit_index:",
+        "new": "if request.leader_commit > commit_index or index < commit_index:",
+    },
+    {"file": "server.py", "old": "\ncommit_index = 0\n", "new": "\ncommit_index = applied = 0\n"},
+    {
+        "file": "server.py",
+        "old": "    for index in range(commit_index + 1, n + 1):\n",
+        "new": "    global applied\n"
+        "    for index in range(applied + 1, n + 1):\n"
+        "        applied = index\n",
+    },
+)
+
+
+class Audit(TracedRun):
+    """Judges the variables at each AppendEntries, as if that were the wrong step of a finding."""
+
+    def __init__(self, *arguments, watched):
+        super().__init__(*arguments, trace=Trace(follows_data=False), lanes=(), watched=watched)
+        self.sentences = set()
+
+    def record(self, packet):
+        call = super().record(packet)
+        if call and call.name == APPEND and not packet.outcome:
+            finding = Finding(Health.COMMITS.text, "", "", lane=call.sender, call=call)
+            finding.requirement = Requirement.APPLY_COMMITTED
+            if breach := self.invariants.first_breach(finding, self.scheduler.now):
+                self.sentences.add(breach.sentence)
+        return call
+
+
+def audit(runner, plan):
+    audited = partial(Audit, watched=runner.raft_variables(plan.habits))
+    with runner._played(audited, plan) as run:
+        assert not run.finding
+        return run.sentences
+
+
+def breaches_in(folder, spare, runs):
+    with searching(folder, spare) as search:
+        plans = (search.plan(Seed(number)) for number in range(1, runs + 1))
+        return set().union(*(search._workers.do(partial(audit, plan=plan)) for plan in plans))
+
+
+def planted_bug(name, parent):
+    (bug,) = (bug for bug in bugs_of(name.partition(".")[0]) if str(bug) == name)
+    return bug.plant(parent)
+
+
+def first_result(folder, spare):
+    with searching(folder, spare) as search:
+        return search.show(search.find(1, lambda: search.tally.runs < MOST_RUNS).plan)
+
+
+def text_of(result):
+    assert len(result.rows) <= 34
+    return " ".join(" ".join(result.rows).split())
+
+
+@next_stage
+def test_a_commit_index_that_falls_is_named_with_its_function(tmp_path):
+    folder = planted_bug("timer6b.commit-goes-back", tmp_path)
+    screen = text_of(first_result(folder, tmp_path / "spare"))
+    assert re.match(rf"{CAUSE}server \d has lowered commit_index from \d+ to \d+", screen), screen
+    assert "set in commit_to(), called by AppendEntries()." in screen
+    assert "if request.leader_commit != commit_index: # yes" in screen
+    assert "GetValReply" not in screen  # That line has only shown the harm.
+
+
+@next_stage
+def test_a_match_index_is_found_in_objects_and_under_any_names(tmp_path):
+    folder = planted_bug("pipeline6c.reply-confirms-whole-window", tmp_path)
+    result = first_result(folder, tmp_path / "spare")
+    screen = text_of(result)
+    assert re.match(rf"{CAUSE}server \d has node.pipeline.progress\[\d\].match_index =", screen)
+    assert "progress.note_accepted(max(" in screen
+    assert keeps_its_screen(result, folder, tmp_path / "second")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "cause", "line"),
+    [
+        pytest.param(
+            "timer6b.reply-of-old-term",
+            r"has match_index\[(\d)\] = \d+, but server \1 has confirmed .* set in replicate\(\),"
+            r" at the reply to a request of term \d",
+            'if state != "leader": # no',
+            marks=pytest.mark.ci,
+        ),
+        (
+            "timer6b.missing-global",
+            r"has match_index\[\d\] = .* from before it became the leader in become_leader\(\)",
+            "match_index = {i: 0 for i in stubs}",
+        ),
+        (
+            "timer6b.sends-as-follower",
+            r"sends AppendEntries in term \d+, but has never become the leader of that term: state"
+            r" is '(follower|candidate)'. The request was sent in replicate\(\)",
+            "(in replicate)",
+        ),
+        pytest.param(
+            "timer6b.deposed-without-timer",
+            r"is a follower without a leader, but has not stood for election .* in new_term\(\)",
+            'if was == "candidate": # no',
+            marks=pytest.mark.ci,
+        ),
+        (
+            "modules6c.stale-handle",
+            r"had acknowledged entry \d+ of term \d+, but after its restart node.log.records ends",
+            "(in replace_from)",
+        ),
+        (
+            "aio6c.vote-then-term",
+            r"had acknowledged its vote for server \d in term \d+, but after its restart has",
+            "UPDATE meta SET vote",
+        ),
+    ],
+)
+def test_a_broken_invariant_opens_the_screen(tmp_path, name, cause, line):
+    screen = text_of(first_result(planted_bug(name, tmp_path), tmp_path / "spare"))
+    assert re.match(rf"{CAUSE}server \d {cause}", screen), screen
+    assert line in screen, screen
+
+
+@next_stage
+def test_state_that_was_never_saved_is_told_from_state_that_was_not_loaded(tmp_path):
+    screen = text_of(first_result(edited(tmp_path, "6c", UNSAVED_VOTE), tmp_path / "spare"))
+    assert re.search(r"it was set in .*RequestVote\(\).* No file was written between", screen), (
+        screen
+    )
+
+
+@pytest.mark.slow
+def test_a_field_that_a_restart_loses_is_named(tmp_path):
+    screen = text_of(first_result(edited(tmp_path, "6c", UNSAVED_SEQUENCE), tmp_path / "spare"))
+    loss = r"entry \d+ with sequence = \d+, but after its restart that entry of log has no sequence"
+    assert re.search(rf"{loss}.* saved in replace_file\(\).* loaded in load\(\)", screen), screen
+    assert "'sequence': 0" in screen
+
+
+@next_stage
+def test_a_standstill_names_the_server_that_never_stands_and_not_its_refusals(tmp_path):
+    folder = planted_bug("paper6b.no-timer-after-step-down", tmp_path)
+    result = first_result(folder, tmp_path / "spare")
+    screen = text_of(result)
+    assert f"{result.lane} refuses, but does not stand for election itself" in screen
+    assert "isNewerThan" not in screen
+
+
+@next_stage
+def test_without_a_broken_invariant_the_lines_are_called_candidates(tmp_path):
+    folder = planted_bug("paper6b.old-term-committed-by-count", tmp_path)
+    screen = text_of(first_result(folder, tmp_path / "spare"))
+    assert CAUSE not in screen
+    assert "Candidates for the bug: some lines" in screen
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=[pytest.mark.ci] * (name == "modules6c")) for name in RIGHT]
+)
+def test_a_right_server_breaks_no_invariant(tmp_path, name):
+    assert not breaches_in(RIGHT[name].plant(tmp_path), tmp_path / "spare", runs=20)
+
+
+@pytest.mark.slow
+def test_a_broken_invariant_alone_is_no_finding(tmp_path):
+    folder = RIGHT["timer6b"].plant(tmp_path, HARMLESS_FALL)
+    sentences = breaches_in(folder, tmp_path / "spare", runs=40)
+    assert sentences
+    assert all("has lowered commit_index" in sentence for sentence in sentences)
