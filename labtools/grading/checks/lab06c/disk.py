@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from functools import partial
+from typing import NamedTuple
 
 from labtools.author import Call, Scene, check, pass_time, require, show
 from labtools.grading.checks.lab06.programs.added_rpcs import awaiting_an_election
@@ -114,11 +115,28 @@ def _keeps_entries(server: LoneServer, keys: list[str], are_older: bool, known: 
     _keeps_its_log(server, absent=(len(server.log) + 1, server.log[-1]["term"]))
 
 
+class _Repair(NamedTuple):
+    """How a new leader changes a follower's log. Keys differ in length, so that offsets do too."""
+
+    kept: int  # so many entries stay
+    new: list[str]  # the keys of the entries that replace the others
+    later: list[str]  # the keys of the entries that then follow, each in a request of its own
+
+
 @_check(points=5, requirement="R3", name="A repaired log is saved", outcome=LOSS)
 def replaced_entries_stay_replaced(scene: Scene) -> None:
-    """Entries that a new leader has replaced do not come back at a restart."""
+    """Entries that a new leader has replaced do not come back at a restart, and later ones stay."""
+    server = LoneServer(scene)
     # Of three entries, so many stay, and so many new ones follow: fewer, as many and more.
-    LoneServer(scene).each([(0, 1), (2, 1), (1, 3)], _keeps_a_repair)
+    server.each([(0, 1), (2, 1), (1, 3)], _keeps_a_repair)
+    # A repair can leave a file handle, an offset or a count stale, which only a later save shows.
+    # A later save can also make up for a missing one, so the rows above end with their repair.
+    shortens = [_Repair(kept=0, new=["x"], later=["d"])]  # The log stays shorter than it was.
+    shortens_then_lengthens = [
+        _Repair(kept=1, new=["long-x"], later=["d", "e"]),
+        _Repair(kept=3, new=["y", "longer-z"], later=["f"]),
+    ]
+    server.each([shortens, shortens_then_lengthens], _keeps_entries_after_repairs)
 
 
 def _keeps_a_repair(server: LoneServer, kept: int, new: int) -> None:
@@ -134,6 +152,28 @@ def _keeps_a_repair(server: LoneServer, kept: int, new: int) -> None:
     _keeps_its_log(server, absent=old_end)
 
 
+def _keeps_entries_after_repairs(server: LoneServer, *repairs: _Repair) -> None:
+    server.log.clear()
+    server.next_term()
+    server.write(*"abc")
+    server.become("follower")
+    for repair in repairs:
+        server.next_term()
+        del server.log[repair.kept :]
+        server.write(*repair.new)
+        server.take(after=repair.kept)
+        _let_it_save(server)
+        # These have the repair's term, since a new term may make a server save everything.
+        for key in repair.later:
+            end = len(server.log)
+            server.write(key)
+            server.take(after=end)
+    _let_it_save(server)
+    beyond_the_end = len(server.log) + 1, server.term  # where an entry that is saved twice shows
+    origin = "which it accepted between a repair and the kill"
+    _keeps_its_log(server, absent=beyond_the_end, origin=origin)
+
+
 def _let_it_save(server: LoneServer) -> None:
     """Send a few heartbeats, since a save that is only late is for another check."""
     for _ in range(3):
@@ -141,10 +181,10 @@ def _let_it_save(server: LoneServer) -> None:
         pass_time(Times().often)
 
 
-def _keeps_its_log(server: LoneServer, absent: Place) -> None:
+def _keeps_its_log(server: LoneServer, absent: Place, origin: str = "as before the kill") -> None:
     server.restart()
     last = server.place(len(server.log))
-    expected = "its log ends with entry {} of term {}, as before the kill".format(*last)
+    expected = "its log ends with entry {} of term {}, {}".format(*last, origin)
     server.require(server.has(last), expected, "it refuses a heartbeat that follows this entry")
     seen = "it accepts a heartbeat that follows entry {} of term {}".format(*absent)
     server.require(not server.has(absent), expected, seen)
