@@ -67,6 +67,14 @@ def right_programs() -> list[Program]:
     return programs
 
 
+def program_named(name: str) -> Program:
+    """Return a design or an edit of it, such as "actor6c" or "actor6c.torn-tail"."""
+    design, _, _ = name.partition(".")
+    programs = [*right_programs(), *bugs_of(design)]
+    (found,) = [program for program in programs if str(program) == name]
+    return found
+
+
 def _edited(design: str, file: str) -> list[Program]:
     path = HERE / design / file
     rows = json.loads(path.read_bytes()) if path.exists() else []

@@ -16,7 +16,8 @@ have a `folder` to copy over the lab, a pattern that a `remark` must match, and 
 
 Edits apply to the plain solutions of the release BASE, from git's history, so rewording a solution
 breaks no row. A row's `base` names another release, or is "today" for this tree. With
-`"task": true`, the program has that release's TASK.md.
+`"task": true`, the program has that release's TASK.md. A row with a `design` has no edits: it
+names a program of tests/designs, such as "modules6c.stale-handle".
 """
 
 import functools
@@ -32,7 +33,7 @@ from labtools.catalog import DURABILITY, full_folder, label, plain_folder
 from labtools.grading.common.results import LOST, PASSED, LabResult
 from labtools.grading.loader import gaps
 from labtools.grading.reports.words import by_urgency
-from tests.designs.catalog import right_programs
+from tests.designs.catalog import program_named, right_programs
 from tests.support.edits import change_once, copy_to_edit
 from tests.support.releases import plain_of, unpacked
 
@@ -55,7 +56,7 @@ def read(kind: str, labs: Iterable[int]) -> list[dict]:
 def plant(row: dict, folder: Path) -> Path:
     """Return a copy of the plain lab with a row's edits; raise ValueError if one does not apply."""
     if "design" in row:
-        return row["design"].plant(folder)
+        return program_named(row["design"]).plant(folder)
     target = folder / f"lab{label(row['lab'])}"
     base = row.get("base", BASE)
     plain = plain_folder(row["lab"]) if base == "today" else plain_of(base, label(row["lab"]))
@@ -176,7 +177,7 @@ def edited(labs: list[int]) -> list[Specimen]:
 def other_designs(labs: list[int]) -> list[Specimen]:
     """Return the right servers of tests/designs that are of these labs."""
     return [
-        Specimen(f"design: {program}", {"lab": lab, "design": program, "expect": "all points"})
+        Specimen(f"design: {program}", {"lab": lab, "design": str(program), "expect": "all points"})
         for lab in labs
         for program in right_programs()
         if program.lab == label(lab)
