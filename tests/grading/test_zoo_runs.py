@@ -36,3 +36,9 @@ def test_a_plain_solution_passes_every_check(lab):
 def test_a_bug_fails_its_check_and_spares_unrelated_ones(lab):
     unpacked(specimens.BASE, "Makefile")  # The bugs are edits of releases: skip without those.
     check_verdict(lab, f"bug: {BUGS[lab]}")
+
+
+def test_a_server_whose_saving_breaks_after_a_repair_fails_the_check_of_repairs():
+    options = "-k", "case: after a repair", "--only", "replaced_entries_stay_replaced"
+    done = python("-m", "tests.grading.zoo", "6c", *options)
+    assert done.returncode == 0, done.stdout + done.stderr
