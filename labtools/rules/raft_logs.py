@@ -104,6 +104,8 @@ class Logs:
             server = call.receiver
             evidence.append(call)
             seen += f"; {server} has had the committed entry, and has voted for that leader"
+            if any(claim.call in self._saved for _, claim in self._claims[server].values()):
+                seen += ". It may have lost the entry at its restart"
         expected = "every later leader has each committed entry (see also R9)"
         return Violation(Requirement.KEEP_COMMITTED, server, call, expected, seen, evidence)
 

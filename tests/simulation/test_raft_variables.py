@@ -1,9 +1,11 @@
 """The term, vote, role, log and commit index are found by their values, whatever their names."""
 
+import re
 from operator import methodcaller
 
 import pytest
 
+from labtools.simulation.explaining.peer_indexes import PeerVariable
 from labtools.simulation.judging.findings import Part
 from tests.designs.catalog import Program
 from tests.simulation.planted import edited, searching
@@ -30,6 +32,8 @@ def test_they_are_found_under_meaningless_names(tmp_path):
     found = found_in(folder, tmp_path / "spare")
     assert found.names == {part: new_names[name] for part, name in OF_THE_STARTER.items()}
     assert found.offsets[Part.LOG] == 1
+    assert found.next_index == PeerVariable(new_names["next_index"])
+    assert found.match_index == PeerVariable(new_names["match_index"])
 
 
 @next_stage
@@ -62,3 +66,47 @@ def test_they_are_found_in_other_designs(tmp_path, design, part, name):
 def test_a_log_that_is_only_in_a_database_is_no_variable(tmp_path):
     found = found_in(Program("aio6c").plant(tmp_path), tmp_path / "spare")
     assert found.names.keys() == OF_THE_STARTER.keys() - {Part.LOG}
+
+
+def with_edits(design, parent, *edits):
+    further = [dict(zip(("file", "old", "new"), edit, strict=True)) for edit in edits]
+    return Program(design).plant(parent, further)
+
+
+@next_stage
+def test_a_list_of_offsets_in_a_file_is_not_taken_for_the_log(tmp_path):
+    first = (
+        "storage.py",
+        "        self.records = []\n",
+        "        self.offsets = []\n        self.records = []\n",
+    )
+    accepted = "            self.commit(min(request.leader_commit"
+    updated = f"            self.log.offsets = [99 * n for n in range(len(self.log))]\n{accepted}"
+    folder = with_edits("modules6c", tmp_path, first, ("node.py", accepted, updated))
+    assert found_in(folder, tmp_path / "spare").names[Part.LOG] == "node.log.records"
+
+
+@next_stage
+def test_variables_in_inherited_slots_are_found(tmp_path):
+    slots = 'class Ballot:\n    __slots__ = "term", "vote"\n'
+    slots += 'class Meta(Ballot):\n    __slots__ = ("path",)\n'
+    folder = with_edits("modules6c", tmp_path, ("storage.py", "class Meta:\n", slots))
+    found = found_in(folder, tmp_path / "spare")
+    assert found.names[Part.TERM] == "node.meta.term"
+    assert found.names[Part.VOTE] == "node.meta.vote"
+    assert found.match_index == PeerVariable("node.peers", "match")
+
+
+@pytest.mark.slow
+def test_the_length_that_was_sent_is_not_taken_for_the_match_index(tmp_path):
+    folder = edited(tmp_path, "6b")
+    script = folder / "server.py"
+    lengths = "self.sent = {peer: index - 1 for peer, index in self.next_index.items()}"
+    source = script.read_text()
+    source = source.replace(
+        "        self.next_index:", "        self.sent = {}\n        self.next_index:"
+    )
+    source = re.sub(r"(?m)^( +)(.*= self.next_index\[peer\] - 1)", rf"\1{lengths}\n\1\2", source)
+    assert source.count("self.sent") >= 2
+    script.write_text(source)
+    assert found_in(folder, tmp_path / "spare").match_index == PeerVariable("match_index")
