@@ -14,6 +14,7 @@ from labtools.simulation.judging import evidence
 from labtools.simulation.judging.findings import Finding
 from labtools.simulation.search.shrinking import simplify
 from labtools.simulation.world.chance import Seed
+from labtools.testing import Cluster
 from tests.designs.catalog import bugs_of
 from tests.simulation.planted import (
     edited,
@@ -358,3 +359,16 @@ def test_a_cause_is_followed_across_queues_and_tasks_under_any_names(tmp_path, d
     assert line in screen
     assert not re.search(r"inbox.put|future.result|asyncio.run", screen)
     assert keeps_its_screen(shown, folder, tmp_path / "second")
+
+
+@next_stage
+def test_a_leader_is_listed_when_it_wins_and_not_at_its_first_heartbeat(tmp_path):
+    no_wait = "server.py", "return self.commit_index >= index and", "return True or"
+    failure = pytest.raises(AssertionError, match="A write that has returned True is committed")
+    with failure as failed, Cluster(edited(tmp_path, "6b", no_wait), servers=3) as cluster:
+        cluster.time_out(0)
+        cluster.deliver()
+        cluster.isolate(0)
+        cluster.call(0, "SetVal", key="x", value="1")
+        cluster.run(seconds=3)
+    assert re.search(r"server 0 leads term 1\n.*no calls.*\n.*SetVal", str(failed.value))

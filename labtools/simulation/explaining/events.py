@@ -72,12 +72,9 @@ def events_of(
     wrong = max(events, key=lambda event: event.weight)
 
     events += [event for event in step_downs if event.time < wrong.time][-_STEP_DOWNS:]
-    for time, lane, term in run.leaders[-_LEADERS:]:
+    for time, lane, text in _new_leaders(run)[-_LEADERS:]:
         weight = Weight.CAUSE if lane == finding.lane and not finding.is_hang else Weight.CONTEXT
-        if began := run.invariants.began_to_lead(lane, term):
-            events.append(Event(began, f"{lane} leads term {term}", weight))
-        else:  # It may have been the leader for a while.
-            events.append(Event(time, f"{lane} sends its first heartbeat of term {term}", weight))
+        events.append(Event(time, f"{lane} {text}", weight))
     for fault in run.faults.happened:
         if fault.text and not any(_is_request_of(call, fault) for call in calls):
             weight = Weight.CRASH if fault.kind == CRASH else Weight.FAULT
@@ -111,6 +108,16 @@ def step_downs_of(finding: Finding, run: TracedRun) -> list[Event]:
                 events.append(Event(step.time, text, Weight.CAUSE if is_needed else Weight.CONTEXT))
             old_role = role
     return events
+
+
+def _new_leaders(run: TracedRun) -> list[tuple[float, str, str]]:
+    """Only a server's variables tell when it has won. Its first heartbeat may come much later."""
+    wins = run.invariants.wins
+    leaders = [(time, lane, f"leads term {term}") for (lane, term), time in wins.items()]
+    for time, lane, term in run.leaders:
+        if (lane, term) not in wins:
+            leaders.append((time, lane, f"sends its first heartbeat of term {term}"))
+    return sorted(leaders)
 
 
 def _order(event: Event) -> tuple[float, bool, bool, Weight]:

@@ -40,27 +40,25 @@ class _Life:
     role: str = ""
     role_set_at: float = 0.0  # the time of the last statement that may have changed its role
     may_have_new_role: bool = False
-    led: dict[int, float] = field(default_factory=dict)  # when it became the leader of each term
+    led: set[int] = field(default_factory=set)  # the terms in which it has become the leader
 
 
 class Invariants:
     """Is told what happens in a run. It sees only the variables that are `known`."""
 
     def __init__(self, known: RaftVariables, trace: Trace, lanes: list[str], lab: str) -> None:
+        self.wins: dict[
+            tuple[str, int], float
+        ] = {}  # by lane and term: when its role became leader
         self._known = known
         self._trace = trace
         self._lanes = lanes
         self._has_disks = lab == "6c"
         self._lives: dict[str, _Life] = {}  # the latest of each lane
-        self._leaderships: dict[tuple[str, int], float] = {}
         self._indexes = InferredIndexes()
         self._breaches: list[Breach] = []  # in their order
         names = (known.names.get(part, "") for part in (Part.ROLE, Part.TERM))
         self._role_key, self._term_key = (name.rpartition(".")[2] for name in names)
-
-    def began_to_lead(self, lane: str, term: int) -> float | None:
-        """Return when a server's variables made it the leader of a term, if they did."""
-        return self._leaderships.get((lane, term))
 
     # What happens
 
@@ -138,8 +136,8 @@ class Invariants:
         role = self._known.roles.get(self._text_of(parts[Part.ROLE], life), "")
         term = parts[Part.TERM].value
         if role == LEADER != life.role and type(term) is int:
-            life.led[term] = life.role_set_at
-            self._leaderships[life.process.name, term] = life.role_set_at
+            life.led.add(term)
+            self.wins[life.process.name, term] = life.role_set_at
         life.role = role
 
     def _needs_own_copy(self, append: Append) -> bool:
@@ -183,12 +181,12 @@ class Invariants:
             self._judge_commit(life, parts)
         breaches = [breach for breach in self._breaches if _bears_on(breach, finding)]
         if life:
-            breaches += self._senders_without_office(finding, life, parts)
+            breaches += self._senders_that_have_not_led(finding, life, parts)
             breaches += self._unconfirmed_matches(finding, life, parts)
             breaches += self._idle_followers(finding, life, parts, now)
         return next(iter(breaches), None)
 
-    def _senders_without_office(
+    def _senders_that_have_not_led(
         self, finding: Finding, life: _Life, parts: dict[Part, Variable]
     ) -> Iterator[Breach]:
         call = finding.call

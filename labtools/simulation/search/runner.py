@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.calls import methods_of
@@ -57,6 +57,14 @@ class Result:
         return (self.rule, self.lane) == (other.rule, other.lane)
 
 
+class _Explanation(NamedTuple):
+    """It has only texts, since its run must be gone before the next one uses the folder."""
+
+    result: Result
+    rows_by_race: dict[Suspicion, list[str]]  # that the result is to have if that race is proven
+    missing_lane: str = ""  # A server that was not traced has broken an invariant.
+
+
 class Runner:
     def __init__(self, lab: Lab, folder: Path, watchdog: Watchdog) -> None:
         copy = lab.copies[USUAL_SIZE]
@@ -102,8 +110,12 @@ class Runner:
         known = self.raft_variables(plan.habits)
         locksets = self._surveyed_locks(plan.habits)
 
-        result, rows_by_race = self._explain(first, first.suspects, known, locksets)
-        for suspicion, rows in rows_by_race.items():
+        explanation = self._explain(first, first.suspects, known, locksets)
+        if explanation.missing_lane:
+            lanes = *first.suspects, explanation.missing_lane
+            explanation = self._explain(first, lanes, known, locksets)
+        result = explanation.result
+        for suspicion, rows in explanation.rows_by_race.items():
             if self._proves(suspicion, result):
                 return replace(result, rows=rows)
         return result
@@ -129,32 +141,20 @@ class Runner:
 
     def _explain(
         self, found: Result, lanes: tuple[str, ...], known: RaftVariables, locksets: Locksets
-    ) -> tuple[Result, dict[Suspicion, list[str]]]:
-        """Return a result, and the rows that it is to have instead if a race is proven.
-
-        These are only texts, since the run must be gone before the next one uses its folder.
-        """
-        explained = self._trace(found, lanes, known, locksets)
-        if isinstance(explained, str):
-            return self._explain(found, (*lanes, explained), known, locksets)
-        return explained
-
-    def _trace(
-        self, found: Result, lanes: tuple[str, ...], known: RaftVariables, locksets: Locksets
-    ) -> tuple[Result, dict[Suspicion, list[str]]] | str:
-        """Return what `_explain` does, or else a lane that must be traced as well."""
+    ) -> _Explanation:
+        """Play a failing run again, and trace these servers."""
         traced = partial(TracedRun, trace=Trace(end=found.seconds), lanes=lanes, watched=known)
         with self._played(traced, found.plan) as run:
             result = _result_of(run, found.plan)
             if not run.finding:
-                return result, {}
+                return _Explanation(result, {})
             if run.breach and run.breach.lane not in lanes:
-                return run.breach.lane
+                return _Explanation(result, {}, missing_lane=run.breach.lane)
             self._watchdog.rest()
             run.locksets.add(locksets)
             screen = Screen(run, run.finding)
             result.rows = screen.with_lines()
-            return result, screen.with_races()
+            return _Explanation(result, screen.with_races())
 
     def _proves(self, suspicion: Suspicion, found: Result) -> bool:
         """Tell whether a race is the cause of a finding; see explaining/experiments.py."""
