@@ -13,11 +13,12 @@ The other files judge the calls of a running cluster: raft.py and raft_replicati
 to the rules of its lab. A rule judges a wrong step when it is made, and does not wait for its harm.
 The numbers are the requirements of the tasks.
 
-Lab 6 and later (elections.py, raft_terms.py)
+Lab 6 and later (elections.py, raft_terms.py, raft_lives.py)
     Judged: stale and higher terms (R3), votes (R4), majorities (R8), and one leader in a term
     (R10). Only with exact times: a leader that goes on though it has seen a higher term, in its old
     term or in that one; a stale request that a candidate or a leader grants.
-    Not judged: the terms before a restart, except in lab 6c; a pre-vote.
+    Not judged: a pre-vote; except in lab 6c, what a server has forgotten at a restart, and without
+    exact times all terms before that restart.
 
 Lab 6b and later (raft_placeholders.py, raft_logs.py, raft_commits.py, raft_store.py)
     Judged: each commit that a peer or a client is told of (R2, R4), reads (R5, R6), replies that

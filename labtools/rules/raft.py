@@ -11,6 +11,7 @@ from labtools.rules.coverage import Coverage
 from labtools.rules.messages import numbers, stated_term
 from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft_entries import Append
+from labtools.rules.raft_lives import Lives
 from labtools.rules.raft_replication import Replication
 from labtools.rules.raft_terms import Terms
 from labtools.rules.requests import STRAY, Elections, Sent, number_of, read_sent, sent
@@ -27,6 +28,7 @@ _ELECTION_RULES = (  # One step may break several; a cause comes before its cons
 )
 _WAKING = 1.0  # s by which a suspension may end late
 _TERMS = 10  # the latest, whose calls are kept for those rules
+_FORGOTTEN = "A restarted server has forgotten its vote and its log, which the task does not cover."
 
 
 class Judge:
@@ -57,7 +59,10 @@ class Judge:
         self._broken: dict[object, int] = {}  # by rule: the last term that has violated it
         self._kept: dict[int, dict[tuple, list[Sent]]] = {}  # by term: groups of alike calls
         self._replied: dict[str, int] = defaultdict(int)  # by server: the term of its last reply
-        self._last_diskless_restart = 0.0  # its time; such a server forgets its votes
+        self._lives = Lives()
+        self._speakers: set[str] = set()  # the servers that have called or answered a peer
+        self._reused_term = 0  # one below the floor, in which a restarted server has voted
+        self._last_unclear_restart = 0.0  # its time; see `restart`
         self._started: dict[str, float] = defaultdict(float)  # when each was restarted
         self._in_flight: dict[Call, Sent] = {}
         self._last_led_term = 0
@@ -77,13 +82,17 @@ class Judge:
     def restart(self, lane: str, when: float, last_calls: float = 0.0) -> None:
         """Note a restart. Calls of the old process may still begin for `last_calls` seconds."""
         has_disk = self._task.lab == "6c"
-        if not has_disk:
-            # It has forgotten its votes, so Raft promises nothing for the terms that it has seen.
+        has_promised_nothing = self._is_exact and lane not in self._speakers
+        forgets = not has_disk and not has_promised_nothing
+        if forgets and self._is_exact:
+            self._lives.restart(lane, when)
+        elif forgets:
+            # It is not known which of its two processes a call is of, so leave its terms out.
             self.floor = self.highest_term
-            self._last_diskless_restart = when
+            self._last_unclear_restart = when
         self._started[lane] = when + last_calls
         self._terms.restart(lane, has_disk)
-        self._replication.restart(lane, has_disk)
+        self._replication.restart(lane, forgets)
 
     def excuse_delay(self, lane: str, until: float) -> None:
         """Note that a server is held up, so that it may be late to act on what it has learned."""
@@ -97,27 +106,44 @@ class Judge:
 
     def notes(self, now: float) -> Iterator[str]:
         """Yield what is not judged now, and what looks wrong but is not proven to be."""
+        yield from self.gaps()
         yield from self._replication.notes(now)
-        if self._last_diskless_restart:
+        if self._last_unclear_restart:
+            yield f"{_FORGOTTEN} So only the elections after term {self.floor} are judged."
+        elif self._lives.has_restarts:
+            yield f"{_FORGOTTEN} So it is held only to what it has done since its restart."
+
+    def gaps(self) -> Iterator[str]:
+        """Yield a sentence for each rule that these calls have kept from being judged."""
+        for term, voter in self._lives.excused.items():
             yield (
-                "A restarted server has forgotten its vote and its log, which the task does not"
-                f" cover. So only the elections after term {self.floor} are judged."
+                f"Term {term} has two leaders. That breaks no rule of lab {self._task.lab}, since"
+                f" {voter} has forgotten its vote of that term at a restart."
             )
+        if self._reused_term:
+            yield (
+                f"A restarted server has voted in term {self._reused_term}. That election is not"
+                f" judged, since only those of the {_TERMS} highest terms are."
+            )
+        yield from self._replication.gaps()
 
     def read(self, batch: Batch) -> Violations:
         """Take the calls that have begun or ended, and yield the violations that they show."""
+        self._note_speakers(batch)
         begun = list(self.between_servers(batch.begun))
         for _, request in begun:
             self._in_flight[request.call] = request
             self.highest_term = max(self.highest_term, request.term)
-            if request.call.began < self._last_diskless_restart:
+            if request.call.began < self._last_unclear_restart:
                 # The server may have voted in this term.
                 self.floor = max(self.floor, request.term)
         ended = []
         for call in batch.ended:
             if call in self._in_flight:
                 request = self._in_flight.pop(call)
-                ended.append((self._task.names[call.method], request))
+                name = self._task.names[call.method]
+                ended.append((name, request))
+                self._note_reused_term(name, request)
         yield from self._judge_terms(batch, begun, ended)
         new_terms = [request.term for name, request in ended if self._keep(name, request)]
         if new_terms:
@@ -133,6 +159,19 @@ class Judge:
                 continue
             if name == APPEND or not is_pre_vote(call):
                 yield name, sent(number_of(call.sender), number_of(call.receiver), call)
+
+    def _note_speakers(self, batch: Batch) -> None:
+        for call in batch.begun:
+            self._speakers.add(call.sender)
+        for call in batch.ended:
+            if call.answered and call.sender != CLIENT:
+                self._speakers.add(call.receiver)
+
+    def _note_reused_term(self, name: str, request: Sent) -> None:
+        """The terms begin again once a majority has restarted, but the floor stays where it is."""
+        is_unjudged_vote = name == VOTE and request.term <= self.floor and request.result
+        if is_unjudged_vote and self._lives.of_receiver(request).restarts:
+            self._reused_term = request.term
 
     def _is_current(self, lane: str, call: Call) -> bool:
         """Tell whether a call is from after a server's last restart."""
@@ -165,7 +204,9 @@ class Judge:
         if call.answered:
             self._replied[call.receiver] = stated_term(call.reply) or 0
         is_stale = result and request.term < replied
-        group = name, request.sender, request.receiver, result, is_stale, call.is_copy
+        sender = self._lives.of_sender(request)
+        receiver = self._lives.of_receiver(request)
+        group = name, sender, receiver, result, is_stale, call.is_copy
         groups = self._kept.setdefault(request.term, {})
         alike = groups.setdefault(group, [])
         is_new = len(alike) <= self._stray
@@ -187,13 +228,13 @@ class Judge:
         self._count_elections()
         if self._is_exact:  # Then earlier terms can only explain a violation, and that is rare.
             latest = self._elections_after(lowest_new_term - 1)
-            if not any(next(rule(latest), None) for rule in self._rules):
+            if not any(next(self._lives.judge(rule, latest), None) for rule in self._rules):
                 return
         elections_after = functools.cache(self._elections_after)  # Most rules get the same terms.
         for rule in self._rules:
             # A rule tells of its first violation, so it gets the terms after the last one.
             seen = elections_after(self._broken.get(rule, self.floor))
-            if violation := next(rule(seen), None):
+            if violation := next(self._lives.judge(rule, seen), None):
                 self._broken[rule] = _last_term(violation, seen.votes + seen.beats)
                 yield elections.first_broken(violation)
 

@@ -55,25 +55,33 @@ class Replication:
         self._store = Store(self._entries, self._logs, self._commits, self._sessions, coverage)
         self._order = Order(self._sessions, coverage)
 
-    def restart(self, lane: str, has_disk: bool) -> None:
-        if has_disk:
-            self._own_copies.restart(lane)
-        else:
+    def restart(self, lane: str, forgets: bool) -> None:
+        if forgets:
             self._commits.forget(lane)
-        self._logs.restart(lane, has_disk)
+        else:
+            self._own_copies.restart(lane)
+        self._logs.restart(lane, has_disk=not forgets)
         self._store.restart(lane)
 
     def excuse_delay(self, lane: str) -> None:
         self._store.excuse_delay(lane)
 
     def notes(self, now: float) -> Iterator[str]:
+        if not self._placeholders.hide_indexes and not self._logs.has_lost:
+            yield from self._store.notes(now)
+
+    def gaps(self) -> Iterator[str]:
         if self._placeholders.hide_indexes:
             yield (
                 "An AppendEntries begins with what may be a placeholder, so the indexes of the"
                 " entries are not known. Logs, commits and unconfirmed reads are no longer judged."
             )
-        else:
-            yield from self._store.notes(now)
+        elif self._logs.has_lost:
+            if self._logs.may_forget:
+                why = "The logs differ after a restart, which the task allows"
+            else:
+                why = "A committed entry is lost"
+            yield f"{why}. Logs and reads are no longer judged."
         yield from self._order.notes()
 
     def read(

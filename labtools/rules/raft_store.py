@@ -56,13 +56,6 @@ class Store:
         self._skipped = ""  # the key of the latest read, if that could not be judged
 
     def notes(self, now: float) -> Iterator[str]:
-        if self._logs.has_lost:
-            if self._logs.may_forget:
-                why = "The logs differ after a restart, which the task allows"
-            else:
-                why = "A committed entry is lost"
-            yield f"{why}. Logs and reads are no longer judged."
-            return
         due = now - _SENDING_TIME
         overdue = (call for call in self._pending if call.answered < due)
         unseen = [call for call in overdue if not self._entries_of(call)]

@@ -73,9 +73,13 @@ class Elections:
         self.size = size
         self.majority = size // 2 + 1
         self.names = names
+        self.requests = requests
         self.votes = [request for request in requests if names[request.call.method] == VOTE]
         self.beats = [request for request in requests if names[request.call.method] == APPEND]
         self._stray = stray
+
+    def with_only(self, requests: list[Sent]) -> "Elections":
+        return Elections(self.size, self.names, requests, self._stray)
 
     @functools.cached_property
     def reigns(self) -> dict[tuple[int, int], Sent]:
