@@ -12,6 +12,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 import traceback
 import warnings
 from collections.abc import Callable, Iterator
@@ -23,7 +24,7 @@ from labtools.simulation.world.watchdog import Watchdog
 
 _FILES = 10240  # open at once; macOS allows no more
 _LONGEST_EXIT = 2.0  # s
-_MAIN = f"import sys; sys.path[:] = sys.argv[2:]; import {__name__} as workers; workers.serve()"
+_MAIN = f"import sys; sys.path[:] = sys.argv[3:]; import {__name__} as workers; workers.serve()"
 
 
 class WorkerEnded(Exception):
@@ -52,12 +53,15 @@ class Workers:
         self._abandoned: set[Any] = set()  # of those, the ones whose results are dropped
         self._folders: dict[Any, Path] = {}
         self._processes = []
+        self._lifelines: list[Any] = []  # see `_end_with_parent`
         for number in range(count):
             ours, theirs = multiprocessing.Pipe()
+            their_lifeline, our_lifeline = multiprocessing.Pipe()
             folder = spare / f"worker-{number}"
             folder.mkdir()
-            with theirs, _ctrl_c_blocked():
-                self._processes.append(_start(theirs.fileno()))
+            with theirs, their_lifeline, _ctrl_c_blocked():
+                self._processes.append(_start([theirs.fileno(), their_lifeline.fileno()]))
+            self._lifelines.append(our_lifeline)
             self._folders[ours] = folder
             self.idle.append(ours)
         for connection, folder in self._folders.items():
@@ -76,6 +80,8 @@ class Workers:
             with contextlib.suppress(OSError):
                 connections.wait([connection], _LONGEST_EXIT)
             connection.close()
+        for lifeline in self._lifelines:
+            lifeline.close()
 
     @property
     def has_jobs(self) -> bool:
@@ -124,19 +130,20 @@ class Workers:
         return result
 
 
-def _start(handle: int) -> subprocess.Popen[bytes]:
-    """Start a worker on its end of a pipe.
+def _start(handles: list[int]) -> subprocess.Popen[bytes]:
+    """Start a worker on its ends of two pipes: one for its jobs, and its lifeline.
 
     A `multiprocessing.Process` would not do in a user's test. It cannot have an environment of its
     own, it runs the main script once more, and it leaves a helper process behind.
     """
-    command = [sys.executable, "-c", _MAIN, str(handle), *map(str, sys.path)]
+    command = [sys.executable, "-c", _MAIN, *map(str, handles), *map(str, sys.path)]
     environment = os.environ | {"PYTHONHASHSEED": "0"}
     if sys.platform == "win32":
-        os.set_handle_inheritable(handle, True)
-        inherited = subprocess.STARTUPINFO(lpAttributeList={"handle_list": [handle]})
+        for handle in handles:
+            os.set_handle_inheritable(handle, True)
+        inherited = subprocess.STARTUPINFO(lpAttributeList={"handle_list": handles})
         return subprocess.Popen(command, env=environment, startupinfo=inherited)
-    return subprocess.Popen(command, env=environment, pass_fds=[handle])
+    return subprocess.Popen(command, env=environment, pass_fds=handles)
 
 
 @contextlib.contextmanager
@@ -155,11 +162,11 @@ def _ctrl_c_blocked() -> Iterator[None]:
 def serve() -> None:
     """Be a worker."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent ends its workers.
-    handle = int(sys.argv[1])
-    if sys.platform == "win32":
-        connection = connections.PipeConnection(handle)
-    else:
-        connection = connections.Connection(handle)
+    connection = _connection_of(int(sys.argv[1]))
+    lifeline = _connection_of(int(sys.argv[2]))
+    # This thread starts while Ctrl-C is blocked, so that signal goes to the main thread.
+    threading.Thread(target=_end_with_parent, args=[lifeline], daemon=True).start()
+    if sys.platform != "win32":
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # The debugger needs it.
     sys.stdin = io.StringIO()  # Only the debugger may read the keyboard.
     sys.breakpointhook = lambda *arguments, **options: None
@@ -172,6 +179,22 @@ def serve() -> None:
         with (folder / "stack.txt").open("w") as report:
             watchdog = Watchdog(report)
             _do_jobs(connection, make(folder, watchdog), watchdog)
+
+
+def _connection_of(handle: int) -> Any:
+    if sys.platform == "win32":
+        return connections.PipeConnection(handle)
+    return connections.Connection(handle)
+
+
+def _end_with_parent(lifeline: Any) -> None:
+    """Wait until the system closes the parent's end, on which nothing is ever sent.
+
+    A parent that is killed cannot end its workers, and a job may take hours.
+    """
+    with contextlib.suppress(EOFError, OSError):
+        lifeline.recv()
+    os._exit(1)
 
 
 def _do_jobs(connection: Any, state: object, watchdog: Watchdog) -> None:
