@@ -16,6 +16,8 @@ import contextlib
 import functools
 import math
 import os
+import sys
+import warnings
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import ParamSpec, TypeVar
@@ -28,7 +30,7 @@ from labtools.records.batch import CLIENT
 from labtools.records.methods import path_of
 from labtools.rules.requests import number_of
 from labtools.simulation.commands.for_tests import Driver, Failed, driving
-from labtools.simulation.scripting.playing import RUN, STEP
+from labtools.simulation.scripting.playing import RUN, STEP, Caveats
 from labtools.simulation.scripting.snapshots import Snapshot
 from labtools.simulation.scripting.values import (
     Call,
@@ -45,6 +47,12 @@ __all__ = ["Cluster"]
 __tracebackhide__ = True  # pytest then points at the user's line.
 
 _ZERO_IS_FALSE = " It returns 0. For an id, write: cluster.leader is not None"
+_OWN_MODULES = __name__, "labtools.simulation.", "contextlib"
+_MESSAGE_ACTIONS = "deliver", "deliver_all", "drop", "hold", "release"
+_ALL_SKIPPED = (
+    "Every step with a message was skipped, so the test has not played its scenario. `pytest -s`"
+    " lists these steps."
+)
 _Parameters = ParamSpec("_Parameters")
 _Result = TypeVar("_Result")
 
@@ -68,13 +76,14 @@ class Cluster:
     """Simulated servers, for a `with` block. Time passes only in `run` and `run_until`.
 
     All rules are judged meanwhile: the action that breaks one raises AssertionError. A server is
-    named by its id, from 0 on. `print(cluster)` shows the servers and the messages in flight.
+    named by its id, from 0 on. `print(cluster)` shows the servers and the messages in flight. The
+    end of the block warns of what could not be judged.
 
     Args:
         folder: has the server.py. It is only read.
         servers: from 2 to 5 (default: 3).
         lab: "6", "6b" or "6c" (default: what the program shows).
-        seed: with `faults`, the run that these options of `labs simulate` repeat.
+        seed: with `faults`, the run that these options of `labs simulate` repeat. Both are strings.
         strict: an action that is impossible, such as to deliver a message that was not sent, fails
             the test. Otherwise it is skipped.
         ignore: one or more rules, as for `labs simulate --ignore`. Neither they nor their
@@ -92,6 +101,11 @@ class Cluster:
         strict: bool = True,
         ignore: str | Iterable[str] = (),
     ) -> None:
+        if isinstance(seed, float):
+            _caution(
+                f"This test runs the seed {seed}. Put quotes around a seed: as numbers, the two"
+                " seeds 1.2 and 1.20 are the same."
+            )
         self._folder = Path(folder)
         self._size = servers
         self._lab = None if lab is None else str(lab)
@@ -105,6 +119,9 @@ class Cluster:
         self._servers: dict[str, Server] = {}  # by lane
         self._calls: list[tuple[Call, MethodDescriptor]] = []
         self._disturbances: list[network.Disturbance] = []
+        self._has_missed_a_message = False  # A step with one was skipped.
+        self._has_met_a_message = False
+        self._earlier_failure = _last_failure()
 
     @_may_fail
     def __enter__(self) -> "Cluster":
@@ -120,13 +137,34 @@ class Cluster:
         return self
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
-        self._stack.close()
+        with self._stack:
+            if error:
+                self._show_beside(error)
+            elif self._driver:
+                if _last_failure() is not self._earlier_failure:
+                    self._show_beside(_last_failure())
+                self._warn_of(self._driver.caveats())
+
+    def _show_beside(self, error: BaseException | None) -> None:
         has_failed_otherwise = isinstance(error, Exception) and not self._snapshot.rule
         if has_failed_otherwise and str(self) not in str(error):
             print(self)  # pytest shows it below the failure.
 
+    def _warn_of(self, caveats: Caveats) -> None:
+        for doubt in caveats.doubts:
+            _caution(doubt)
+        if self._has_missed_a_message and not self._has_met_a_message:
+            _caution(_ALL_SKIPPED)
+        for gap in caveats.gaps:
+            warnings.warn(gap, stacklevel=_users_level())
+
     def __repr__(self) -> str:
-        return f"Cluster({str(self._folder)!r})"
+        """pytest shows this beside a failure, also while a fixture keeps the cluster running."""
+        parts = [repr(str(self._folder))]
+        for number, server in enumerate(self._servers.values()):
+            state = f"{server.role or 'running'} in term {server.term}"
+            parts.append(f"{number}: {state if server.is_running else 'not running'}")
+        return f"Cluster({', '.join(parts)})"
 
     def __str__(self) -> str:
         return self._last.in_words() if self._last else repr(self)
@@ -169,15 +207,24 @@ class Cluster:
         self._do(RUN, _seconds(seconds))
 
     @_may_fail
-    def run_until(self, condition: Callable[[], object], seconds: float = 10) -> None:
-        """Let time pass until a function returns something true; fail if that takes too long."""
+    def run_until(
+        self, condition: Callable[[], object], seconds: float = 10, *, expected: str = ""
+    ) -> None:
+        """Let time pass until a function returns something true; fail if that takes too long.
+
+        Args:
+            expected: the condition in words, for that failure.
+        """
         if not callable(condition):
             raise TypeError("run_until needs a function, as in: lambda: cluster.leader == 0")
         deadline = self._snapshot.time + _seconds(seconds)
         while not (result := condition()):
             if self._snapshot.time >= deadline:
                 hint = _ZERO_IS_FALSE if type(result) is int else ""
-                raise Failed(f"the condition is still false after {seconds:g} s.{hint}\n\n{self}")
+                why = f"the condition is still false after {seconds:g} s"
+                if expected:
+                    why = f"expected {expected}, but waited {seconds:g} s in vain"
+                raise Failed(f"{why}.{hint}\n\n{self}")
             self._do(STEP, deadline)
 
     @_may_fail
@@ -281,11 +328,12 @@ class Cluster:
         tells that the reply has come, with True in its first such field, as in `success`.
 
         Args:
-            values: for the first fields of the request, whatever the program calls them.
+            values: for the first fields of the request, whatever the program calls them. None
+                leaves an optional field unset.
         """
         lane = self._lane(server)
         descriptor = self._method(method)
-        request = request_of(descriptor, values, fields)
+        request = request_of(descriptor, values, fields, _caution)
         if not self._servers[lane].is_running:
             return Call(error=StatusCode.UNAVAILABLE.name)
         call = Call()
@@ -301,7 +349,8 @@ class Cluster:
 
     def _running(self) -> Driver:
         if not self._driver:
-            raise RuntimeError(f"the cluster runs only within `with {self!r} as cluster:`")
+            call = f"Cluster({str(self._folder)!r})"
+            raise RuntimeError(f"the cluster runs only within `with {call} as cluster:`")
         return self._driver
 
     def _lane(self, server: object) -> str:
@@ -339,11 +388,14 @@ class Cluster:
             self._disturbances.append(fault)
 
     def _do(self, name: str, *arguments: object) -> None:
+        is_of_a_message = name in _MESSAGE_ACTIONS
         try:
             self._running().do(Action(name, arguments))
         except Impossible as impossible:
             why = str(impossible)
+            self._has_missed_a_message |= is_of_a_message
         else:
+            self._has_met_a_message |= is_of_a_message
             self._update()
             return
         self._refuse(why)
@@ -364,6 +416,31 @@ class Cluster:
         for (call, method), outcome in zip(self._calls, snapshot.outcomes, strict=True):
             update_call(call, method, outcome)
         driver.judge()
+
+
+def _last_failure() -> BaseException | None:
+    """pytest does not raise a test's exception in its fixtures, but leaves it here for pdb."""
+    return getattr(sys, "last_value", None)
+
+
+def _caution(text: str) -> None:
+    """Warn of something that a right test may do too. So `-W error` shows it, and does not fail."""
+    level = _users_level()
+    try:
+        warnings.warn(text, stacklevel=level)
+    except UserWarning as warning:
+        frame = sys._getframe(level - 1)
+        warnings.showwarning(warning, UserWarning, frame.f_code.co_filename, frame.f_lineno)
+
+
+def _users_level() -> int:
+    """Return the `stacklevel` with which the caller's warning names a line of the test."""
+    level = 1
+    frame = sys._getframe(1)
+    while frame.f_back and frame.f_globals.get("__name__", "").startswith(_OWN_MODULES):
+        level += 1
+        frame = frame.f_back
+    return level
 
 
 def _seconds(seconds: float) -> float:

@@ -30,7 +30,7 @@ def fill(descriptor: Any, values: Iterable[object]) -> Any:
 
 def _fitting(field: FieldDescriptor, value: Any) -> object:
     """Return the value as the field takes it, or None if it does not fit."""
-    if _repeated(field):
+    if is_repeated(field):
         return None
     if field.type == field.TYPE_STRING:
         return str(value)
@@ -43,7 +43,7 @@ def _fitting(field: FieldDescriptor, value: Any) -> object:
     return 0 if field.cpp_type in UNSIGNED and value < 0 else int(value)
 
 
-def _repeated(field: Any) -> bool:
+def is_repeated(field: Any) -> bool:
     if hasattr(field, "is_repeated"):  # protobuf before version 6 has the label only
         return field.is_repeated
     return field.label == FieldDescriptor.LABEL_REPEATED
@@ -57,7 +57,7 @@ def unfold(message: Any) -> list[object]:
         if field.message_type and field.message_type.GetOptions().map_entry:
             inner = field.message_type.fields_by_name["value"]
             found.append([[key, _readable(inner, value[key])] for key in sorted(value)])
-        elif _repeated(field):
+        elif is_repeated(field):
             found.append([_readable(field, item) for item in value])
         else:
             found.append(_readable(field, value))

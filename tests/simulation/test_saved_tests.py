@@ -10,7 +10,8 @@ from tests.simulation.planted import CASES, REPEATABLY, edited, options_in, plan
 from tests.simulation.stepped import FIGURE_8, function_in
 from tests.support.edits import change
 
-pytestmark = pytest.mark.slow
+# A fix may keep the faults of a saved test from coming up.
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:These faults have not come up")]
 
 
 def play(source):

@@ -1,14 +1,17 @@
 """A student's own pytest: `Cluster` leaves its process alone, and works from a kit."""
 
+import contextlib
 import re
 import shutil
 import subprocess
 import sys
 import textwrap
 
+import psutil
 import pytest
 
 from labtools.catalog import ROOT, plain_folder
+from labtools.common.waiting import wait_until
 from labtools.course import kit
 from tests.simulation.planted import CASES, edited, planted, simulate
 
@@ -45,11 +48,41 @@ def test_fails():
         breakpoint()
         cluster.deliver("AppendEntries", 0, 1)
 """
+IN_A_FIXTURE = """
+import pytest
+from labtools.testing import Cluster
+
+@pytest.fixture(scope=SCOPE)
+def cluster():
+    with Cluster({lab6!r}) as cluster:
+        cluster.time_out(0)
+        yield cluster
+
+def test_fails(cluster):
+    assert not cluster.messages
+
+def test_passes(cluster):
+    pass
+"""
+RUNS_FOR_A_DAY = """
+from labtools.testing import Cluster
+
+with Cluster({lab6!r}) as cluster:
+    print("started", flush=True)
+    cluster.run(seconds=86400)
+"""
 
 
 def run(*words, cwd, typed=""):
     command = [sys.executable, "-m", *map(str, words)]
     return subprocess.run(command, cwd=cwd, input=typed, capture_output=True, text=True)
+
+
+def has_ended(process):
+    try:
+        return process.status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
 
 
 def example_in(page):
@@ -79,6 +112,37 @@ def test_the_debugger_opens_in_the_test_and_can_read_the_cluster(tmp_path, monke
     assert re.search(r"post_mortem.*\n> .*test_own.py\(8\)test_fails", printed)
     assert "leader 1\n" in printed
     assert "testing.py" not in printed
+
+
+@pytest.mark.parametrize(
+    ("scope", "shown"),
+    [("function", "server 0: candidate, term 1"), ("module", "0: candidate in term 1")],
+)
+def test_a_failure_shows_the_servers_of_a_fixture(tmp_path, monkeypatch, scope, shown):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    write_test(tmp_path, IN_A_FIXTURE.replace("SCOPE", repr(scope)))
+    printed = run("pytest", "-rA", cwd=tmp_path).stdout
+    failure, _, passed = printed.partition("PASSES")
+    assert shown in failure
+    assert "The cluster at" not in passed
+
+
+def test_the_worker_ends_when_its_test_is_killed(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    write_test(tmp_path, RUNS_FOR_A_DAY)
+    command = [sys.executable, "test_own.py"]
+    with psutil.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE) as test:
+        test.stdout.readline()
+        [worker] = test.children()
+        idle_time = worker.cpu_times().user
+        wait_until(lambda: worker.cpu_times().user > idle_time + 0.1, "the start of the job")
+        test.kill()
+    try:
+        wait_until(lambda: has_ended(worker), "the end of the worker")
+    finally:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            worker.kill()
 
 
 def test_a_kit_runs_the_scenarios_and_the_test_of_its_readme(tmp_path):

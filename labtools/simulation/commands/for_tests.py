@@ -20,6 +20,7 @@ from labtools.simulation.commands.preparing import prepare
 from labtools.simulation.judging import ignoring
 from labtools.simulation.judging.run import Plan
 from labtools.simulation.scripting.player import Player
+from labtools.simulation.scripting.playing import Caveats
 from labtools.simulation.scripting.snapshots import Snapshot
 from labtools.simulation.search.search import CannotSimulate, Search
 from labtools.simulation.search.workers import JobFailed, WorkerEnded, Workers
@@ -78,6 +79,12 @@ class Driver:
         if self.snapshot.refusal:
             self._end = f"cannot simulate this program: {self.snapshot.refusal}"
             raise RuntimeError(self._end)
+
+    def caveats(self) -> Caveats:
+        """A run that cannot go on has none, since it has already raised an exception."""
+        if self._end:
+            return Caveats([], [])
+        return self._job(methodcaller("caveats"))
 
     def _job(self, job: Callable[[Any], object]) -> Any:
         if self._end:

@@ -142,25 +142,31 @@ class Run(Observer, Router):
 
     def remarks(self) -> list[str]:
         """Say what this run could not judge."""
-        remarks = [
-            f"{gap} So that part was not tested. {findings.CHECK_FIRST}" for gap in self.unwritten
-        ]
+        remarks = self._unwritten_parts()
         remarks += self.warnings.values()
         remarks += self.ignoring.remarks()
         if self.plan.habits.deletes is False:
             remarks.append("CompareAndSet deletes no key (R6 of lab 6c), so no run has tried that.")
         if self.judge.unknown_rpc:
-            remarks.append(
-                f"The servers call {self.judge.unknown_rpc}, which the task lacks. It may carry"
-                " entries, so a wrong commit or read is found only when it has done harm. To have"
-                " each commit judged, leave that call out, or give its messages only numbers."
-            )
+            remarks.append(self._unjudged_commits())
         if self.judge.numeric_rpc:
             remarks.append(
                 f"The servers call {self.judge.numeric_rpc}, which the task lacks. It may tell of"
                 " commits, so a follower that applies an entry too soon may go unnoticed."
             )
         return remarks
+
+    def _unwritten_parts(self) -> list[str]:
+        return [
+            f"{gap} So that part was not tested. {findings.CHECK_FIRST}" for gap in self.unwritten
+        ]
+
+    def _unjudged_commits(self) -> str:
+        return (
+            f"The servers call {self.judge.unknown_rpc}, which the task lacks. It may carry"
+            " entries, so a wrong commit or read is found only when it has done harm. To have"
+            " each commit judged, leave that call out, or give its messages only numbers."
+        )
 
     # The phases
 

@@ -11,7 +11,7 @@ from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.judging.run import Plan
 from labtools.simulation.scripting import transcribing
-from labtools.simulation.scripting.playing import RUN, ScriptedRun, TracedScript
+from labtools.simulation.scripting.playing import RUN, Caveats, ScriptedRun, TracedScript
 from labtools.simulation.scripting.snapshots import Snapshot
 from labtools.simulation.scripting.transcribing import Event, Follower, RecordedRun, Transcript
 from labtools.simulation.search.stopwatch import Stopwatch
@@ -62,6 +62,9 @@ class Player(Stepper):
             return why
         self._actions.append(action)
         return self._test.snapshot()
+
+    def caveats(self) -> Caveats:
+        return self._test.caveats()
 
     def explain(self) -> list[str]:
         """End the test's run, and return the rows of the screen of its finding."""

@@ -1,7 +1,8 @@
 """Do the actions of a test: those of the page, and two that let time pass."""
 
-from typing import Any
+from typing import Any, NamedTuple
 
+from labtools.rules.task import WRITES
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.judging.findings import Finding
 from labtools.simulation.judging.run import Run
@@ -15,6 +16,17 @@ from labtools.simulation.world.process import Process
 
 RUN = "run"  # Its argument is a number of seconds.
 STEP = "step"  # Run to the next event, but not past the time in its argument.
+_ADVICE = (
+    "So its passing does not show that the bug is gone: a new name for a function can have the same"
+    " effect as a fix. Search again with `labs simulate`."
+)
+
+
+class Caveats(NamedTuple):
+    """Why a run without a finding shows less than it seems to. Each text is for a warning."""
+
+    gaps: list[str]  # Something has happened that no rule has judged.
+    doubts: list[str]  # The run may have missed the bug, but a fix would have the same effect.
 
 
 class ScriptedRun(SteppedRun):
@@ -54,6 +66,34 @@ class ScriptedRun(SteppedRun):
         super().printed(process, line, is_error)
         if not process.is_dead:
             self._printed.append((process.name, line))
+
+    def caveats(self) -> Caveats:
+        return Caveats(self._gaps(), self._doubts())
+
+    def _gaps(self) -> list[str]:
+        gaps = self._unwritten_parts()
+        if self.ignoring.has_harmed_cluster:  # The user has asked to go on with fewer rules.
+            return gaps
+        gaps += self.judge.gaps()
+        has_writes = any(call.name in WRITES for call in self.calls.of.values())
+        if self.judge.unknown_rpc and has_writes:
+            gaps.append(self._unjudged_commits())
+        return gaps
+
+    def _doubts(self) -> list[str]:
+        listed = self.plan.allowed
+        if not listed:
+            return []
+        if isinstance(listed, int):
+            # A bit of a mask stands for whatever fault is drawn in its place, so none is missed.
+            return [
+                f"These `faults` are known only by their order, which an edit changes. {_ADVICE}"
+            ]
+        happened = {fault.name for fault in self.faults.happened}
+        absent = [name for name in listed if name not in happened]
+        if not absent:
+            return []
+        return [f"These faults have not come up in the test: {','.join(absent)}. {_ADVICE}"]
 
     def snapshot(self) -> Snapshot:
         printed = self._printed

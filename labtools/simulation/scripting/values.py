@@ -3,14 +3,16 @@
 docs/students/scenarios.md promises the members of these classes.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from google.protobuf import message_factory
-from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
 from grpc import StatusCode
 
-from labtools.records.messages import fill
+from labtools.records.messages import NUMBERS, is_repeated
 from labtools.rules.messages import agrees
 from labtools.rules.requests import number_of
 from labtools.simulation.cluster.calls import brief
@@ -89,18 +91,26 @@ def update_call(call: Call, method: MethodDescriptor, outcome: Outcome | None) -
         call.error = outcome.code.name
 
 
-def request_of(method: MethodDescriptor, values: tuple, fields: dict[str, object]) -> Any:
-    """Return a request; raise TypeError or ValueError if it cannot have these values."""
-    request = fill(method.input_type, values)
+def request_of(
+    method: MethodDescriptor, values: tuple, fields: dict[str, object], warn: Callable[[str], None]
+) -> Any:
+    """Return a request; raise TypeError or ValueError if it cannot have these values.
+
+    Args:
+        warn: is told of each value that is sent as its text.
+    """
     known = method.input_type.fields_by_name
     if len(values) > len(known) or not fields.keys() <= set(known):
         raise TypeError(f"the request of {method.name} has these fields: {', '.join(known)}")
-    for count, value in enumerate(values):
-        # `fill` leaves out a value that fits no field. An empty one changes no request anyway.
-        without = fill(method.input_type, values[:count])
-        if value and without == fill(method.input_type, values[: count + 1]):
-            raise ValueError(f"{method.name} has no field that takes {value!r}")
-    for name, value in fields.items():
+    named = dict(fields)
+    for name, value in _by_field(method, values).items():
+        if name in fields:
+            raise TypeError(f"{method.name} has got both {value!r} and {name}={fields[name]!r}")
+        if value is None and not known[name].has_presence:
+            raise ValueError(f"{method.name} does not take None as its {name}, which needs a value")
+        named[name] = _converted(known[name], value, warn)
+    request = message_factory.GetMessageClass(method.input_type)()
+    for name, value in named.items():
         try:
             request.MergeFrom(type(request)(**{name: value}))
         except (TypeError, ValueError):
@@ -108,3 +118,42 @@ def request_of(method: MethodDescriptor, values: tuple, fields: dict[str, object
             why = f"{method.name} does not take {value!r} as its {name}"
             raise ValueError(f"{why}, which is a string" if is_text else why) from None
     return request
+
+
+def _by_field(method: MethodDescriptor, values: tuple) -> dict[str, object]:
+    """Give each field, in their order, the first value that is left and that it can take."""
+    named = {}
+    left = list(values)
+    for candidate in sorted(method.input_type.fields, key=attrgetter("number")):
+        for place, value in enumerate(left):
+            if _can_take(candidate, value):
+                named[candidate.name] = left.pop(place)
+                break
+    for value in left:
+        if value:  # An empty one would change no request anyway.
+            raise ValueError(f"{method.name} has no field that takes {value!r}")
+    return named
+
+
+def _can_take(target: FieldDescriptor, value: object) -> bool:
+    if is_repeated(target):
+        return False
+    if target.cpp_type == target.CPPTYPE_STRING or value is None:
+        return True
+    if target.type == target.TYPE_BOOL:
+        return isinstance(value, bool)
+    return target.cpp_type in NUMBERS and not isinstance(value, str)
+
+
+def _converted(target: FieldDescriptor, value: object, warn: Callable[[str], None]) -> object:
+    """Return a value without a name as protobuf takes it, which leaves a field with None unset."""
+    if value is None or isinstance(value, bytes):
+        return value
+    if target.cpp_type == target.CPPTYPE_STRING:
+        text = str(value)
+        if not isinstance(value, str):
+            warn(f"The field `{target.name}` is a string, so {value!r} is sent as {text!r}.")
+        return text.encode() if target.type == target.TYPE_BYTES else text
+    if target.cpp_type in NUMBERS and isinstance(value, int | float) and value % 1 == 0:
+        return int(value)
+    return value
