@@ -14,62 +14,70 @@ MESSAGES = 30  # in a round of an election; some candidates ask again after each
 
 def test_the_write_of_a_deposed_leader_is_replaced(folder: Path) -> None:
     with Cluster(folder, servers=3) as cluster:
-        assert elect(cluster, 0, voters=[1])
+        must_elect(cluster, 0, voters=[1])
 
         # Server 0 still takes itself for the leader, but it cannot reach a majority.
         cluster.isolate(0)
         lost = cluster.call(0, "SetVal", "x", "old")
 
-        assert elect(cluster, 1, voters=[2])
+        must_elect(cluster, 1, voters=[2])
         kept = cluster.call(1, "SetVal", "x", "new")
-        cluster.run_until(lambda: kept.succeeded)
+        cluster.run_until(lambda: kept.succeeded, expected="True for the write at server 1")
 
         cluster.heal()
-        cluster.run_until(lambda: has(cluster, 0, "new"))
+        cluster.run_until(lambda: has(cluster, 0, "new"), expected="server 0 to get the new entry")
         cluster.run(seconds=0.2)  # By then server 0 has heard of the commit.
-        assert not has(cluster, 0, "old")
-        assert not lost.succeeded
+        assert not has(cluster, 0, "old"), "expected server 0 to delete its conflicting entry"
+        assert not lost.succeeded, "expected no True for a write that no majority has had"
 
 
 def test_figure_8_with_three_servers(folder: Path) -> None:
     """An entry of an earlier term is not committed just because a majority has it (§5.4.2)."""
     with Cluster(folder, servers=3) as cluster:
         # Two leaders each get a write, and cannot pass it on.
-        assert elect(cluster, 0, voters=[1])
+        must_elect(cluster, 0, voters=[1])
         first = cluster.call(0, "SetVal", "x", "first")
-        assert elect(cluster, 2, voters=[1])
+        must_elect(cluster, 2, voters=[1])
         cluster.call(2, "SetVal", "x", "second")
 
         # Server 0 leads again, and brings its old entry to a majority.
-        assert elect(cluster, 0, voters=[1])
+        must_elect(cluster, 0, voters=[1])
         replicate(cluster, 0, followers=[1], value="first")
 
         # Server 2 still wins and replaces that entry, unless server 1 has one of the new term too.
         if elect(cluster, 2, voters=[1]):
             replicate(cluster, 2, followers=[1], value="second")
-            assert not first.succeeded
+            assert not first.succeeded, "expected no True for a write that was replaced later"
 
 
 def test_figure_8_with_five_servers(folder: Path) -> None:
     """The steps (a) to (d) of the paper's figure. Its servers S1 to S5 are 0 to 4 here."""
     with Cluster(folder, servers=5) as cluster:
         # (a) Server 0 brings an entry to only one follower.
-        assert elect(cluster, 0, voters=[1, 2])
+        must_elect(cluster, 0, voters=[1, 2])
         first = cluster.call(0, "SetVal", "x", "first")
         replicate(cluster, 0, followers=[1], value="first")
 
         # (b) Server 4 wins without those two, and takes another entry at that index.
-        assert elect(cluster, 4, voters=[2, 3])
+        must_elect(cluster, 4, voters=[2, 3])
         cluster.call(4, "SetVal", "x", "second")
 
         # (c) Server 0 leads again. Now a majority has its entry, which is still not committed.
-        assert elect(cluster, 0, voters=[1, 2])
+        must_elect(cluster, 0, voters=[1, 2])
         replicate(cluster, 0, followers=[1, 2], value="first")
 
         # (d) Server 4 can still win and replace it, unless (e) an entry of the new term came along.
         if elect(cluster, 4, voters=[2, 3]):
             replicate(cluster, 4, followers=[2, 3], value="second")
-            assert not first.succeeded
+            assert not first.succeeded, "expected no True for a write that was replaced later"
+
+
+def must_elect(cluster: Cluster, candidate: int, voters: list[int]) -> None:
+    if not elect(cluster, candidate, voters):
+        raise AssertionError(
+            f"expected server {candidate} to win an election with the voters {voters},"
+            f" but it does not lead after {ROUNDS} timeouts"
+        )
 
 
 def elect(cluster: Cluster, candidate: int, voters: list[int]) -> bool:
@@ -112,7 +120,9 @@ def replicate(cluster: Cluster, leader: int, followers: list[int], value: str) -
         if all(has(cluster, follower, value) for follower in followers):
             cluster.time_out(leader)  # Its next heartbeat shows what it has committed.
             return
-    raise AssertionError(f"server {leader} does not pass {value!r} on to {followers}")
+    raise AssertionError(
+        f"expected server {leader} to pass {value!r} on to the servers {followers}"
+    )
 
 
 def connect(cluster: Cluster, server: int, peers: list[int]) -> None:

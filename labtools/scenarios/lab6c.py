@@ -22,4 +22,6 @@ def test_a_server_that_restarts_after_its_vote_does_not_vote_again(folder: Path)
         # If server 2 had forgotten its vote, that term could have two leaders.
         cluster.deliver("RequestVote", 1, 2)
         cluster.deliver("RequestVote reply", 2, 1)
-        assert cluster.servers[1].role != "leader"
+        assert cluster.servers[1].role != "leader", (
+            "expected server 1 to lose, since server 2 has voted for server 0 before its restart"
+        )

@@ -98,8 +98,16 @@ def test_a_right_server_passes_all_scenarios_of_its_lab(tmp_path, lab, plant):
 def test_a_scenario_fails_on_its_bug_and_passes_without_it(tmp_path_factory, scenario, title):
     bug = next(bug for bug in all_bugs() if bug.title.startswith(title))
     scenario(bug.plant_original(tmp_path_factory.mktemp("right")))
-    with pytest.raises(AssertionError):
+    with pytest.raises(AssertionError, match=r"^(FAIL|expected) "):
         scenario(bug.plant(tmp_path_factory.mktemp("wrong")))
+
+
+@slow
+@pytest.mark.parametrize("scenario", scenarios_of("6b"))
+def test_a_scenario_says_what_it_has_expected(tmp_path, scenario):
+    folder = edited(tmp_path, "6b", ("election.py", "if is_granted and", "if False and"))
+    with pytest.raises(AssertionError, match=r"^expected .*(leader|to win an election)"):
+        scenario(folder)
 
 
 @slow
