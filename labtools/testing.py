@@ -393,7 +393,7 @@ class Cluster:
             self._running().do(Action(name, arguments))
         except Impossible as impossible:
             why = str(impossible)
-            self._has_missed_a_message |= is_of_a_message
+            self._has_missed_a_message |= is_of_a_message and not self._is_strict
         else:
             self._has_met_a_message |= is_of_a_message
             self._update()

@@ -222,6 +222,7 @@ def test_a_leader_with_the_names_of_the_paper_is_seen_to_step_down(tmp_path):
 
 
 @slow
+@pytest.mark.filterwarnings("error")
 def test_an_impossible_action_fails_a_strict_test_and_is_skipped_in_another(capsys):
     missing = "there is no AppendEntries from server 0 to server 1 to deliver"
     with Cluster(plain_folder(6)) as cluster, pytest.raises(AssertionError, match=missing):
