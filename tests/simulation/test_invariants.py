@@ -147,7 +147,7 @@ def test_a_match_index_is_found_in_objects_and_under_any_names(tmp_path):
         ),
         (
             "aio6c.vote-then-term",
-            r"had acknowledged its vote for server \d in term \d+, but after its restart has",
+            r"had voted for server \d in term \d+, but after its restart has",
             "UPDATE meta SET vote",
         ),
     ],

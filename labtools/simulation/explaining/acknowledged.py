@@ -7,7 +7,7 @@ from google.protobuf.message import Message
 
 from labtools.rules.raft_entries import Entry
 from labtools.simulation.explaining.breaches import Breach, Invariant, Sighting
-from labtools.simulation.explaining.raft_variables import RaftVariables, values_in
+from labtools.simulation.explaining.raft_variables import RaftVariables, fields_of, values_in
 from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.judging.findings import Part
 from labtools.simulation.world.process import Process
@@ -24,7 +24,7 @@ class _Held(NamedTuple):
 
 
 class Acknowledged:
-    """The term, the vote and the entries that one process has promised to keep."""
+    """The term, the vote and the entries that one server has promised to keep."""
 
     def __init__(self, process: Process, known: RaftVariables, trace: Trace) -> None:
         self._process = process
@@ -73,11 +73,14 @@ class Acknowledged:
             self._last_entry = None
             self._term_of_log = term
 
-    def lost_by(self, restarted: Process, parts: dict[Part, Variable]) -> Breach | None:
-        """Return the first of its promises that these variables of a new process do not keep."""
+    def restart(self, process: Process) -> None:
+        self._process = process
+
+    def first_loss(self, parts: dict[Part, Variable]) -> Breach | None:
+        """Compare the promises with the variables of a process that has just started."""
         for part, held, what in self._losses(parts):
-            sentence = f"{restarted.name} had acknowledged {what}"
-            variable = Sighting.of(parts[part], restarted, self._trace)
+            sentence = f"{self._process.name} had {what}"
+            variable = Sighting.of(parts[part], self._process, self._trace)
             return Breach(Invariant.RESTART_KEEPS_STATE, sentence, variable, [held.sighting])
         return None
 
@@ -86,15 +89,26 @@ class Acknowledged:
             term = parts[Part.TERM]
             vote = parts.get(Part.VOTE)
             if term.value < self._term.value:
-                yield Part.TERM, self._term, f"term {self._term.value}, {self._but_has(term)}"
+                what = f"acknowledged term {self._term.value}"
+                yield Part.TERM, self._term, f"{what}, {self._but_has(term)}"
             is_same_term = term.value == self._term.value
             if is_same_term and vote and self._vote and vote.value != self._vote.value:
-                what = f"its vote for server {self._vote.value} in term {term.value}"
+                what = f"voted for server {self._vote.value} in term {term.value}"
                 yield Part.VOTE, self._vote, f"{what}, {self._but_has(vote)}"
-        if self._last_entry and Part.LOG in parts:
-            for entry in reversed(list(self._last_entry.back_to(0))):
-                if entry in self._entries and (what := self._loss_of(entry, parts)):
+        if Part.LOG in parts:
+            self._forget_what_may_be_lost(self._entries_in(parts))
+            for entry in sorted(self._entries, key=lambda entry: entry.index):
+                if what := self._loss_of(entry, parts):
                     yield Part.LOG, self._entries[entry], what
+
+    def _forget_what_may_be_lost(self, log: list[object]) -> None:
+        """An entry that was not promised may be gone. But if it is there, it must be whole."""
+        promised = set(self._last_entry.back_to(0)) if self._last_entry else set()
+        terms = [fields_of(stored).get(self._known.term_in_entry) for stored in log]
+        for entry in list(self._entries):
+            is_there = entry.index <= len(log) and terms[entry.index - 1] == entry.term
+            if not is_there and entry not in promised:
+                del self._entries[entry]
 
     def _but_has(self, variable: Variable) -> str:
         text = self._trace.variables[self._process].symbol(variable.value)
@@ -105,7 +119,7 @@ class Acknowledged:
         name = parts[Part.LOG].name
         if entry.index > len(log):
             end = f"ends at entry {len(log)}" if log else "has no entry"
-            return f"{entry.name}, but after its restart {name} {end}"
+            return f"acknowledged {entry.name}, but after its restart {name} {end}"
         loaded = values_in(log[entry.index - 1])
         for path, value in self._entries[entry].value.items():
             if loaded.get(path) == value:

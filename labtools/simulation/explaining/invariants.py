@@ -34,8 +34,8 @@ class _Life:
     """What has been seen of one process."""
 
     process: Process
-    acknowledged: Acknowledged
-    before: Acknowledged | None  # of the process before it, until the two are compared
+    acknowledged: Acknowledged  # by its server, also in earlier processes
+    is_new: bool  # It has been restarted, and what it has loaded is not yet judged.
     commit: int | None = None
     role: str = ""
     role_set_at: float = 0.0  # the time of the last statement that may have changed its role
@@ -63,11 +63,13 @@ class Invariants:
     # What happens
 
     def see_start(self, process: Process) -> None:
-        before = None
-        if self._has_disks and (last := self._lives.get(process.name)):
-            before = last.before or last.acknowledged  # It may have died as it started.
-        acknowledged = Acknowledged(process, self._known, self._trace)
-        self._lives[process.name] = _Life(process, acknowledged, before)
+        last = self._lives.get(process.name)
+        if last and self._has_disks:
+            last.acknowledged.restart(process)
+            self._lives[process.name] = _Life(process, last.acknowledged, is_new=True)
+        else:
+            acknowledged = Acknowledged(process, self._known, self._trace)
+            self._lives[process.name] = _Life(process, acknowledged, is_new=False)
 
     def see_statement(self, process: Process, statement: Statement) -> None:
         """Take a statement that is about to run. A server may lead without sending a message."""
@@ -87,6 +89,7 @@ class Invariants:
         is_own = bool(call.reply) if is_reply else not call.is_copy
         if not life or life.process.is_dead or not is_own:
             return
+        self._judge_restart(life)
         parts = self._parts_of(life)
         self._note_role(life, parts)
         self._judge_commit(life, parts)
@@ -162,11 +165,11 @@ class Invariants:
     def _judge_restart(self, life: _Life) -> None:
         """Judge a server that has started, before any call or timer changes its state."""
         process = life.process
-        if not life.before or process.is_dead or process not in self._trace.listening:
+        if not life.is_new or process.is_dead or process not in self._trace.listening:
             return
-        if breach := life.before.lost_by(process, self._parts_of(life)):
+        if breach := life.acknowledged.first_loss(self._parts_of(life)):
             self._breaches.append(breach)
-        life.before = None
+        life.is_new = False
 
     # At a finding
 

@@ -1,5 +1,6 @@
 """Where a variable has got its wrong value: the function, its callers, and the lines there."""
 
+import ast
 import itertools
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple, cast
@@ -113,29 +114,36 @@ class _Origins:
             skipped = _in_saving_functions(change, writes, acknowledged.end)
             return Origin(sentence, [change, *_mixed(_around(change), skipped), *load.ranked])
         sentence += f" It was saved in {_functions(save[0])}."
+        others = changes[1:]
         last_save = [write for write in writes if write.turn is writes[-1].turn]
         if _names(last_save) != _names(save):
             sentence += f" The last save before the crash was in {_names(last_save)}."
-        earlier_and_later = [*changes[1:], *reversed(last_save)]
-        lines = _mixed(save, self._data_of(save), load.ranked, earlier_and_later)
+            others += reversed(last_save)
+        lines = _mixed(self._data_of(save), save, load.ranked, others)
         return Origin(f"{sentence} {load.sentence}", [change, *lines])
 
     def _load(self) -> Origin:
         """Return the lines that have given a variable its value at the restart."""
-        if not self._changes:
+        loaded = self._breach.variable
+        # To load the value that it already has is no change, but is just what has gone wrong.
+        last = next((step for step in self._steps_before(loaded) if _writes(step, loaded)), None)
+        if not last:
             return Origin("", [])
-        last = self._changes[0]
         lines = [last, *self._data_of([last])]
-        read = next(filter(_reads_a_file, lines), None)
-        if not read:
-            return Origin(f"At the restart, it was set in {_names([last])}.", lines)
-        return Origin(f"It was loaded in {_names([read, last])}.", lines)
+        if read := next(filter(_reads_a_file, lines), None):
+            return Origin(f"It was loaded in {_names([read, last])}.", lines)
+        later = (step for step in last.turn.steps if last.number < step.number < loaded.end)
+        may_skip_load = [step for step in later if step.statement.kind is ast.If]
+        return Origin(f"At the restart, it was set in {_names([last])}.", lines + may_skip_load)
+
+    def _steps_before(self, sighting: Sighting) -> Iterator[Step]:
+        """Yield the steps of a variable's process, the latest first."""
+        steps = reversed(self._trace.steps[: sighting.end])
+        return (step for step in steps if step.process is sighting.process)
 
     def _all_changes_of(self, sighting: Sighting) -> Iterator[Step]:
         """Yield the steps that have changed a variable, the latest first."""
-        for step in reversed(self._trace.steps[: sighting.end]):
-            if step.process is not sighting.process:
-                continue
+        for step in self._steps_before(sighting):
             changes = (write for write in step.usage.writes if write.place not in step.unchanged)
             if any(_touches(change, sighting) for change in changes):
                 yield step
@@ -179,6 +187,10 @@ class _Origins:
 
 def _touches(access: Access, sighting: Sighting) -> bool:
     return any(overlap(access.place, place) for place in sighting.places)
+
+
+def _writes(step: Step, sighting: Sighting) -> bool:
+    return any(_touches(write, sighting) for write in step.usage.writes)
 
 
 def _writes_a_file(step: Step) -> bool:
@@ -242,7 +254,7 @@ def _way_to(step: Step) -> list[Step]:
 
 def _around(step: Step) -> list[Step]:
     """Return what its function and the callers have run, since a line may be missing there."""
-    lines = _stack(step)[1:]
+    lines = list(step.stack())[1:]
     for outer in _stack(step):
         steps = cast(list[Step], outer.frame.steps)
         own = (other for other in steps if other.turn is step.turn and not other.statement.is_block)
