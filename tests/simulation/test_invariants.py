@@ -12,7 +12,7 @@ from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.judging.findings import Finding, Health
 from labtools.simulation.world.chance import Seed
 from tests.designs.catalog import HELD_OUT, bugs_of, right_programs
-from tests.simulation.planted import edited, keeps_its_screen, searching
+from tests.simulation.planted import edited, keeps_its_screen, planted, read_cases, searching
 from tests.support.marks import next_stage
 
 CAUSE = "The likely cause: "
@@ -200,8 +200,42 @@ def test_a_right_server_breaks_no_invariant(tmp_path, name):
 
 
 @pytest.mark.slow
+def test_a_match_index_that_a_reply_names_is_backed_by_it(tmp_path):
+    folder = planted(tmp_path, read_cases("right_cases.json")["l6b-follower-reports-match"])
+    assert not breaches_in(folder, tmp_path / "spare", runs=10)
+
+
+@pytest.mark.slow
 def test_a_broken_invariant_alone_is_no_finding(tmp_path):
     folder = RIGHT["timer6b"].plant(tmp_path, HARMLESS_FALL)
     sentences = breaches_in(folder, tmp_path / "spare", runs=40)
     assert sentences
     assert all("has lowered commit_index" in sentence for sentence in sentences)
+
+
+@pytest.mark.slow
+def test_a_save_that_comes_before_its_change_is_not_called_missing(tmp_path):
+    edits = [
+        {
+            "file": "storage.py",
+            "old": "        self.file.write(encode(records))\n",
+            "new": "        text = encode(records)\n        self.file.write(text)\n",
+        },
+        {"file": "storage.py", "old": "for line in f:", "new": "for line in list(f)[:-1]:"},
+    ]
+    folder = RIGHT["modules6c"].plant(tmp_path, edits)
+    screen = text_of(first_result(folder, tmp_path / "spare"))
+    assert "It was saved in append()" in screen, screen
+    assert "No file was written" not in screen
+
+
+@pytest.mark.slow
+def test_a_timer_that_runs_out_to_no_effect_is_shown_with_its_condition(tmp_path):
+    only_followers = (
+        "server.py",
+        "elif now >= self.deadline:",
+        'elif now >= self.deadline and self.state == "follower":',
+    )
+    screen = text_of(first_result(edited(tmp_path, 6, only_followers), tmp_path / "spare"))
+    assert re.match(rf"{CAUSE}server \d is a candidate without a leader", screen), screen
+    assert re.search(r'and self.state == "follower": (\(in tick\) )?# no', screen), screen

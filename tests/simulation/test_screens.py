@@ -91,7 +91,7 @@ def test_a_leader_that_stays_is_shown_the_call_and_the_line_that_gave_it_its_ter
     assert re.search(rf" {guilty}: RequestVote\(term={term}\)", screen)
     assert re.search(rf"> [\d.]+ s {guilty} asks server \d: AppendEntries\(term={term}\)", screen)
     assert f"= request.term, None # now current_term={term}" in screen
-    assert 'if self.state == "leader": (in tick) # yes' in screen
+    assert "state is still 'leader'. It has taken that term in RequestVote()." in screen
 
 
 @next_stage
@@ -195,7 +195,7 @@ def test_a_timer_that_has_stopped_is_shown_and_idle_threads_are_not(tmp_path):
         "                self.deadline = 1e9\n",
     )
     screen = screen_of(tmp_path, 6, stopped, IDLE_THREADS)
-    assert re.search("no server has asked for votes since.*self.deadline = 1e9", screen), screen
+    assert re.search("self.deadline = 1e9.*no server has asked for votes since", screen), screen
     assert "wait" not in screen
 
 

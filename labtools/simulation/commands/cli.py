@@ -22,7 +22,9 @@ from labtools.launcher.lab_folder import NotRunnable
 from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.lab import USUAL_SIZE, Lab
 from labtools.simulation.commands.options import (
+    ENOUGH_RUNS,
     command,
+    command_for_enough_runs,
     command_to_go_on,
     command_to_repeat,
     faults_as_text,
@@ -126,13 +128,25 @@ def _print_no_finding(search: Search, args: argparse.Namespace, on_real_servers:
     print(plain(f"Nothing found in {subject}: {_tried(search.tally)}."))
     if not args.ignore:  # The counts would include what was ignored.
         _print_coverage(search.tally.coverage, name)
-    option = "--runs" if args.runs else "--seconds"
-    print(f"That proves nothing: a rarer bug needs more runs. {option} makes the search longer.")
+    print(textwrap.fill(_when_to_stop(search, args), WIDTH))
     for remark in filter(None, [lab.why_only(name), on_real_servers, *search.tally.all_remarks()]):
         print(textwrap.fill(f"Remark: {remark}", WIDTH))
     if not args.folder:
         print(f"To search your own lab, name its folder: {typed(['simulate', 'lab6'])}")
-    print(f"To go on with new seeds: {command_to_go_on(search.tally.next_seed, args)}")
+    next_seed = search.tally.next_seed
+    if search.tally.runs < ENOUGH_RUNS:
+        print(f"To search that long, with new seeds: {command_for_enough_runs(next_seed, args)}")
+    else:
+        print(f"To go on with new seeds: {command_to_go_on(next_seed, args)}")
+
+
+def _when_to_stop(search: Search, args: argparse.Namespace) -> str:
+    measure = f"It takes {ENOUGH_RUNS} runs to find nine in ten of the bugs that we know."
+    if search.tally.runs < ENOUGH_RUNS:
+        return f"That proves nothing, and is too few runs to stop. {measure}"
+    if args.ignore or search.tally.coverage.never_judged(search.habits.lab):
+        return f"That is enough runs, but proves nothing of the unjudged rules. {measure}"
+    return f"You can stop here. {measure} That proves nothing: a rarer bug needs more runs."
 
 
 def _print_coverage(coverage: Coverage, lab: str) -> None:

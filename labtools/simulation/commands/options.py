@@ -17,6 +17,7 @@ from labtools.simulation.world.chance import NAME_LENGTH, Seed
 
 LABS = "6", "6b", "6c"
 SECONDS = 20  # of a search, by default
+ENOUGH_RUNS = 200  # to find nine in ten of the known bugs; see tests/benchmarks/enough_runs.py
 _NO_FAULTS = "none"
 _ALL_FAULTS = "all"
 _MASK = "0"  # begins a set of faults in base64; no name has this digit
@@ -204,3 +205,7 @@ def command_to_go_on(next_seed: int, args: argparse.Namespace) -> str:
     elif args.seconds != SECONDS:
         length = ["--seconds", f"{args.seconds:g}"]
     return command(args, *length, "--start", str(next_seed))
+
+
+def command_for_enough_runs(next_seed: int, args: argparse.Namespace) -> str:
+    return command(args, "--runs", str(ENOUGH_RUNS), "--start", str(next_seed))

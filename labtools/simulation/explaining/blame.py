@@ -142,7 +142,7 @@ def _context(finding: Finding, run: TracedRun) -> Iterator[Step]:
             yield from run.trace.dealing_with(Message(rpc, is_reply=False))
             yield from run.trace.dealing_with(Message(rpc, is_reply=True))
     if finding.is_quiet:
-        for turn in _last_turns(finding.lane, run.trace):
+        for turn in last_turns(finding.lane, run.trace):
             yield from turn.steps
 
 
@@ -208,7 +208,7 @@ def _of_handler(rpc: Rpc, distance: float, trace: Trace) -> Iterator[tuple[Step,
             yield step, distance + EVIDENCE
 
 
-def _last_turns(lane: str, trace: Trace) -> list[Turn]:
+def last_turns(lane: str, trace: Trace) -> list[Turn]:
     """Return the last turns of a server that differ, and that do more than to wait."""
     by_path: dict[frozenset, Turn] = {}
     for turn in reversed(trace.turns):

@@ -8,10 +8,10 @@ may be mistaken for another, and a right server may break an invariant without d
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from labtools.simulation.explaining.steps import Trace
+from labtools.simulation.explaining.steps import Trace, overlap
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.variables import Variable
-from labtools.slicing.usage import WHOLE, Place
+from labtools.slicing.usage import WHOLE, Access, Place
 
 
 class Invariant(Enum):
@@ -38,6 +38,9 @@ class Sighting:
             places.append(Place(trace.numbers.of(variable.value), WHOLE))
         return cls(variable.name, process, places, len(trace.steps))
 
+    def is_used_by(self, access: Access) -> bool:
+        return any(overlap(access.place, place) for place in self.places)
+
 
 @dataclass(frozen=True)
 class Breach:
@@ -51,3 +54,11 @@ class Breach:
     @property
     def lane(self) -> str:
         return self.variable.process.name
+
+    @property
+    def sightings(self) -> list[Sighting]:
+        return [self.variable, *self.related]
+
+    def concerns(self, access: Access) -> bool:
+        """Tell whether a step uses one of its variables."""
+        return any(sighting.is_used_by(access) for sighting in self.sightings)

@@ -4,10 +4,11 @@ A variable is judged only when its server sends a message, and not between two s
 server often changes its state in several steps, and what it has in between tells nothing.
 """
 
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from labtools.rules.messages import agrees, stated_term
+from labtools.rules.messages import agrees, numbers, stated_term
 from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.raft_entries import Append
 from labtools.rules.task import APPEND, VOTE
@@ -56,6 +57,8 @@ class Invariants:
         self._has_disks = lab == "6c"
         self._lives: dict[str, _Life] = {}  # the latest of each lane
         self._indexes = InferredIndexes()
+        # By leader, term and peer: the highest index that a True has named, as some replies do.
+        self._reported: Counter[tuple[str, int, str]] = Counter()
         self._breaches: list[Breach] = []  # in their order
         names = (known.names.get(part, "") for part in (Part.ROLE, Part.TERM))
         self._role_key, self._term_key = (name.rpartition(".")[2] for name in names)
@@ -120,6 +123,10 @@ class Invariants:
     def see_arrival(self, call: Call, is_reply: bool) -> None:
         if is_reply:
             self._indexes.see_reply(call)
+            if call.name == APPEND and call.reply and agrees(call.reply):
+                link = call.sender, call.term, call.receiver
+                indexes = numbers(call.reply)[1:]  # The first number is the term.
+                self._reported[link] = max([self._reported[link], *indexes])
         elif life := self._lives.get(call.receiver):
             self._judge_restart(life)
             if call.name == APPEND and not life.process.is_dead:
@@ -222,7 +229,8 @@ class Invariants:
         for peer, slot in slots.items():
             confirmed = self._indexes.confirmed(lane, term, peer)
             is_in_use = has_counted or peer in asked  # Otherwise it may be about to reset it.
-            if not is_in_use or slot.value - match_index.offset <= confirmed:
+            is_reported = 0 < slot.value <= self._reported[lane, term, peer]
+            if not is_in_use or is_reported or slot.value - match_index.offset <= confirmed:
                 continue
             what = f"only up to index {confirmed + match_index.offset}" if confirmed else "nothing"
             sentence = f"{lane} has {slot.name} = {slot.value}, but {peer} has confirmed {what}"

@@ -1,4 +1,4 @@
-"""A finding on one screen: the few events, the rule, and the lines that have led to it."""
+"""A finding on one screen: its likely cause, the few events, the rule, and the lines behind it."""
 
 import re
 import textwrap
@@ -12,9 +12,11 @@ from labtools.simulation.cluster.clients import REQUEST, SUSPENSION
 from labtools.simulation.cluster.servers import CRASH
 from labtools.simulation.explaining import excerpts, races
 from labtools.simulation.explaining.blame import causes_of
+from labtools.simulation.explaining.breaches import Breach
+from labtools.simulation.explaining.changes import Origin
 from labtools.simulation.explaining.events import Event, Weight, events_of, step_downs_of
 from labtools.simulation.explaining.experiments import Suspicion
-from labtools.simulation.explaining.origins import Origin, concerns, origin_of
+from labtools.simulation.explaining.origins import origin_of
 from labtools.simulation.explaining.steps import Step
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.faults.links import NETWORK
@@ -66,9 +68,10 @@ class Screen:
 
     def with_lines(self) -> list[str]:
         """Return the rows with the lines that have led to the wrong step."""
-        if self._origin.ranked:
+        if self._run.breach and self._origin.ranked:
             ranked = excerpts.distinct(self._origin.ranked)[:_ORIGIN_LINES]
-            return self._rows(ranked, self._origin_listing, are_lines_first=True)
+            listing = partial(self._origin_listing, self._run.breach)
+            return self._rows(ranked, listing, are_lines_first=True)
         ranked = excerpts.distinct(cast(list[Step], self._causes.ranked()))[:_MOST_LINES]
         return self._rows(ranked, self._listing)
 
@@ -115,24 +118,26 @@ class Screen:
 
     def _events(self, steps: list[Step]) -> list[Event]:
         breach = self._run.breach
-        is_in_focus = partial(concerns, breach) if breach else self._causes.is_in_focus
+        is_in_focus = breach.concerns if breach else self._causes.is_in_focus
         return events_of(self._finding, self._run, steps, is_in_focus, self._step_downs)
 
     def _listing(self, steps: list[Step]) -> list[str]:
         lanes = listed(sorted({step.process.name for step in steps}))
-        files = excerpts.files_of(steps)
-        lines = f"lines of {files[0]}" if len(files) == 1 else "lines"
+        lines = _lines_of(steps)
         title = f"Candidates for the bug: some {lines} that {lanes} ran up to the marked step."
         if self._finding.is_standstill:
             title = f"A guess at the cause: some {lines} that {lanes} ran."
-        rows = excerpts.listing(steps, self._run.trace, WIDTH - 2)
-        return _paragraph(title) + [f"  {row}" for row in rows]
+        return self._titled(title, steps)
 
-    def _origin_listing(self, steps: list[Step]) -> list[str]:
-        files = excerpts.files_of(steps)
-        lines = f"lines of {files[0]}" if len(files) == 1 else "lines"
-        assert self._run.breach
-        title = f"The last changes of {self._run.breach.variable.name}, and some {lines} near them:"
+    def _origin_listing(self, breach: Breach, steps: list[Step]) -> list[str]:
+        writes = [write for step in steps for write in step.usage.writes]
+        changed = (each.name for each in breach.sightings if any(map(each.is_used_by, writes)))
+        title = f"Some {_lines_of(steps)} behind that:"
+        if names := list(dict.fromkeys(changed)):
+            title = f"The last changes of {listed(names)}, and some {_lines_of(steps)} near them:"
+        return self._titled(title, steps)
+
+    def _titled(self, title: str, steps: list[Step]) -> list[str]:
         rows = excerpts.listing(steps, self._run.trace, WIDTH - 2)
         return _paragraph(title) + [f"  {row}" for row in rows]
 
@@ -148,6 +153,11 @@ class Screen:
             *_lone_lock(race, steps),
             *_paragraph(self._run.locksets.advice(race, steps), most=_SUSPECT_ROWS),
         ]
+
+
+def _lines_of(steps: list[Step]) -> str:
+    files = excerpts.files_of(steps)
+    return f"lines of {files[0]}" if len(files) == 1 else "lines"
 
 
 def _lone_lock(race: races.Race, steps: list[Step]) -> list[str]:
