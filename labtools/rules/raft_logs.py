@@ -26,7 +26,7 @@ class Logs:
         self._coverage = coverage
         self.committed: dict[int, Entry] = {}  # by index
         self.has_lost = False  # Committed entries may be gone, so stores may differ from now on.
-        self.may_forget = False  # A server without a disk has restarted, so the task allows that.
+        self._forgetful: set[str] = set()  # the servers that have restarted without a disk
         # The servers that may get entries by an RPC that the task lacks, such as a snapshot.
         self.snapshot_receivers: set[str] = set()
         self._commit: Append | None = None  # the request that has committed the last entry
@@ -39,6 +39,11 @@ class Logs:
         self._first_requests: dict[str, dict[int, list[Call]]] = defaultdict(dict)
         self.empty_log_index: int | None = None  # the last index that an empty log reports
 
+    @property
+    def may_forget(self) -> bool:
+        """Whether a server without a disk has restarted, so that the task allows a loss."""
+        return bool(self._forgetful)
+
     def restart(self, lane: str, has_disk: bool = False) -> None:
         claims = self._claims.pop(lane, {})
         if has_disk:
@@ -50,7 +55,7 @@ class Logs:
             }
             self._saved.update(append.call for _, append in self._claims[lane].values())
         else:
-            self.may_forget = True
+            self._forgetful.add(lane)
 
     def holders(self, entry: Entry, when: float) -> set[str]:
         return entry.holders(when) | self.snapshot_receivers
@@ -65,14 +70,11 @@ class Logs:
         by_term[append.term] = first_arrivals(by_term.get(append.term, []), call)
         if not append.last or self.has_lost:
             return
+        path = self._path_to_judge(append)
+        if conflicting := self._first_conflict(path):
+            yield from self._judge_conflict(conflicting, append)
+            return
         last_committed = next(reversed(self.committed), 0)
-        previous_index = append.last.index - len(append.entries)
-        path = list(append.last.back_to(min(last_committed, previous_index) - 1))
-        path.reverse()
-        for entry in path:
-            if self.committed.get(entry.index, entry) != entry:
-                yield from self._judge_conflict(entry, append)
-                return
         newly_committed = {
             entry.index: entry for entry in path if last_committed < entry.index <= append.commit
         }
@@ -80,14 +82,28 @@ class Logs:
             self.committed |= newly_committed
             self._commit = append
 
+    def _path_to_judge(self, append: Append) -> list[Entry]:
+        """Return a request's entries, and those before them from the last committed one on."""
+        if not append.last:
+            return []
+        last_committed = next(reversed(self.committed), 0)
+        previous_index = append.last.index - len(append.entries)
+        path = list(append.last.back_to(min(last_committed, previous_index) - 1))
+        path.reverse()
+        return path
+
+    def _first_conflict(self, path: list[Entry]) -> Entry | None:
+        conflicts = (entry for entry in path if self.committed.get(entry.index, entry) != entry)
+        return next(conflicts, None)
+
     def _judge_conflict(self, conflicting: Entry, append: Append) -> Violations:
         """Judge a request that has another entry at the index of a committed one."""
         assert self._commit
         is_old_leader = append.term < self._commit.term and append.commit < conflicting.index
-        if self.may_forget:
-            self.has_lost = True
-        elif not is_old_leader:
-            self.has_lost = True
+        if is_old_leader and append.call.sender not in self._forgetful:
+            return  # It can commit nothing, unless a forgetful server follows it; see `answered`.
+        self.has_lost = True
+        if not self.may_forget:
             yield self._loss(self.committed[conflicting.index], conflicting, append)
 
     def _loss(self, lost: Entry, conflicting: Entry, append: Append) -> Violation:
@@ -114,6 +130,8 @@ class Logs:
         call = append.call
         lane = call.receiver
         result = stated_result(call.reply)
+        if result and lane in self._forgetful and self._first_conflict(self._path_to_judge(append)):
+            self.has_lost = True
         if not append.previous or self.has_lost:
             return
         if lane not in self.snapshot_receivers:

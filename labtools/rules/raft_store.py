@@ -165,7 +165,8 @@ class Store:
                     self._pending.remove(call)
                 continue
             self._pending.remove(call)
-            if not kept and logs.may_forget:
+            # A restart can lose what a majority has had, but excuses no True without a majority.
+            if copies > logs.size // 2 and logs.may_forget:
                 logs.has_lost = True
                 continue
             seen = f"{call.receiver} has returned True for {'='.join(_write_of(call))[:40]}, which "

@@ -194,3 +194,21 @@ def test_a_value_without_a_name_is_sent_as_it_is_or_with_a_warning():
         assert reply_to("GetVal", "x").value == "1.1"
         reply_to("CompareAndSet", "x", "1.1", None)
         assert not reply_to("GetVal", "x").success
+
+
+@pytest.mark.parametrize("is_right", [True, False])
+def test_a_deposed_leader_ends_no_judging_after_a_harmless_restart(tmp_path, is_right):
+    true_at_timeout = "server.py", "return self.commit_index >= index and", "return True or"
+    folder = edited(tmp_path, "6b", *([] if is_right else [true_at_timeout]))
+    failure = pytest.raises(AssertionError, match="A write that has returned True is committed")
+    with contextlib.nullcontext() if is_right else failure, Cluster(folder) as cluster:
+        must_elect(cluster, 0, voters=[1, 2])
+        cluster.heal()
+        cluster.run(seconds=0.3)
+        restart(cluster, 1)
+        cluster.run_until(lambda: cluster.servers[1].commit_index == 1)
+        cluster.isolate(0)
+        cluster.call(0, "SetVal", "x", "lost")
+        cluster.run(seconds=3)
+        cluster.heal()
+        cluster.run(seconds=1)

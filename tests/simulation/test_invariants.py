@@ -58,9 +58,10 @@ class Audit(TracedRun):
         call = super().record(packet)
         if call and call.name == APPEND and not packet.outcome:
             finding = Finding(Health.COMMITS.text, "", "", lane=call.sender, call=call)
-            finding.requirement = Requirement.APPLY_COMMITTED
-            if breach := self.invariants.first_breach(finding, self.scheduler.now):
-                self.sentences.add(breach.sentence)
+            for requirement in Requirement.APPLY_COMMITTED, Requirement.COMMIT_BY_MAJORITY:
+                finding.requirement = requirement
+                if breach := self.invariants.first_breach(finding, self.scheduler.now):
+                    self.sentences.add(breach.sentence)
         return call
 
 
@@ -239,3 +240,39 @@ def test_a_timer_that_runs_out_to_no_effect_is_shown_with_its_condition(tmp_path
     screen = text_of(first_result(edited(tmp_path, 6, only_followers), tmp_path / "spare"))
     assert re.match(rf"{CAUSE}server \d is a candidate without a leader", screen), screen
     assert re.search(r'and self.state == "follower": (\(in tick\) )?# no', screen), screen
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("design", "file", "old", "new", "cause"),
+    [
+        pytest.param(
+            "polling6b",
+            "consensus.py",
+            "confirmed_index = request.prev_log_index + len(request.entries)",
+            "confirmed_index = len(state.log)",
+            r"has match_index\[\d\] = .* set in note_success\(\)",
+            id="a match index that a refusal mends before the finding",
+        ),
+        pytest.param(
+            "paper6b",
+            "node.py",
+            "if not self.isStill(LEADER, term):\n                    return\n                nextRound",
+            "if self.currentTerm < term:\n                    return\n                nextRound",
+            r"has never become the leader of that term.* sendHeartbeats\(\)",
+            id="followers that send so many heartbeats that they look like leaders",
+        ),
+        pytest.param(
+            "modules6c",
+            "storage.py",
+            "        os.fsync(self.file.fileno())\n",
+            "",
+            r"It was written in append\(\).*, but no fsync came",
+            id="a write without an fsync",
+        ),
+    ],
+)
+def test_a_cause_that_is_easy_to_miss_is_named(tmp_path, design, file, old, new, cause):
+    folder = RIGHT[design].plant(tmp_path, [{"file": file, "old": old, "new": new}])
+    screen = text_of(first_result(folder, tmp_path / "spare"))
+    assert re.match(rf"{CAUSE}.*{cause}", screen), screen

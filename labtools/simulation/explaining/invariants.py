@@ -5,7 +5,7 @@ server often changes its state in several steps, and what it has in between tell
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
 from labtools.rules.messages import agrees, numbers, stated_term
@@ -156,7 +156,7 @@ class Invariants:
         copies = sum(peer.match_index >= append.commit for peer in peers)
         return copies == len(self._lanes) // 2
 
-    # The two invariants whose breach may show only long afterwards
+    # While the run goes on, since a variable may be right again when the finding comes
 
     def _judge_commit(self, life: _Life, parts: dict[Part, Variable]) -> None:
         commit = parts.get(Part.COMMIT)
@@ -167,6 +167,9 @@ class Invariants:
             sentence += f" {commit.value}, but a commit index should never fall"
             sighting = self._sighting(commit, life)
             self._breaches.append(Breach(Invariant.COMMIT_NEVER_FALLS, sentence, sighting))
+        elif life.commit is not None and commit.value > life.commit and life.role == LEADER:
+            counted = commit.value - self._known.offsets[Part.COMMIT]
+            self._breaches += self._unconfirmed_matches(life, parts, self._lanes, counted)
         life.commit = commit.value
 
     def _judge_restart(self, life: _Life) -> None:
@@ -190,9 +193,11 @@ class Invariants:
             self._note_role(life, parts)
             self._judge_commit(life, parts)
         breaches = [breach for breach in self._breaches if _bears_on(breach, finding)]
+        # All servers may have lost their state at once, but the events tell of the guilty one.
+        breaches.sort(key=lambda breach: breach.lane != finding.lane)
         if life:
             breaches += self._senders_that_have_not_led(finding, life, parts)
-            breaches += self._unconfirmed_matches(finding, life, parts)
+            breaches += self._matches_in_use(finding, life, parts)
             breaches += self._idle_followers(finding, life, parts, now)
         return next(iter(breaches), None)
 
@@ -214,25 +219,33 @@ class Invariants:
         sentence += f" {self._text_of(role, life)}"
         yield Breach(Invariant.SENDER_HAS_LED, sentence, self._sighting(role, life), related)
 
-    def _unconfirmed_matches(
+    def _matches_in_use(
         self, finding: Finding, life: _Life, parts: dict[Part, Variable]
     ) -> Iterator[Breach]:
+        if finding.requirement in _OF_COUNTING:
+            yield from self._unconfirmed_matches(life, parts, self._lanes)
+        elif finding.rule == Health.COMMITS.text or _is_exception(finding):
+            # A new leader may be about to reset those of the peers that it has not yet asked.
+            asked = self._indexes.of(finding.lane, max(life.led, default=0))
+            yield from self._unconfirmed_matches(life, parts, asked)
+
+    def _unconfirmed_matches(
+        self, life: _Life, parts: dict[Part, Variable], peers: Collection[str], lowest: int = 1
+    ) -> Iterator[Breach]:
+        """Judge a server's match indexes for these peers, if they are at least so high."""
         match_index = self._known.match_index
-        has_counted = finding.requirement in _OF_COUNTING
-        is_stuck = finding.rule == Health.COMMITS.text or _is_exception(finding)
-        if not match_index or not life.led or not (has_counted or is_stuck):
+        if not match_index or not life.led or Part.ROLE not in parts:
             return
-        lane = finding.lane
+        lane = life.process.name
         term = max(life.led)
-        asked = self._indexes.of(lane, term)
         slots = match_index.slots(lane, self._lanes, self._trace.variables[life.process])
         for peer, slot in slots.items():
+            index = slot.value - match_index.offset
             confirmed = self._indexes.confirmed(lane, term, peer)
-            is_in_use = has_counted or peer in asked  # Otherwise it may be about to reset it.
-            is_reported = 0 < slot.value <= self._reported[lane, term, peer]
-            if not is_in_use or is_reported or slot.value - match_index.offset <= confirmed:
+            is_backed = index <= confirmed or 0 < slot.value <= self._reported[lane, term, peer]
+            if peer not in peers or index < lowest or is_backed:
                 continue
-            what = f"only up to index {confirmed + match_index.offset}" if confirmed else "nothing"
+            what = f"only up to index {confirmed + match_index.offset}" if confirmed else "no entry"
             sentence = f"{lane} has {slot.name} = {slot.value}, but {peer} has confirmed {what}"
             sentence += f" in term {term}"
             places = [Place(self._trace.numbers.of(owner), key) for owner, key in slot.path]
@@ -262,10 +275,12 @@ class Invariants:
 
 
 def _bears_on(breach: Breach, finding: Finding) -> bool:
-    """Many servers let their commit index fall, and most of them without harm."""
-    if breach.invariant is not Invariant.COMMIT_NEVER_FALLS:
+    """Some right servers have a wrong index for a while, which explains no other bug of theirs."""
+    if breach.invariant is Invariant.RESTART_KEEPS_STATE:
         return True
-    return breach.lane == finding.lane and finding.requirement in _OF_APPLYING
+    is_commit = breach.invariant is Invariant.COMMIT_NEVER_FALLS
+    rules = _OF_APPLYING if is_commit else _OF_COUNTING
+    return breach.lane == finding.lane and finding.requirement in rules
 
 
 def _is_exception(finding: Finding) -> bool:

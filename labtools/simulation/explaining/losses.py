@@ -23,6 +23,8 @@ from labtools.simulation.explaining.steps import Step, Trace
 from labtools.slicing.causes import Cause, Causes, Focus, Link
 from labtools.slicing.usage import DISK
 
+_SYNCS = {"fsync", "fdatasync", "execute", "executemany", "commit"}  # The last three are sqlite3's.
+
 
 def origin_of_loss(breach: Breach, trace: Trace) -> Origin:
     (acknowledged,) = breach.related
@@ -40,7 +42,11 @@ def origin_of_loss(breach: Breach, trace: Trace) -> Origin:
         skips = _conditions_of_saves(change, writes, acknowledged.end)
         lines = mixed(around(change), skips, load.ranked[:1])
         return Origin(f"{sentence} {load.sentence}", [change, *lines])
-    sentence += f" It was saved in {place_in_words(save[0])}."
+    if any(step.statement.calls & _SYNCS for step in save):
+        sentence += f" It was saved in {place_in_words(save[0])}."
+    else:
+        sentence += f" It was written in {place_in_words(save[0])}, but no fsync came before the"
+        sentence += " message that told of it."
     last_save = [write for write in writes if write.turn is writes[-1].turn]
     if functions_in_words(last_save) != functions_in_words(save):
         sentence += f" The last save before the crash was in {functions_in_words(last_save)}."

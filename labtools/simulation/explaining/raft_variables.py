@@ -205,6 +205,7 @@ class Survey(BusyRun):
         super().__init__(*arguments)
         self._timers = TimerSurvey()
         self._indexes = _IndexSurvey()
+        self._voters: dict[tuple[str, int], set[str]] = defaultdict(set)  # by candidate and term
         self._variables: dict[str, Variables] = {}
         self._agreements: dict[Part, _Agreement] = defaultdict(_Agreement)
         self._last_terms: dict[str, _Agreement] = defaultdict(_Agreement)  # by possible log
@@ -248,6 +249,8 @@ class Survey(BusyRun):
         elif agrees(call.reply) and call.sender != call.receiver:
             self._see(call.receiver, stated_term(call.reply) or call.term, FOLLOWER)
             voter = call.receiver
+            if call.name == VOTE:
+                self._voters[call.sender, call.term].add(voter)
         else:
             return call
         if call.name == VOTE:
@@ -258,7 +261,9 @@ class Survey(BusyRun):
 
     def _see(self, lane: str, term: int, role: str) -> None:
         self._agreements[Part.TERM].see((lane, role), term, partial(self._values, lane))
-        if (lane, term) not in self._symbols[role]:
+        # A bug may let a server send heartbeats although it has not won that term.
+        has_role = role != LEADER or len(self._voters[lane, term]) >= len(self.cluster.lanes) // 2
+        if has_role and (lane, term) not in self._symbols[role]:
             symbol = self._variables[lane].symbol
             values = self._values(lane).items()
             self._symbols[role][lane, term] = {name: symbol(value) for name, value in values}
