@@ -29,6 +29,7 @@ UNSAVED_SEQUENCE = (
     "            entries = [{**entry, 'sequence': 0} for entry in entries]\n"
     "            replace_file(self.file,",
 )
+END_OF_HEARTBEATS = "\n                    return\n                nextRound"
 # The paper's rule, word for word. It lets the commit index fall, but no entry is applied twice.
 HARMLESS_FALL = (
     {
@@ -257,8 +258,8 @@ def test_a_timer_that_runs_out_to_no_effect_is_shown_with_its_condition(tmp_path
         pytest.param(
             "paper6b",
             "node.py",
-            "if not self.isStill(LEADER, term):\n                    return\n                nextRound",
-            "if self.currentTerm < term:\n                    return\n                nextRound",
+            f"if not self.isStill(LEADER, term):{END_OF_HEARTBEATS}",
+            f"if self.currentTerm < term:{END_OF_HEARTBEATS}",
             r"has never become the leader of that term.* sendHeartbeats\(\)",
             id="followers that send so many heartbeats that they look like leaders",
         ),

@@ -39,8 +39,7 @@ class _Life:
     is_new: bool  # It has been restarted, and what it has loaded is not yet judged.
     commit: int | None = None
     role: str = ""
-    role_set_at: float = 0.0  # the time of the last statement that may have changed its role
-    may_have_new_role: bool = False
+    role_set_at: float | None = None  # the time of its last statement, if that may set the role
     led: set[int] = field(default_factory=set)  # the terms in which it has become the leader
 
 
@@ -48,9 +47,8 @@ class Invariants:
     """Is told what happens in a run. It sees only the variables that are `known`."""
 
     def __init__(self, known: RaftVariables, trace: Trace, lanes: list[str], lab: str) -> None:
-        self.wins: dict[
-            tuple[str, int], float
-        ] = {}  # by lane and term: when its role became leader
+        # By lane and term: the time at which a server's role has become the leader's.
+        self.wins: dict[tuple[str, int], float] = {}
         self._known = known
         self._trace = trace
         self._lanes = lanes
@@ -80,11 +78,9 @@ class Invariants:
             return
         life = self._lives[process.name]
         writes = statement.source.writes | statement.source.aliased_writes
-        if life.may_have_new_role or self._role_key in writes or self._term_key in writes:
+        if life.role_set_at or self._role_key in writes or self._term_key in writes:
             self._note_role(life, self._parts_of(life))
-        life.may_have_new_role = self._role_key in writes
-        if life.may_have_new_role:
-            life.role_set_at = process.around.scheduler.now
+        life.role_set_at = process.around.scheduler.now if self._role_key in writes else None
 
     def see_sent(self, call: Call, is_reply: bool) -> None:
         sender, _ = call.ends(is_reply)
@@ -147,7 +143,8 @@ class Invariants:
         term = parts[Part.TERM].value
         if role == LEADER != life.role and type(term) is int:
             life.led.add(term)
-            self.wins[life.process.name, term] = life.role_set_at
+            now = life.process.around.scheduler.now
+            self.wins[life.process.name, term] = life.role_set_at or now
         life.role = role
 
     def _needs_own_copy(self, append: Append) -> bool:

@@ -66,8 +66,9 @@ def _load_of(loaded: Sighting, trace: Trace) -> Origin:
     if read := next(filter(_reads_a_file, lines), None):
         return Origin(f"It was loaded in {functions_in_words([read, last])}.", lines)
     # It may have kept its first value since a load was skipped, or has found nothing.
-    later = (step for step in last.turn.steps if last.number < step.number < loaded.end)
-    lines += (step for step in later if step.statement.kind is ast.If or _reads_a_file(step))
+    later = [step for step in last.turn.steps if last.number < step.number < loaded.end]
+    lines += filter(_reads_a_file, later)
+    lines += (step for step in later if step.statement.kind is ast.If)
     return Origin(f"At the restart, it was set in {functions_in_words([last])}.", lines)
 
 

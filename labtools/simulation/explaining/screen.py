@@ -26,7 +26,8 @@ from labtools.slicing.causes import fitting
 
 WIDTH = 100
 _ROWS = 34  # The heading and the command take the rest of 40.
-_DETAILS = 14  # of those rows, at most
+_DETAILS = 14  # of those rows, at most, together with the likely cause
+_OPENING = 6  # rows for the likely cause, at most
 _CODE_SHARE = 0.55  # of the rows for events and lines, that the lines may take in any case
 _FOR_CAUSES = 4  # rows that are kept for the calls that the lines deal with, and for context
 _MOST_LINES = 24  # the best of the causes; the others are not shown even if there is room
@@ -60,11 +61,11 @@ class Screen:
         if run.breach:
             self._origin = origin_of(run.breach, finding, run)
             cause = f"The likely cause: {run.breach.sentence}. {self._origin.sentence}"
-            self._opening = _paragraph(cause)
+            self._opening = _paragraph(cause, most=_OPENING)
         self._verdict = _wrapped("Expected: ", finding.expected, 3)
         self._verdict += _wrapped("Seen:     ", self._without_copy(finding.seen), 4)
         self._verdict += ["", *_paragraph(_needs(run, finding)), *_hints(run, finding)]
-        self._verdict += _details(finding)[:_DETAILS]
+        self._verdict += _details(finding)[: _DETAILS - len(self._opening)]
 
     def with_lines(self) -> list[str]:
         """Return the rows with the lines that have led to the wrong step."""
