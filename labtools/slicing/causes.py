@@ -227,7 +227,7 @@ class Causes:
             recent = closest_first(recent, _carried_objects(cause))
         elif not self.is_in_focus(access):
             return recent[:1]
-        return _one_of_each_statement(recent)[:_WRITERS]
+        return one_of_each_statement(recent)[:_WRITERS]
 
     def _is_aside(self, access: Access) -> bool:
         if self.is_in_focus(access):
@@ -237,7 +237,7 @@ class Causes:
     def _parts(self, cause: Cause, access: Access, detour: float) -> Iterator[Cause]:
         """A file or a new message is made in many steps, and any of them may be the wrong one."""
         recent = itertools.islice(self._trace.writers(access, cause.step), RECENT)
-        for writer in _one_of_each_statement(list(recent)):
+        for writer in one_of_each_statement(recent):
             if not writer.is_start:
                 yield self._before(cause, writer, Link.WRITER, detour)
 
@@ -304,8 +304,9 @@ def _receives(step: Step) -> bool:
     return not is_about_time and any(access.place.key == STATE for access in reads)
 
 
-def _one_of_each_statement(steps: list[Step]) -> list[Step]:
-    firsts: dict[Statement, Step] = {}
+def one_of_each_statement(steps: Iterable[_Step]) -> list[_Step]:
+    """Return the first step of each statement."""
+    firsts: dict[Statement, _Step] = {}
     for step in steps:
         firsts.setdefault(step.statement, step)
     return list(firsts.values())

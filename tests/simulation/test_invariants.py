@@ -11,7 +11,7 @@ from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.judging.findings import Finding, Health
 from labtools.simulation.world.chance import Seed
-from tests.designs.catalog import HELD_OUT, bugs_of, right_programs
+from tests.designs.catalog import HELD_OUT, program_named, right_programs
 from tests.simulation.planted import edited, keeps_its_screen, planted, read_cases, searching
 from tests.support.marks import next_stage
 
@@ -79,11 +79,6 @@ def breaches_in(folder, spare, runs):
         return set().union(*(search._workers.do(partial(audit, plan=plan)) for plan in plans))
 
 
-def planted_bug(name, parent):
-    (bug,) = (bug for bug in bugs_of(name.partition(".")[0]) if str(bug) == name)
-    return bug.plant(parent)
-
-
 def first_result(folder, spare):
     with searching(folder, spare) as search:
         return search.show(search.find(1, lambda: search.tally.runs < MOST_RUNS).plan)
@@ -96,7 +91,7 @@ def text_of(result):
 
 @next_stage
 def test_a_commit_index_that_falls_is_named_with_its_function(tmp_path):
-    folder = planted_bug("timer6b.commit-goes-back", tmp_path)
+    folder = program_named("timer6b.commit-goes-back").plant(tmp_path)
     screen = text_of(first_result(folder, tmp_path / "spare"))
     assert re.match(rf"{CAUSE}server \d has lowered commit_index from \d+ to \d+", screen), screen
     assert "set in commit_to(), called by AppendEntries()." in screen
@@ -106,7 +101,7 @@ def test_a_commit_index_that_falls_is_named_with_its_function(tmp_path):
 
 @next_stage
 def test_a_match_index_is_found_in_objects_and_under_any_names(tmp_path):
-    folder = planted_bug("pipeline6c.reply-confirms-whole-window", tmp_path)
+    folder = program_named("pipeline6c.reply-confirms-whole-window").plant(tmp_path)
     result = first_result(folder, tmp_path / "spare")
     screen = text_of(result)
     assert re.match(rf"{CAUSE}server \d has node.pipeline.progress\[\d\].match_index =", screen)
@@ -155,7 +150,7 @@ def test_a_match_index_is_found_in_objects_and_under_any_names(tmp_path):
     ],
 )
 def test_a_broken_invariant_opens_the_screen(tmp_path, name, cause, line):
-    screen = text_of(first_result(planted_bug(name, tmp_path), tmp_path / "spare"))
+    screen = text_of(first_result(program_named(name).plant(tmp_path), tmp_path / "spare"))
     assert re.match(rf"{CAUSE}server \d {cause}", screen), screen
     assert line in screen, screen
 
@@ -178,7 +173,7 @@ def test_a_field_that_a_restart_loses_is_named(tmp_path):
 
 @next_stage
 def test_a_standstill_names_the_server_that_never_stands_and_not_its_refusals(tmp_path):
-    folder = planted_bug("paper6b.no-timer-after-step-down", tmp_path)
+    folder = program_named("paper6b.no-timer-after-step-down").plant(tmp_path)
     result = first_result(folder, tmp_path / "spare")
     screen = text_of(result)
     assert f"{result.lane} refuses, but does not stand for election itself" in screen
@@ -187,7 +182,7 @@ def test_a_standstill_names_the_server_that_never_stands_and_not_its_refusals(tm
 
 @next_stage
 def test_without_a_broken_invariant_the_lines_are_called_candidates(tmp_path):
-    folder = planted_bug("paper6b.old-term-committed-by-count", tmp_path)
+    folder = program_named("paper6b.old-term-committed-by-count").plant(tmp_path)
     screen = text_of(first_result(folder, tmp_path / "spare"))
     assert CAUSE not in screen
     assert "Candidates for the bug: some lines" in screen

@@ -15,7 +15,7 @@ from labtools.simulation.judging.findings import Finding
 from labtools.simulation.search.shrinking import simplify
 from labtools.simulation.world.chance import Seed
 from labtools.testing import Cluster
-from tests.designs.catalog import bugs_of
+from tests.designs.catalog import program_named
 from tests.simulation.planted import (
     edited,
     keeps_its_screen,
@@ -351,8 +351,7 @@ def test_a_write_that_polls_and_trusts_its_index_is_no_race(tmp_path):
     ],
 )
 def test_a_cause_is_followed_across_queues_and_tasks_under_any_names(tmp_path, design, name, line):
-    (bug,) = (bug for bug in bugs_of(design) if bug.name == name)
-    folder = bug.plant(tmp_path)
+    folder = program_named(f"{design}.{name}").plant(tmp_path)
     with searching(folder, tmp_path / "spare") as search:
         shown = search.show(search.find(1, lambda: True).plan)
     screen = "\n".join(shown.rows)

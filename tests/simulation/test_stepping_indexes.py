@@ -5,7 +5,7 @@ import re
 import pytest
 
 from labtools.catalog import plain_folder
-from tests.designs.catalog import bugs_of
+from tests.designs.catalog import program_named
 from tests.simulation.planted import edited, planted, read_cases
 from tests.simulation.stepped import INDEXES
 
@@ -61,8 +61,7 @@ def test_the_indexes_are_read_in_any_form_and_counted_from_1(step, tmp_path, for
 @slow
 @pytest.mark.ci
 def test_a_match_index_that_no_reply_backs_is_shown_as_the_server_has_it(step, tmp_path):
-    (bug,) = (bug for bug in bugs_of("timer6b") if bug.name == "missing-global")
-    run = step(bug.plant(tmp_path))
+    run = step(program_named("timer6b.missing-global").plant(tmp_path))
     run.elect(0)
     run.write(0, "x", "1")
     run.elect(0)

@@ -96,9 +96,10 @@ class Acknowledged:
                 what = f"voted for server {self._vote.value} in term {term.value}"
                 yield Part.VOTE, self._vote, f"{what}, {self._but_has(vote)}"
         if Part.LOG in parts:
-            self._forget_what_may_be_lost(self._entries_in(parts))
+            log = self._entries_in(parts)
+            self._forget_what_may_be_lost(log)
             for entry in sorted(self._entries, key=lambda entry: entry.index):
-                if what := self._loss_of(entry, parts):
+                if what := self._loss_of(entry, log, parts[Part.LOG].name):
                     yield Part.LOG, self._entries[entry], what
 
     def _forget_what_may_be_lost(self, log: list[object]) -> None:
@@ -114,9 +115,7 @@ class Acknowledged:
         text = self._trace.variables[self._process].symbol(variable.value)
         return f"but after its restart has {variable.name} = {text}"
 
-    def _loss_of(self, entry: Entry, parts: dict[Part, Variable]) -> str:
-        log = self._entries_in(parts)
-        name = parts[Part.LOG].name
+    def _loss_of(self, entry: Entry, log: list[object], name: str) -> str:
         if entry.index > len(log):
             end = f"ends at entry {len(log)}" if log else "has no entry"
             return f"acknowledged {entry.name}, but after its restart {name} {end}"

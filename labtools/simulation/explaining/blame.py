@@ -12,7 +12,7 @@ from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.judging.findings import Finding, Part
 from labtools.simulation.world.network import Rpc
 from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus, Link
-from labtools.slicing.usage import DISK, Place
+from labtools.slicing.usage import Place
 
 _OMISSION = 1.0  # the distance of steps among which one is known to be missing, as a save may be
 _LAST_TURNS = 3  # of a server that no longer does anything
@@ -184,7 +184,7 @@ def _last_save(finding: Finding, trace: Trace) -> Step | None:
     steps = [step for step in reversed(trace.steps) if step.process is lives[-2]]
     if finding.requirement not in _OF_SAVES:  # Then only a save that the crash has cut off does.
         steps = steps[:1]
-    saves = (step for step in steps if any(each.place.owner == DISK for each in step.usage.writes))
+    saves = (step for step in steps if step.writes_a_file)
     return next(saves, None)
 
 

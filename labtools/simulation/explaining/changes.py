@@ -1,12 +1,13 @@
 """Find the steps that have changed a variable, and the steps near one that may be at fault."""
 
 import itertools
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import NamedTuple, cast
 
 from labtools.common.words import listed
 from labtools.simulation.explaining.breaches import Sighting
 from labtools.simulation.explaining.steps import Step, Trace
+from labtools.slicing.causes import one_of_each_statement
 
 _CHANGES = 3  # the latest of a variable, that are shown
 _CALLERS = 2  # of a function, that are named
@@ -35,16 +36,8 @@ def all_changes(sighting: Sighting, trace: Trace) -> Iterator[Step]:
 
 def last_changes(sighting: Sighting, trace: Trace) -> list[Step]:
     """Return a few, each by another line, the latest first. How it was set up tells little."""
-    changes = first_of_each(all_changes(sighting, trace))[:_CHANGES]
+    changes = one_of_each_statement(all_changes(sighting, trace))[:_CHANGES]
     return [step for step in changes if not step.is_start] or changes
-
-
-def first_of_each(steps: Iterable[Step]) -> list[Step]:
-    """Return one step of each statement."""
-    firsts: dict[object, Step] = {}
-    for step in steps:
-        firsts.setdefault(step.statement, step)
-    return list(firsts.values())
 
 
 def mixed(*lists: list[Step]) -> list[Step]:

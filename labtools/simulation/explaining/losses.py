@@ -11,7 +11,6 @@ from labtools.simulation.explaining.breaches import Breach, Sighting
 from labtools.simulation.explaining.changes import (
     Origin,
     around,
-    first_of_each,
     functions_in_words,
     last_changes,
     mixed,
@@ -20,7 +19,7 @@ from labtools.simulation.explaining.changes import (
     with_callers,
 )
 from labtools.simulation.explaining.steps import Step, Trace
-from labtools.slicing.causes import Cause, Causes, Focus, Link
+from labtools.slicing.causes import Cause, Causes, Focus, Link, one_of_each_statement
 from labtools.slicing.usage import DISK
 
 _SYNCS = {"fsync", "fdatasync", "execute", "executemany", "commit"}  # The last three are sqlite3's.
@@ -34,8 +33,8 @@ def origin_of_loss(breach: Breach, trace: Trace) -> Origin:
         return load
     change, *others = changes
     life = (step for step in trace.steps if step.process is acknowledged.process)
-    writes = [step for step in life if _writes_a_file(step)]
-    save = first_of_each(_saves_of(change, writes, acknowledged.end))
+    writes = [step for step in life if step.writes_a_file]
+    save = one_of_each_statement(_saves_of(change, writes, acknowledged.end))
     sentence = f"Before the crash, it was set in {place_in_words(change)}."
     if not save:
         sentence += " No file was written between that and the message that told of it."
@@ -110,10 +109,6 @@ def _data_of(steps: list[Step], variable: Sighting, trace: Trace) -> list[Step]:
     ranked = cast(list[Step], causes.ranked())
     in_turn = (cause for cause in ranked if cause.turn is steps[0].turn and cause not in steps)
     return [cause for cause in in_turn if causes.of[cause].link is not Link.CALLER]
-
-
-def _writes_a_file(step: Step) -> bool:
-    return any(access.place.owner == DISK for access in step.usage.writes)
 
 
 def _reads_a_file(step: Step) -> bool:

@@ -17,6 +17,7 @@ from labtools.slicing import trace
 from labtools.slicing.statements import Statement
 from labtools.slicing.trace import ORDER, Frame, latest_first
 from labtools.slicing.usage import (
+    DISK,
     LOCAL,
     STATE,
     WHOLE,
@@ -68,6 +69,10 @@ class Step(trace.Step):
     @property
     def process(self) -> Process:
         return self.turn.activity.process
+
+    @property
+    def writes_a_file(self) -> bool:
+        return any(access.place.owner == DISK for access in self.usage.writes)
 
     def stack(self) -> Iterator["Step"]:
         return cast(Iterator[Step], trace.Step.stack(self))
