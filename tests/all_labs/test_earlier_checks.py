@@ -8,12 +8,14 @@ import shutil
 
 import pytest
 
+from tests.support.marks import named_rows_in_ci
 from tests.support.releases import LATEST, labs_since, plain_of, since, unpacked
 from tests.tools.commands import labs, score
 
 pytestmark = pytest.mark.slow
+ROWS = [(f"{lab}-{release}", lab, release) for lab, release in labs_since("1.2.0")]
 # The first and the last release, with labs that have no timers which a busy machine could starve.
-IN_CI = ("2", since("1.2.0")[0]), ("4", LATEST)
+IN_CI = f"2-{since('1.2.0')[0]}", f"4-{LATEST}"
 CHECKS = """
 import dataclasses, pathlib, sys
 
@@ -41,13 +43,7 @@ def teacher_s_lab(release, lab, folder):
     return folder
 
 
-@pytest.mark.parametrize(
-    "lab, release",
-    [
-        pytest.param(*row, marks=pytest.mark.ci) if row in IN_CI else row
-        for row in labs_since("1.2.0")
-    ],
-)
+@pytest.mark.parametrize("lab, release", named_rows_in_ci(ROWS, *IN_CI))
 def test_the_checks_of_a_release_give_its_plain_solution_all_points(lab, release, tmp_path):
     plain = plain_of(release, lab)
     done = labs("check", teacher_s_lab(release, lab, tmp_path / "copied"), plain, "--seed", 1)

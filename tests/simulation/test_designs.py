@@ -13,17 +13,14 @@ from labtools.simulation.world.chance import Seed
 from tests.designs.catalog import right_programs
 from tests.simulation.bugs import design_bugs
 from tests.simulation.planted import searching
+from tests.support.marks import named_rows_in_ci
 
 pytestmark = pytest.mark.slow
 RIGHT = {str(program): program for program in right_programs()}
 RUNS = 180
 MOST_RUNS = 600
-
-
-def marked(bug):
-    """Each commit runs one bug that needs a fault of the disk."""
-    is_for_ci = bug.title == "leader-counts-queued-entry"
-    return pytest.param(bug, marks=[pytest.mark.ci] * is_for_ci, id=str(bug))
+BUGS = [(str(bug), bug) for bug in design_bugs(are_held_out=False)]
+IN_CI = "6c pipeline6c: leader-counts-queued-entry"  # It needs a fault of the disk.
 
 
 def first_finding(folder, spare, runs):
@@ -38,7 +35,7 @@ def test_a_right_server_survives_and_every_rule_is_judged(tmp_path, name):
     assert not tally.coverage.never_judged(RIGHT[name].lab)
 
 
-@pytest.mark.parametrize("bug", [marked(bug) for bug in design_bugs(are_held_out=False)])
+@pytest.mark.parametrize("bug", named_rows_in_ci(BUGS, IN_CI))
 def test_a_bug_is_found(tmp_path, bug):
     found, _ = first_finding(bug.plant(tmp_path), tmp_path / "spare", MOST_RUNS)
     assert found

@@ -12,7 +12,7 @@ from tests.grading.zoo import specimens
 from tests.simulation.bugs import all_bugs
 from tests.simulation.planted import edited, planted, with_asyncio
 from tests.simulation.test_right_programs import HABITS, RIGHT_CASES
-from tests.support.marks import next_stage, one_row_in_ci
+from tests.support.marks import named_rows_in_ci, next_stage, one_row_in_ci
 from tests.tools.commands import python
 
 slow = pytest.mark.slow
@@ -84,13 +84,7 @@ def test_the_command_names_a_folder_without_a_raft():
 
 
 @slow
-@pytest.mark.parametrize(
-    ("lab", "plant"),
-    [
-        pytest.param(lab, plant, id=name, marks=[pytest.mark.ci] if name == IN_CI else [])
-        for name, lab, plant in right_servers()
-    ],
-)
+@pytest.mark.parametrize(("lab", "plant"), named_rows_in_ci(right_servers(), IN_CI))
 def test_a_right_server_passes_all_scenarios_of_its_lab(tmp_path, lab, plant):
     folder = plant(tmp_path)
     for scenario in scenarios_of(lab):

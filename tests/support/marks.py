@@ -30,6 +30,17 @@ def some_in_ci(cases, *chosen) -> list:
     return [pytest.param(case, marks=pytest.mark.ci) if case in chosen else case for case in cases]
 
 
+def named_rows_in_ci(rows, *chosen: str) -> list:
+    """Do as `some_in_ci`, for rows that begin with their id and are chosen by it."""
+    rows = list(rows)
+    if unknown := set(chosen) - {name for name, *_ in rows}:
+        raise ValueError(f"no row has these ids: {sorted(unknown)}")
+    return [
+        pytest.param(*values, id=name, marks=[pytest.mark.ci] if name in chosen else [])
+        for name, *values in rows
+    ]
+
+
 def one_row_in_ci(*rows) -> list:
     """Return the rows of a slow test: the first for .ci/run, the others for the release stage."""
     first, *others = rows
