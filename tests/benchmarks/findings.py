@@ -9,6 +9,7 @@ the tables or the bugs with that text, such as "held out".
 import difflib
 import re
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -70,9 +71,9 @@ def quality_of(bug: Bug, spare: Path) -> Quality | None:
         found = search.find(1, lambda: stopwatch.read() < SECONDS)
         if not found:
             return None
-        began = stopwatch.read()
+        began = time.monotonic()  # The stopwatch counts at most 1 s between two readings.
         shown = search.show(simplify(search, found).plan)
-        seconds = stopwatch.read() - began
+        seconds = time.monotonic() - began
     right = bug.plant_original(spare / "original")
     shows_bug = shows_any(shown.rows, changed_lines(right, wrong))
     ignores_names = keeps_its_screen(shown, wrong, spare / "second", bug.program)
