@@ -30,8 +30,9 @@ def check_verdict(lab, title):
 @pytest.mark.parametrize(
     "lab",
     [
-        *(pytest.param(lab, marks=pytest.mark.ci) for lab in ("2", "3", "4")),
-        *(pytest.param(lab, marks=ALONE_IN_CI) for lab in ("1", "5", "6b", "6c")),
+        *(pytest.param(lab, marks=pytest.mark.ci) for lab in ("2", "3")),
+        *(pytest.param(lab, marks=ALONE_IN_CI) for lab in ("5", "6b", "6c")),
+        *("1", "4"),  # For every commit, .ci/install runs all checks of these.
         "6",  # For every commit, the tutorial's third chapter runs all these checks.
     ],
 )
