@@ -1,13 +1,16 @@
 """Ask a server which numbers are prime, one after the other: python3 client.py 127.0.0.1:5555
 
-Exit status: 0 all numbers are answered, 1 the server is not there, has gone or gives no verdict,
+Exit status: 0 all numbers are answered, 1 the server is not there, has gone or is no prime server,
 2 wrong arguments, 130 interrupted.
 """
 
 import argparse
+import contextlib
 import re
 import socket
 import sys
+import time
+import weakref
 
 import cli
 from _replies import Reply
@@ -20,6 +23,7 @@ CONNECT_TIMEOUT = 5.0  # s
 REPLY_TIMEOUT = 30.0  # s: some servers divide by every smaller number, which takes long
 QUIET = 1.0  # s of silence that end a reply without a line end
 _VERDICT_TIMEOUT = 5.0  # s of silence that end a reply without a verdict, such as a greeting
+_PAUSE = 0.2  # s of silence that end the first short answer, such as "Y"
 MAX_DIGITS = 1000  # of a number
 MAX_REPLY = 4096  # bytes
 
@@ -28,36 +32,104 @@ class ServerGone(Exception):
     """The server has gone or is no prime server; the text of the exception says which."""
 
 
+class _Dialogue:
+    """Reads the replies on one connection, and learns where those without a verdict end."""
+
+    def __init__(self) -> None:
+        self.has_unknown_wording = False  # A reply had neither a verdict nor a short answer.
+        self.longest_delay = 0.0  # s from a request to the last byte of its reply
+        self._usual_lines: int | None = None  # of the last reply that only silence has ended
+        self._prompt = b""
+        self._briefly_answered: int | None = None  # the last number, if it got only a short answer
+
+    def exchange(self, sock: socket.socket, number: int) -> Reply:
+        """Send one number, and read until the reply is complete or the server falls silent."""
+        sock.sendall(b"%d\n" % number)
+        sent_at = time.monotonic()
+        received = b""
+        reply = Reply(number, received)
+        while not self._is_complete(reply):
+            if len(received.removesuffix(b"\n")) > MAX_REPLY:
+                raise ServerGone("the server answers with an endless line")
+            sock.settimeout(self._timeout_after(reply))
+            try:
+                data = sock.recv(MAX_REPLY)
+            except TimeoutError:
+                if not reply.line:
+                    raise
+                data = b""
+            if not data:
+                self._accept_as_whole(reply)
+                break
+            self.longest_delay = max(self.longest_delay, time.monotonic() - sent_at)
+            received += data
+            reply = Reply(number, self._without_rest_of_last_reply(received))
+        is_brief = not (reply.verdict or self.has_unknown_wording)
+        self._briefly_answered = number if is_brief else None
+        return reply
+
+    def refuse_further_verdict(self, sock: socket.socket, last_number: int, timeout: float) -> None:
+        """Raise ServerGone if a verdict is left over: only the order ties bare ones to numbers."""
+        sock.settimeout(timeout)
+        try:
+            rest = self._without_rest_of_last_reply(sock.recv(MAX_REPLY))
+        except OSError:
+            return
+        if Reply(last_number, rest).verdict:
+            problem = "there are more verdicts than numbers, so the lines above may be wrong"
+            raise ServerGone(problem)
+
+    def _without_rest_of_last_reply(self, received: bytes) -> bytes:
+        """Drop a late prompt, and a sentence that repeats the last short answer."""
+        received = received.removeprefix(self._prompt)
+        number = self._briefly_answered
+        first_line, _, rest = received.partition(b"\n")
+        if number is None or not first_line.startswith(b"%d " % number):
+            return received
+        return rest if Reply(number, first_line).verdict else received
+
+    def _is_complete(self, reply: Reply) -> bool:
+        if reply.is_complete:
+            return True
+        return self._is_as_usual(reply) and reply.ends_line and reply.line_count > 0
+
+    def _is_as_usual(self, reply: Reply) -> bool:
+        if self._usual_lines is None or reply.line_count < self._usual_lines:
+            return False
+        return self.has_unknown_wording or reply.has_short_answer
+
+    def _timeout_after(self, reply: Reply) -> float:
+        if not reply.line:
+            return REPLY_TIMEOUT
+        if reply.verdict or self._is_as_usual(reply):
+            return QUIET
+        if reply.has_short_answer:
+            return _PAUSE if reply.ends_line else QUIET
+        return _VERDICT_TIMEOUT
+
+    def _accept_as_whole(self, reply: Reply) -> None:
+        """Learn from a reply after which nothing has come; raise ServerGone if it is none."""
+        if not reply.line:
+            raise ServerGone("the server has closed the connection")
+        if reply.verdict:
+            return
+        if reply.other_protocol:
+            raise ServerGone(f"the server speaks {reply.other_protocol}: is this lab 2's port?")
+        self._usual_lines = reply.line_count
+        self._prompt = reply.prompt
+        self.has_unknown_wording |= not reply.has_short_answer
+
+
+# What `ask` has learned must last as long as the caller's socket.
+_dialogues: weakref.WeakKeyDictionary[socket.socket, _Dialogue] = weakref.WeakKeyDictionary()
+
+
 def ask(sock: socket.socket, number: int) -> str:
     """Send one number and return the reply line; raise ServerGone or OSError if there is none."""
-    return cli.printable(_exchange(sock, number).line)
-
-
-def _exchange(sock: socket.socket, number: int) -> Reply:
-    """Send one number, and read until the verdict has come or the server falls silent."""
-    sock.sendall(b"%d\n" % number)
-    received = b""
-    reply = Reply(number, received)
-    while not reply.is_complete:
-        if len(received.removesuffix(b"\n")) > MAX_REPLY:
-            raise ServerGone("the server answers with an endless line")
-        if not reply.line:
-            sock.settimeout(REPLY_TIMEOUT)
-        else:
-            sock.settimeout(QUIET if reply.verdict else _VERDICT_TIMEOUT)
-        try:
-            data = sock.recv(MAX_REPLY)
-        except TimeoutError:
-            if not reply.line:
-                raise
-            break
-        if not data and reply.verdict:
-            break
-        if not data:
-            raise ServerGone("the server has closed the connection")
-        received += data
-        reply = Reply(number, received)
-    return reply
+    dialogue = _Dialogue()
+    with contextlib.suppress(TypeError):  # A stand-in for a socket may allow no weak reference.
+        dialogue = _dialogues.setdefault(sock, dialogue)
+    return cli.printable(dialogue.exchange(sock, number).line)
 
 
 def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
@@ -66,28 +138,24 @@ def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
         if sock.getsockname() == sock.getpeername():  # TCP lets a port connect to itself
             raise ServerGone("Connection refused")
         cli.show(f"Connected to {sock.getpeername()[:2]}")
-        has_bare_verdicts = False
+        dialogue = _Dialogue()
+        last_wait = 0.0  # s for a verdict that is left over
         for number in numbers:
-            reply = _exchange(sock, number)
-            if not reply.verdict:
-                problem = f"the reply does not say whether {number} is prime: {reply.line}"
-                raise ServerGone(cli.printable(problem))
-            cli.show(cli.printable(reply.verdict))
-            has_bare_verdicts |= reply.is_bare
-        if has_bare_verdicts:
-            _refuse_further_verdict(sock, numbers[-1])
+            reply = dialogue.exchange(sock, number)
+            reply_time = _PAUSE + 2 * dialogue.longest_delay
+            if dialogue.has_unknown_wording:
+                # That may have been the greeting of a slow server, whose answers then come one
+                # number late. So add no number to them.
+                cli.show(cli.printable(reply.line))
+                last_wait = reply_time
+            else:
+                cli.show(cli.printable(reply.verdict or reply.numbered_line))
+                if reply.is_bare:
+                    wait = min(reply_time, QUIET) if reply.has_short_answer else QUIET
+                    last_wait = max(last_wait, wait)
+        if last_wait:
+            dialogue.refuse_further_verdict(sock, numbers[-1], last_wait)
         cli.show("Completed")
-
-
-def _refuse_further_verdict(sock: socket.socket, last_number: int) -> None:
-    """Raise ServerGone if a verdict is left over: only their order ties bare ones to numbers."""
-    sock.settimeout(QUIET)
-    try:
-        rest = sock.recv(MAX_REPLY)
-    except OSError:
-        return
-    if Reply(last_number, rest).verdict:
-        raise ServerGone("there are more verdicts than numbers, so the lines above may be wrong")
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:

@@ -99,11 +99,96 @@ def test_each_number_is_printed_with_its_verdict(printed_for, pieces, line):
     assert printed_for(*pieces) == [line]
 
 
+class Server(Socket):
+    """Sends the next list of pieces for each request. A number among them is a pause in seconds."""
+
+    def __init__(self, replies):
+        super().__init__()
+        self.replies = iter(replies)
+        self.waited = 0  # s of virtual time that ended with a timeout
+
+    def sendall(self, message):
+        self.pieces += next(self.replies)
+
+    def recv(self, size):
+        if self.pieces and not isinstance(self.pieces[0], bytes):
+            self.pieces[0] -= self.timeout
+            if self.pieces[0] < 0:
+                del self.pieces[0]
+        if self.pieces and isinstance(self.pieces[0], bytes):
+            return super().recv(size)
+        self.waited += self.timeout
+        raise TimeoutError
+
+
+@pytest.fixture
+def dialogue(module, monkeypatch, capsys):
+    """Return the lines for the numbers 7, 9 and 11, and the time that the client waited in vain."""
+
+    def run(*replies):
+        server = Server(replies)
+        monkeypatch.setattr(module.socket, "create_connection", lambda *_: nullcontext(server))
+        monkeypatch.setattr(module.cli, "show", print)
+        module.run("server", 2, [7, 9, 11])
+        return capsys.readouterr().out.splitlines()[1:-1], server.waited
+
+    return run
+
+
 @pytest.mark.parametrize(
-    "reply", [b"7\n", b"OK", b"17 is prime\n", b"error: no worker for 7\n", b"HTTP/1.1 400 Bad\r\n"]
+    "pieces, line",
+    [
+        ([b"N\n"], "9: N"),
+        ([b"N\n", 0.1, b"Next: "], "9: N"),
+        ([b"9 0\r\n"], "9 0"),
+        ([b"9\n", 3, b" is not\n"], "9 is not"),
+        ([b"composite (3 * 3)\n"], "9: composite (3 * 3)"),
+    ],
 )
-def test_a_reply_without_a_verdict_on_the_number_is_a_failure(module, printed_for, reply):
-    with pytest.raises(module.ServerGone, match=f"whether 7 is prime: {reply.decode().strip()}"):
+def test_a_short_answer_is_printed_without_a_long_wait(dialogue, pieces, line):
+    lines, waited = dialogue([b"Y\nNext: "], pieces, [b"Y\n"])
+    assert lines == ["7: Y", line, "11: Y"] and waited < 5
+
+
+def test_unknown_words_are_printed_as_they_are_after_one_wait(dialogue):
+    lines, waited = dialogue([b"jep\n"], [b"ei ole\n"], [b"17 is prime\n"])
+    assert lines == ["jep", "ei ole", "17 is prime"] and waited < 10
+
+
+def test_ask_waits_only_once_on_a_socket(module):
+    server = Server([[b"jep\n"]] * 3)
+    assert [module.ask(server, 7) for _ in range(3)] == ["jep"] * 3 and server.waited == 5
+
+
+@pytest.mark.parametrize("text", [b"OK\n", b"Hola\n", b"-----\n", b"Prime/factor server\n"])
+@pytest.mark.parametrize("answers", [[b"yes", b"no", b"yes"], [b"jep", b"ei", b"jep"]])
+def test_a_line_before_a_slow_answer_shifts_no_answer(dialogue, text, answers):
+    lines, _ = dialogue(*([text, 4, answer + b"\n"] for answer in answers))
+    assert [line.split()[-1].encode() for line in lines] == answers
+
+
+def test_a_late_sentence_is_not_taken_for_the_next_answer(dialogue):
+    lines, _ = dialogue([b"Y\n", 2, b"7 is prime\n"], [b"N\n", 2, b"9 is not prime\n"], [b"Y\n"])
+    assert lines == ["7: Y", "9: N", "11: Y"]
+
+
+def test_answers_that_come_one_number_late_get_no_number_and_fail(module, dialogue, capsys):
+    with pytest.raises(module.ServerGone, match="more verdicts than numbers"):
+        dialogue([b"Hola\n", 6, b"yes\n"], [b"no\n"], [b"yes\n"])
+    assert capsys.readouterr().out.splitlines()[1:] == ["Hola", "yes", "no"]
+
+
+@pytest.mark.parametrize(
+    "reply, protocol",
+    [
+        (b"HTTP/1.1 400 Bad\r\n", "HTTP"),
+        (b"SSH-2.0-OpenSSH\r\n", "SSH"),
+        (b"\xff\0\0\0\0\0\0\0\x01\x7f", "ZeroMQ"),
+        (b"\0\0\x18\x04\0\0\0\0\0", "gRPC"),
+    ],
+)
+def test_a_server_of_another_protocol_is_a_failure(module, printed_for, reply, protocol):
+    with pytest.raises(module.ServerGone, match=f"speaks {protocol}"):
         printed_for(reply)
 
 
@@ -112,9 +197,8 @@ def test_a_verdict_too_many_is_a_failure(module, printed_for):
         printed_for(b"I tell prime from composite\n", b"prime\n")
 
 
-def test_such_a_failure_has_no_control_characters(module, printed_for):
-    with pytest.raises(module.ServerGone, match=r"prime: \\x1b\[2J$"):
-        printed_for(b"\x1b[2J")
+def test_an_unknown_reply_is_printed_without_control_characters(printed_for):
+    assert printed_for(b"\x1b[2J") == [r"\x1b[2J"]
 
 
 def test_a_server_has_30_s_for_a_reply_and_1_s_for_the_rest_of_it(module):
