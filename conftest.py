@@ -15,6 +15,8 @@ import pytest
 from labtools.catalog import LABS, ROOT
 
 TESTS = ROOT / "tests"
+# ROOT with the links by which pytest has come. By a second path it would load this file twice.
+GIVEN_ROOT = Path(__file__).parent
 # Plain `pytest` does not even import these folders of TESTS, since every worker would have to.
 FURTHER = "all_labs", "designs", "grading", "simulation", "tools", "tutorial"
 OURS = (  # in TESTS; every other test is a user's
@@ -82,8 +84,13 @@ def choose_workers(config, paths: set[Path], by_name: bool) -> None:
 
 def is_ours(path: Path) -> bool:
     """Tell whether this is a folder, file or test of the project's suite."""
-    file = Path(str(path).partition("::")[0])
+    file = real_path(Path(str(path).partition("::")[0]))
     return any(file.is_relative_to(TESTS / name) for name in OURS)
+
+
+def real_path(path: Path) -> Path:
+    """Return a path that can be compared with TESTS: pytest resolves no links, but ROOT does."""
+    return path if path.is_relative_to(TESTS) else Path(os.path.realpath(path))
 
 
 def is_in_another_tests_package(file: Path) -> bool:
@@ -120,9 +127,9 @@ def tests_for(config, argument: str) -> list[str]:
     lab = next((lab for lab in LABS if folder.is_relative_to(ROOT / lab)), None)
     if not lab or not os.path.isdir(folder):
         return [argument]
-    ours = [str(TESTS / lab[:5])]
+    ours = [str(GIVEN_ROOT / "tests" / lab[:5])]
     if sys.platform == "win32":  # The lab's folder of tests is skipped there.
-        ours.append(f"{ROOT}/{ASSIGNMENT_ON_WINDOWS}[lab{lab[4]}]")
+        ours.append(f"{GIVEN_ROOT}/{ASSIGNMENT_ON_WINDOWS}[lab{lab[4]}]")
     if not users_tests_in(config, folder):
         return ours
     if folder != ROOT / lab:  # It is a user's folder of tests.
@@ -164,7 +171,8 @@ def own_labs(folder: str, paths: list[str]) -> list[str]:
         return any(lab[:5] in path for path in paths)
 
     chosen = [lab for lab in LABS if is_named(lab)] or LABS
-    return [f"{ROOT}/tests/own_labs.py::test_the_lab_gets_all_points[{lab}]" for lab in chosen]
+    test = f"{GIVEN_ROOT}/tests/own_labs.py::test_the_lab_gets_all_points"
+    return [f"{test}[{lab}]" for lab in chosen]
 
 
 def may_add_workers(config) -> bool:
@@ -185,7 +193,7 @@ def pytest_pycollect_makemodule(module_path, parent):
             parent.add_marker("our_suite")
             if is_further(parent.path):
                 parent.add_marker("further")
-    elif TESTS in module_path.parents and not is_ours(module_path):
+    elif real_path(module_path.parent).is_relative_to(TESTS) and not is_ours(module_path):
         # A user's test can import the files in tests/, as it could without our __init__.py.
         sys.path.append(str(TESTS))
 
@@ -196,6 +204,7 @@ def is_plain_run(config) -> bool:
 
 
 def is_further(path: Path) -> bool:
+    path = real_path(path)
     return any(path.is_relative_to(TESTS / name) for name in FURTHER)
 
 

@@ -157,3 +157,16 @@ def test_no_test_of_the_project_is_taken_for_a_user_s():
     files = subprocess.check_output(command, cwd=ROOT, text=True).splitlines()
     is_ours = runpy.run_path(ROOT / "conftest.py")["is_ours"]
     assert [file for file in files if not is_ours(ROOT / file)] == []
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize("path, count", [(".", 1), ("tests", 1), (LAB, 2)])
+def test_a_link_to_the_project_selects_the_same_tests(checkout, tmp_path_factory, path, count):
+    slow_test = "import pytest\n@pytest.mark.slow\ndef test_slow(): pass"
+    write(checkout / "tests/lab02/test_slow.py", slow_test)
+    write(checkout / "tests/all_labs/test_further.py", "def test_further(): pass")
+    link = tmp_path_factory.mktemp("links") / "project"
+    link.symlink_to(checkout)
+    done = run_pytest(checkout, "-n0", link / path)
+    assert done.returncode == 0 and f"= {count} passed" in done.stdout, done.stdout + done.stderr
