@@ -206,7 +206,7 @@ lint: $(VENV)/ready
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
 	$(VENV)/bin/lint-imports --no-cache --no-logo
-	@$(call mypy,make_venv.py $(filter-out lab0% labtools/course/examples/%,$(TYPED)))
+	@$(call mypy,make_venv.py $(wildcard venv_scripts/*.py) $(filter-out lab0% labtools/course/examples/%,$(TYPED)))
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
 
@@ -232,7 +232,7 @@ define make_venv
 @$(BASE) make_venv.py $(VENV) $(1)$(if $(COMPILE), --compile)
 endef
 
-# Other tools change .venv too, so no stamp could say what it has: the script looks each time.
+# Other tools change .venv too, so no stamp's date could say what it has: the script looks each time.
 .PHONY: $(addprefix $(VENV)/,demo ready dask mutants bench)
 # Two runs of pip must not write to it at once.
 .NOTPARALLEL:

@@ -1,7 +1,8 @@
 """Give the make targets their virtual environment. The Makefile runs this each time.
 
 An environment that works is used as it is, whoever has made it, and needs no network. pip adds what
-it lacks. If it still does not work, this script stops. Only `clean` deletes anything.
+it lacks, and a moved one is adapted to its place. If it still does not work, this script stops.
+Only `clean` deletes anything.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import argparse
 import ast
 import contextlib
+import functools
 import os
 import re
 import shlex
@@ -17,6 +19,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+SCRIPTS = Path(__file__).parent / "venv_scripts"  # for the environment's own Python
+# In the environment: the fingerprints with which pip has found nothing to install. It is not at
+# the top, where `make clean` of an earlier release would take it for a file of the user's.
+SATISFIED = "lib/make-satisfied.txt"
+MAX_FINGERPRINTS = 50  # Each target has its own, and `make bench` one for each package.
 BOUNDS = "labtools/requirements.txt"
 # A new environment gets only these packages, so that the demo starts soon.
 DEMO_PACKAGES = "pyzmq", "grpcio", "grpcio-tools", "protobuf", "psutil"
@@ -95,17 +102,53 @@ def succeeds(*command: str | Path, **variables: str) -> bool:
 class Pip:
     """The pip of an environment."""
 
-    def __init__(self, python: Path, may_compile: bool) -> None:
-        self._command = str(python), "-m", "pip", "--disable-pip-version-check"
+    def __init__(self, folder: Path, may_compile: bool) -> None:
+        self._folder = folder
+        self._python = folder / "bin/python"
+        self._command = str(self._python), "-m", "pip", "--disable-pip-version-check"
         self._wheels_only = () if may_compile else WHEELS_ONLY
+
+    @functools.cached_property
+    def _is_available(self) -> bool:
         starts = succeeds(*self._command, "--version", PIP_CONFIG_FILE=os.devnull)
         # A new environment has no pip, nor has one of uv. To add it needs no network.
-        self.is_available = starts or succeeds(python, "-m", "ensurepip", "--default-pip")
+        if starts or succeeds(self._python, "-m", "ensurepip", "--default-pip"):
+            return True
+        print(  # It may have all packages even so, as from uv.
+            f"{self._folder} has no pip and cannot get one, so make installs nothing into it. "
+            "On Debian and Ubuntu: apt install python3-venv",
+            flush=True,
+        )
+        return False
 
     def lacks(self, *requirements: str) -> bool:
         """Tell whether there is anything to install: only then pip fails without any source."""
+        # pip takes seconds for this, so it is asked again only after a change.
+        if self._fingerprint(requirements) in self._satisfied() or not self._is_available:
+            return False
+        fingerprint = self._fingerprint(requirements)  # pip itself may have been added.
         check = *self._command, "install", "--no-index", *requirements
-        return self.is_available and not succeeds(*check, PIP_CONFIG_FILE=os.devnull)
+        if not succeeds(*check, PIP_CONFIG_FILE=os.devnull):
+            return True
+        fingerprints = [fingerprint, *self._satisfied()][:MAX_FINGERPRINTS]
+        with contextlib.suppress(OSError):  # The environment may be read-only.
+            file = self._folder / SATISFIED
+            file.unlink(missing_ok=True)  # In a copy, it may be a hard link to the original's.
+            file.write_text("\n".join(fingerprints), "utf-8")
+        return False
+
+    def _fingerprint(self, requirements: tuple[str, ...]) -> str:
+        """Return a digest of the requirements and the installed packages, or "" on failure."""
+        try:
+            return output_of(self._python, "-I", SCRIPTS / "fingerprint.py", *requirements)
+        except Failed:
+            return ""
+
+    def _satisfied(self) -> list[str]:
+        try:
+            return (self._folder / SATISFIED).read_text("utf-8", "replace").split()
+        except OSError:
+            return []
 
     def install(self, description: str, *arguments: str, advice: str = "") -> None:
         print(f"Installing {description} ...", flush=True)
@@ -157,13 +200,7 @@ class Environment:
         self._python = folder / "bin/python"
         self._may_compile = may_compile
         self._require_our_python()
-        self._pip = Pip(self._python, may_compile)
-        if not self._pip.is_available:  # It may have all packages even so, as from uv.
-            print(
-                f"{folder} has no pip and cannot get one, so make installs nothing into it. "
-                "On Debian and Ubuntu: apt install python3-venv",
-                flush=True,
-            )
+        self._pip = Pip(folder, may_compile)
 
     def provide_demo(self) -> None:
         # With --constraint, pip would report a missing network as a conflict of versions.
@@ -176,20 +213,23 @@ class Environment:
 
     def provide_tools(self, requirements: str) -> None:
         """Provide the demo's packages, those of a file, and the `labs` command."""
-        self._require_its_first_place()
-        wanted = "--requirement", requirements, "--requirement", BOUNDS
-        if self._pip.lacks(*wanted):
+        self._adapt_to_its_place()
+        wanted = f"--requirement={requirements}", f"--requirement={BOUNDS}"
+        was_lacking = self._pip.lacks(*wanted)
+        if was_lacking:
             self.provide_demo()
             # Compiling would take most of the time, and few of these modules are ever imported.
             self._pip.install(f"the packages of {requirements}", "--no-compile", *wanted)
         self._run_code(f"import {', '.join(DEMO_MODULES + TOOL_MODULES)}, pytest")
         self._provide_labs()
+        if was_lacking:
+            self._pip.lacks(*wanted)  # It records the fingerprint, so that the next run is quick.
 
     def add(self, requirement: str) -> None:
         """Provide one package, or those of a file."""
-        wanted = ["--requirement", requirement] if os.path.isfile(requirement) else [requirement]
-        if self._pip.lacks(*wanted):
-            self._pip.install(requirement, *wanted)
+        wanted = f"--requirement={requirement}" if os.path.isfile(requirement) else requirement
+        if self._pip.lacks(wanted):
+            self._pip.install(requirement, wanted)
 
     def _run_code(self, code: str) -> str:
         return output_of(self._python, "-I", "-c", code)  # -I: not with the checkout's modules
@@ -205,15 +245,17 @@ class Environment:
                 f"To have both, add VENV=.venv-{wanted}."
             )
 
-    def _require_its_first_place(self) -> None:
-        """Refuse a moved or copied environment: its commands still run the one in the old place."""
-        code = '. "$1" && echo "$VIRTUAL_ENV"'
-        try:
-            place = output_of("bash", "-c", code, "bash", self._folder / "bin/activate")
-        except Failed:  # conda makes no such script.
+    def _adapt_to_its_place(self) -> None:
+        """Mend a moved or copied environment: its commands still run the one in the old place."""
+        if not is_virtual_environment(self._folder):  # conda has paths in binary files too.
             return
-        if place and not (os.path.isdir(place) and self._folder.samefile(place)):
-            raise Failed(f"{self._folder} was made as {place}, and its commands work only there.")
+        old_places = output_of(self._python, "-I", SCRIPTS / "relocate.py")
+        if old_places:
+            print(
+                f"Adapted {self._folder}, which was at {old_places}. "
+                "Activate it again in each open terminal.",
+                flush=True,
+            )
 
     def _provide_labs(self) -> None:
         labs = self._folder / "bin/labs"

@@ -11,6 +11,7 @@ import sys
 import venv
 import zipfile
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -146,14 +147,78 @@ def test_a_damaged_package_is_reported_and_kept(make):
     assert (packages() / "part.py").read_text() == "1 / 0"
 
 
+def contents(folder):
+    return {file: file.read_bytes() for file in folder.rglob("*") if file.is_file()}
+
+
+def activated(command):
+    script = f". .venv/bin/activate && cd / && {command}"
+    return subprocess.check_output(["sh", "-c", script], text=True).strip()
+
+
+def assert_works_here():
+    assert activated("command -v labs") == str(Path(".venv/bin/labs").resolve())
+    assert activated("labs") == "labs 1"
+    assert os.getcwd() in activated("pip --version")
+    source = activated("python -c 'import labtools; print(*labtools.__path__)'")
+    assert Path(source).samefile("labtools")
+
+
+@next_stage
+def test_a_moved_environment_works_without_a_network_and_keeps_its_additions(make, index):
+    make("all.txt")
+    shutil.rmtree(index)
+    (packages() / "mine.py").write_text("print('mine')")
+    Path(".venv/bin/own").write_text("#!/usr/bin/python3\n")
+    with open(".venv/bin/activate", "a") as script:
+        script.write("export MODULE=mine\n")
+    for name in "Zoë's $labs (2)", "plain":
+        Path.cwd().rename(index.with_name(name))
+        assert make("all.txt") == (["Adapted"], "")
+        assert_works_here()
+    assert activated("python -m $MODULE") == "mine"
+    assert Path(".venv/bin/own").read_text() == "#!/usr/bin/python3\n"
+    assert make("all.txt") == NOTHING
+
+
 @pytest.mark.slow
-@needs_programs("bash")
-def test_a_copied_environment_serves_the_demo_but_not_the_commands(make, tmp_path, monkeypatch):
-    make()
-    monkeypatch.chdir(shutil.copytree(".", tmp_path / "copy", symlinks=True))
+def test_a_copy_works_by_itself_and_its_original_is_unchanged(make, tmp_path, monkeypatch):
+    make("all.txt")
+    original = contents(tmp_path / "project")
+    monkeypatch.chdir(shutil.copytree(".", tmp_path / "copy", symlinks=True, copy_function=os.link))
     assert make() == NOTHING
+    assert make("all.txt") == (["Adapted"], "")
+    assert_works_here()
+    assert contents(tmp_path / "project") == original
+
+
+@pytest.mark.slow
+def test_the_next_run_finishes_a_move_that_has_failed_halfway(make, tmp_path):
+    make("all.txt")
+    Path.cwd().rename(tmp_path / "moved")
+    obstacle = Path(".venv/bin/.relocating")
+    obstacle.mkdir()
     _, error = make("all.txt")
-    assert "project/.venv, and its commands work only there" in error
+    assert "Cannot adapt" in error
+    obstacle.rmdir()
+    assert make("all.txt") == (["Adapted"], "")
+    assert_works_here()
+
+
+@next_stage
+def test_pip_starts_only_after_a_change_of_the_packages_or_requirements(make, monkeypatch):
+    Path("all.txt").write_text("-r included.txt\n")
+    Path("included.txt").write_text("pytest\n")
+    make("all.txt")
+    with monkeypatch.context() as patch:
+        run = Mock(wraps=subprocess.run)
+        patch.setattr(subprocess, "run", run)
+        assert make("all.txt") == NOTHING
+        assert not any("pip" in call.args[0] for call in run.call_args_list)
+    Path("included.txt").write_text("pytest\nextra\n")
+    assert make("all.txt") == (["Installing"], "")
+    activated("pip uninstall --yes extra")
+    assert make("all.txt") == (["Installing"], "")
 
 
 @pytest.mark.slow
