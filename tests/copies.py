@@ -20,6 +20,7 @@ SHARED = {
     "proto_stubs.py": (5, 4, 6),
     "{topic}_client/_batches.py": (5, 6),
     "{topic}_client/_calls.py": (5, 6),
+    "{topic}_client/_loops.py": (5, 6),
     "{topic}_client/_process.py": (5, 6),
     "_contract.py": (6, "library"),
     "pipeline.py": (5, 6),

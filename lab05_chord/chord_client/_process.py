@@ -8,11 +8,13 @@ grpc/grpc). So a client gets its thread, its channels and its id only with its f
 import asyncio
 import concurrent.futures
 import gc
+import logging
 import math
 import os
 import sys
 import threading
 import time
+import traceback
 import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
@@ -27,9 +29,9 @@ _FORKED = (
     "this process was forked while gRPC was in use: close all clients before the fork and make "
     'new ones after it, or use multiprocessing.get_context("spawn")'
 )
-_UNDER_GEVENT = (
-    "gevent has replaced the threads of this process, and gRPC would hang: "
-    "use the client in a process that gevent has not patched"
+_GREEN_THREADS = (
+    "gevent, eventlet or a similar library has replaced the threads of this process, and gRPC "
+    "would hang: use Client and AsyncClient in a process whose threads are not patched"
 )
 _TICK = 0.25  # s between two checks that the event loop runs
 _IDLE_TICKS = 40  # after the last reading of the clock; then the checks end
@@ -44,10 +46,13 @@ def _is_grpc_running() -> bool:
     return any("_poll_wrapper" in thread.name for thread in threading.enumerate())
 
 
-def _is_patched_by_gevent() -> bool:
-    """Tell whether each thread is a greenlet. That of grpc.aio would then block all others."""
-    monkey = sys.modules.get("gevent.monkey")
-    return bool(monkey and monkey.is_module_patched("threading"))
+def _has_green_threads() -> bool:
+    """Tell whether threads share one of the system. That of grpc.aio would then block them all."""
+    native_ids = []
+    probe = threading.Thread(target=lambda: native_ids.append(threading.get_native_id()))
+    probe.start()
+    probe.join()
+    return threading.get_native_id() in native_ids
 
 
 def _before_fork() -> None:
@@ -63,6 +68,22 @@ if sys.platform != "win32":
     # restart often crash the child, even one that makes no call.
     os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
     os.register_at_fork(before=_before_fork)
+
+
+def _is_worth_logging(record: logging.LogRecord) -> bool:
+    """Tell whether asyncio logs more than that gRPC has woken up a loop for nothing.
+
+    All loops wait on one socket of gRPC's. Another thread may read it first (grpc/grpc issue
+    25364), or close it with the last channel. No event is lost in either case.
+    """
+    error = record.exc_info and record.exc_info[1]
+    if not isinstance(error, OSError):
+        return True
+    functions = (frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__))
+    return not any(name.endswith("PollerCompletionQueue._handle_events") for name in functions)
+
+
+logging.getLogger("asyncio").addFilter(_is_worth_logging)
 
 
 class _Clock(threading.local):
@@ -113,24 +134,29 @@ class Ownership:
         return self._pid not in (None, os.getpid())
 
     def claim(self) -> None:
-        """Raise RuntimeError under gevent, or if the object or gRPC belongs to a parent."""
+        """Raise RuntimeError with green threads, or if the object or gRPC belongs to a parent."""
         pid = os.getpid()
         if pid != self._pid:
             if self.is_inherited or _grpc_pid not in (None, pid):
                 raise RuntimeError(_FORKED)
-            if _is_patched_by_gevent():
-                raise RuntimeError(_UNDER_GEVENT)
+            if _has_green_threads():
+                raise RuntimeError(_GREEN_THREADS)
             self._pid = pid
 
 
 class Background:
-    """An event loop in a thread of its own, for callers that block."""
+    """An event loop in a thread of its own, for callers that block or whose loop may not last."""
 
     def __init__(self) -> None:
         self._ownership = Ownership()
         self._lock = threading.RLock()  # A __del__ may call close() in the middle of submit().
         self._thread: threading.Thread | None = None
+        self._last: concurrent.futures.Future[Closer] = concurrent.futures.Future()
         self._is_closed = False
+
+    @property
+    def is_running(self) -> bool:
+        return bool(self._thread and self._thread.is_alive() and not sys.is_finalizing())
 
     def submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
         """Begin work, in the order of these calls; raise ConnectionError after close()."""
@@ -139,9 +165,9 @@ class Background:
             with self._lock:
                 if self._is_closed or sys.is_finalizing():
                     raise ConnectionError(CLOSED)
-                if not self._thread:
+                if not self._thread or self._loop.exception():
                     self._start()
-                return asyncio.run_coroutine_threadsafe(work, self._loop)
+                return asyncio.run_coroutine_threadsafe(work, self._loop.result())
         except Exception:
             work.close()
             raise
@@ -161,8 +187,8 @@ class Background:
             return  # The thread runs neither in a child process nor while Python exits.
         with self._lock:
             was_closed, self._is_closed = self._is_closed, True
-        if self._thread and not was_closed:
-            self._loop.call_soon_threadsafe(self._last.set_result, last)
+        if not was_closed:
+            self._last.set_result(last)
         if wait and self._thread and self._thread is not threading.current_thread():
             self._thread.join()
 
@@ -172,21 +198,25 @@ class Background:
         finalizer.atexit = False
 
     def _start(self) -> None:
-        self._loop = asyncio.new_event_loop()
-        self._loop.set_exception_handler(_report)
-        self._last: asyncio.Future[Closer] = self._loop.create_future()
-        hold = self._loop.create_task(_hold_grpc())  # The thread keeps its result until it ends.
-        thread = threading.Thread(target=self._run, args=[hold], daemon=True)
+        self._loop = concurrent.futures.Future[asyncio.AbstractEventLoop]()
+        thread = threading.Thread(target=self._run, daemon=True)
         thread.start()
         self._thread = thread
 
-    def _run(self, hold: asyncio.Task[grpc.aio.Channel]) -> None:
-        self._loop.run_until_complete(hold)
-        last = self._loop.run_until_complete(self._last)
-        self._loop.run_until_complete(last())
-        if unfinished := asyncio.all_tasks(self._loop):
-            self._loop.run_until_complete(asyncio.wait(unfinished))
-        self._loop.close()
+    def _run(self) -> None:
+        try:
+            loop = asyncio.new_event_loop()  # gevent's selector works only in its first thread.
+        except Exception as error:
+            self._loop.set_exception(error)
+            return
+        hold = loop.create_task(_hold_grpc())  # The thread keeps its result until it ends.
+        self._loop.set_result(loop)
+        loop.run_until_complete(hold)
+        last = loop.run_until_complete(asyncio.wrap_future(self._last, loop=loop))
+        loop.run_until_complete(last())
+        if unfinished := asyncio.all_tasks(loop):
+            loop.run_until_complete(asyncio.wait(unfinished))
+        loop.close()
 
 
 async def _hold_grpc() -> grpc.aio.Channel:
@@ -197,9 +227,3 @@ async def _hold_grpc() -> grpc.aio.Channel:
     """
     async with grpc.aio.insecure_channel("127.0.0.1:0") as channel:
         return channel
-
-
-def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    """Log an error, but not that another loop has taken gRPC's wake-up (grpc/grpc issue 25364)."""
-    if not isinstance(context.get("exception"), BlockingIOError):
-        loop.default_exception_handler(context)

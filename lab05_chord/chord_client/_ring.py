@@ -26,10 +26,12 @@ from ._calls import (
     Connections,
     check_address,
     check_texts,
+    compiled,
     give_up,
     open_channel,
     within,
 )
+from ._loops import Loops
 from ._process import Background, now
 from ._window import Window, back_off
 
@@ -62,6 +64,10 @@ class _Ring:
         self._windows: dict[tuple[str, int, bool], Window] = {}
         self._nodes: list[tuple[int, str]] = []  # (id, address), in the order of the circle
         self._task: asyncio.Task[None] | None = None
+
+    def install(self, view: Message) -> None:
+        self.view = view
+        self._nodes = sorted((node.id, node.address) for node in view.members)
 
     def owner(self, key: str) -> tuple[int, str] | None:
         """Return the id and address of a key's owner, as chord.py defines it."""
@@ -120,8 +126,7 @@ class _Ring:
         """Take the view of a reply, unless a restarted registry has not heard of its ring yet."""
         view = reply.view
         if view.members and (view.ring != self.view.ring or view.epoch > self.view.epoch):
-            self.view = view
-            self._nodes = sorted((node.id, node.address) for node in view.members)
+            self.install(view)
         is_empty = (reply.HasField("view") and not view.members) or not self._nodes
         self.problem = f"the registry at {self._registry} knows no node" if is_empty else ""
 
@@ -230,41 +235,18 @@ class _Operation:
         return await within(left, call)
 
 
-class AsyncClient:
-    """A client of a Chord ring, for any number of tasks of one event loop.
+class _LoopState:
+    """All that a client has in one event loop; see _loops.py."""
 
-    Each operation raises ConnectionError if it gets no answer and has had no effect. A save or
-    removal that may have one raises OutcomeUnknown instead.
-
-    Args:
-        registry: its "host:port". timeout: s for which an operation is retried.
-    """
-
-    def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
-        self._connections = Connections("chord.proto", timeout)
-        self._messages = self._connections.messages
-        self._ring = _Ring(check_address(registry), self._messages)
+    def __init__(self, registry: str, messages: SimpleNamespace, timeout: float) -> None:
+        self._registry = registry
+        self._connections = Connections(messages, timeout)
+        self._ring = _Ring(registry, messages)
         self._process = 0  # The first write draws it, so that forks of an unused client differ.
         self._counters = itertools.count(1)
         self._in_flight: dict[str, dict[int, None]] = {}  # key -> counters of its writes, in order
 
-    async def save(self, key: str, text: str) -> bool:
-        """Store a text under a key; return False, and change nothing, if the key is taken."""
-        check_texts(key, text)
-        return await self._write(self._messages.Operation(kind=SAVE, key=key, text=text))
-
-    async def get(self, key: str) -> str | None:
-        """Return the text of a key, or None."""
-        check_texts(key)
-        outcome = await self._operate(self._messages.Operation(kind=GET, key=key))
-        return outcome.text if outcome.success else None
-
-    async def remove(self, key: str) -> bool:
-        """Free a key; return False if it was free."""
-        check_texts(key)
-        return await self._write(self._messages.Operation(kind=REMOVE, key=key))
-
-    async def _write(self, request: Message) -> bool:
+    async def write(self, request: Message) -> bool:
         if not self._process:
             self._process = secrets.randbits(62) + 1
         counter = next(self._counters)
@@ -276,26 +258,70 @@ class AsyncClient:
         request_id.oldest = next(iter(in_flight))
         request.ticket = 0
         try:
-            outcome = await self._operate(request)
+            outcome = await self.operate(request)
             return bool(outcome.success)
         finally:
             del in_flight[counter]
             if not in_flight:
                 del self._in_flight[request.key]
 
-    async def _operate(self, request: Message) -> Message:
+    async def operate(self, request: Message) -> Message:
         operation = _Operation(request, self._ring, self._connections)
         return await self._connections.retry(operation.attempt)
 
+    def successor(self, has_ended: bool) -> "_LoopState":
+        state = _LoopState(self._registry, self._connections.messages, self._connections.timeout)
+        state._ring.install(self._ring.view)
+        if has_ended:
+            state._process = self._process
+            state._counters = self._counters
+        return state
+
     async def close(self) -> None:
-        """Close the connections; operations that are in flight fail."""
-        if self._connections.ownership.is_inherited:
-            return
         self._connections.is_closed = True
         await self._ring.close()
         await self._connections.close()
 
+
+class AsyncClient:
+    """A client of a Chord ring, for any number of tasks and event loops.
+
+    Each operation raises ConnectionError if it gets no answer and has had no effect. A save or
+    removal that may have one raises OutcomeUnknown instead.
+
+    Args:
+        registry: its "host:port". timeout: s for which an operation is retried.
+    """
+
+    def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
+        self._messages = compiled("chord.proto")
+        self._loops = Loops(_LoopState(check_address(registry), self._messages, timeout))
+
+    async def save(self, key: str, text: str) -> bool:
+        """Store a text under a key; return False, and change nothing, if the key is taken."""
+        check_texts(key, text)
+        request = self._messages.Operation(kind=SAVE, key=key, text=text)
+        return await self._loops.run(lambda state: state.write(request))
+
+    async def get(self, key: str) -> str | None:
+        """Return the text of a key, or None."""
+        check_texts(key)
+        request = self._messages.Operation(kind=GET, key=key)
+        outcome = await self._loops.run(lambda state: state.operate(request))
+        return outcome.text if outcome.success else None
+
+    async def remove(self, key: str) -> bool:
+        """Free a key; return False if it was free."""
+        check_texts(key)
+        request = self._messages.Operation(kind=REMOVE, key=key)
+        return await self._loops.run(lambda state: state.write(request))
+
+    async def close(self) -> None:
+        """Close the connections; operations that are in flight fail."""
+        await self._loops.close()
+
     async def __aenter__(self) -> "AsyncClient":
+        self._loops.expect_close()
         return self
 
     async def __aexit__(self, *exception: object) -> None:

@@ -13,7 +13,7 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -23,7 +23,7 @@ from google.protobuf import descriptor_pool, message_factory
 from google.protobuf.descriptor import FileDescriptor
 
 from ._batches import LARGE_REQUEST, Message, Stream, failure, path_of
-from ._process import CLOSED, Ownership, now
+from ._process import CLOSED, now
 
 # gRPC's own resolver waits for a silent name server even if the hosts file has the name. There is
 # no such option for a single channel.
@@ -225,56 +225,29 @@ class Connection:
 
 
 class Connections:
-    """The connections of one client, by address, and the time that its operations have.
+    """A client's connections in one event loop, and the time that its operations have.
 
     Args:
-        filename: of the lab's .proto. timeout: s after which an operation gives up.
+        messages: of the lab's .proto. timeout: s after which an operation gives up.
         retry_timeout: s for an attempt at a server where the operation has timed out before.
     """
 
     def __init__(
-        self, filename: str, timeout: float, retry_timeout: float = ATTEMPT_TIMEOUT
+        self, messages: SimpleNamespace, timeout: float, retry_timeout: float = ATTEMPT_TIMEOUT
     ) -> None:
         if not timeout > 0:
             raise ValueError(f"expected a timeout of more than 0 s, not {timeout!r}")
-        self.messages = compiled(filename)
-        self._timeout = timeout
+        self.messages = messages
+        self.timeout = timeout
         self._retry_timeout = retry_timeout
-        self.ownership = Ownership()
-        self._current: dict[str, Connection] = {}
+        self._current: dict[str, Connection] = {}  # by address
         self._open: set[Connection] = set()  # also those that are replaced but still in use
-        self._loop: asyncio.AbstractEventLoop | None = None  # of the connections and the limits
-        self._loop_end: AsyncGenerator[None, None] | None = None
-        self._limits: dict[str, asyncio.Semaphore] = {}
+        self._turns = asyncio.Semaphore(MAX_IN_FLIGHT)
         self._in_flight: set[Attempts] = set()
         self._progress = 0.0  # when an operation last succeeded
         # The last restart of timeouts: its time, and the lowest `queued` that it has covered.
         self._restarted = -math.inf, 0.0
         self.is_closed = False
-
-    def limit(self, name: str, count: int) -> asyncio.Semaphore:
-        """Return the semaphore of this name for the running event loop."""
-        self._follow_loop()
-        if name not in self._limits:
-            self._limits[name] = asyncio.Semaphore(count)
-        return self._limits[name]
-
-    def _follow_loop(self) -> None:
-        """Begin anew in another event loop, since channels and semaphores work in only one."""
-        loop = asyncio.get_running_loop()
-        if loop is not self._loop:
-            self._loop = loop
-            self._loop_end = None
-            self._current = {}
-            self._open = set()
-            self._limits = {}
-
-    async def _close_with_loop(self) -> None:
-        """Have the connections closed at the end of asyncio.run(), if the program does not."""
-        self._follow_loop()
-        if not self._loop_end:
-            self._loop_end = _closing(self._current, self._open)
-            await anext(self._loop_end)
 
     def is_current(self, address: str, connection: Connection) -> bool:
         """Tell whether no call has failed on a connection."""
@@ -282,7 +255,7 @@ class Connections:
 
     def deadline(self, called: float) -> float:
         """Return when an operation gives up; it may wait for others as long as these succeed."""
-        return max(called, self._progress) + self._timeout
+        return max(called, self._progress) + self.timeout
 
     def note_progress(self, done: Attempts) -> None:
         """Restart the timeouts of the operations that were queued behind one that has succeeded.
@@ -301,12 +274,9 @@ class Connections:
 
     async def retry(self, attempt: Callable[[Attempts], Awaitable[T | None]]) -> T:
         """Wait for an operation's turn, and make attempts until one returns something."""
-        self.ownership.claim()
-        if not self.is_closed:
-            await self._close_with_loop()
         called = now()
-        async with self.limit("operations", MAX_IN_FLIGHT):
-            attempts = Attempts(self._timeout, max(called, self._progress))
+        async with self._turns:
+            attempts = Attempts(self.timeout, max(called, self._progress))
             self._in_flight.add(attempts)
             try:
                 while attempts.left > 0 and not self.is_closed:
@@ -329,7 +299,6 @@ class Connections:
         """
         if self.is_closed:
             raise failure(grpc.StatusCode.UNAVAILABLE, CLOSED)
-        await self._close_with_loop()
         connection = self._current.get(address)
         if not connection:
             connection = Connection(address, self.messages.DESCRIPTOR)
@@ -362,20 +331,8 @@ class Connections:
     async def close(self) -> None:
         """Close all; operations that are in flight fail."""
         self.is_closed = True
-        self._follow_loop()
-        closing, self._loop_end = self._loop_end, None
-        if closing:
-            await closing.aclose()
-
-
-async def _closing(
-    current: dict[str, Connection], connections: set[Connection]
-) -> AsyncGenerator[None, None]:
-    """Close connections with this generator, which an event loop closes before it ends."""
-    try:
-        yield
-    finally:
-        current.clear()  # gRPC keeps its threads as long as a channel object exists.
-        while connections:
-            await connections.pop().close()
+        self._current.clear()
+        for connection in list(self._open):
+            await connection.close()
+        self._open.clear()  # gRPC keeps its threads as long as a channel object exists.
         await asyncio.sleep(LAST_REPORTS)

@@ -1,25 +1,19 @@
-"""The clients of a whole cluster, and their reads. Writes go through _session.py."""
+"""The clients of a whole cluster. Writes go through _session.py, and reads through _reader.py."""
 
-from collections.abc import Awaitable, Callable
-from functools import partial
-from typing import Any, TypeVar
+from types import SimpleNamespace
 
-import grpc
-
-from ._batches import Message
-from ._calls import Attempts, Connection, Connections, check_address, check_texts, within
-from ._contract import MAX_COMMAND, NOT_ANSWERED, PAGE_SIZE
-from ._process import CLOSED, Background, now
-from ._session import Leader, Refused, Session, refusals
+from ._calls import Connections, check_address, check_texts, compiled
+from ._contract import MAX_COMMAND
+from ._loops import Loops
+from ._process import Background
+from ._reader import Reader
+from ._session import Leader, Session
 from ._status import ServerStatus, survey
-
-T = TypeVar("T")
 
 TIMEOUT = 10.0  # s
 # A first attempt ends soon, to get past a server that hangs. An operation that comes back to that
 # server has found no other leader, so the server is probably overloaded and needs more time.
 RETRY_TIMEOUT = 5.0  # s
-MAX_LISTINGS = 4  # in flight: the leader keeps a list of the keys of each
 UPGRADE_TIMEOUT = 2.0  # s for which a refusal is retried: a server may just be starting
 
 
@@ -31,8 +25,36 @@ def _size(key: str, value: str) -> int:
     return size
 
 
+class _LoopState:
+    """All that a client has in one event loop; see _loops.py."""
+
+    def __init__(self, addresses: list[str], messages: SimpleNamespace, timeout: float) -> None:
+        self._addresses = addresses
+        self._connections = Connections(messages, timeout, RETRY_TIMEOUT)
+        self._leader = Leader(addresses, self._connections)
+        # Plain writes that are queued behind a refused one must have time left.
+        upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
+        self.session = Session(self._leader, self._connections, upgrade_timeout)
+        self.reader = Reader(self._leader, self._connections, upgrade_timeout)
+
+    async def status(self) -> list[ServerStatus]:
+        return await survey(self._connections, self._leader.addresses)
+
+    def successor(self, has_ended: bool) -> "_LoopState":
+        state = _LoopState(self._addresses, self._connections.messages, self._connections.timeout)
+        state._leader.learn_from(self._leader)
+        if has_ended:
+            state.session.resume(self.session)
+        return state
+
+    async def close(self) -> None:
+        self._connections.is_closed = True
+        await self.session.close()
+        await self._connections.close()
+
+
 class AsyncClient:
-    """A client of a Raft cluster, for any number of tasks of one event loop.
+    """A client of a Raft cluster, for any number of tasks and event loops.
 
     Args:
         addresses: "host:port" of the servers. One is enough for as long as it runs.
@@ -42,24 +64,19 @@ class AsyncClient:
     def __init__(self, *addresses: str, timeout: float = TIMEOUT) -> None:
         if not addresses:
             raise ValueError("expected the address of at least one server")
-        self._connections = Connections("raft.proto", timeout, RETRY_TIMEOUT)
-        self._messages = self._connections.messages
         checked = [check_address(address) for address in addresses]
         distinct = list(dict.fromkeys(checked))
-        self._leader = Leader(distinct, self._connections)
-        # Plain writes that are queued behind a refused one must have time left.
-        self._upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
-        self._session = Session(self._leader, self._connections, self._upgrade_timeout)
+        self._loops = Loops(_LoopState(distinct, compiled("raft.proto"), timeout))
 
     async def set(self, key: str, value: str) -> None:
         """Give a key a value, once; return when that is committed.
 
-        Writes of one client take effect in the order in which they begin.
+        A client's writes from one event loop take effect in the order in which they begin.
 
         Raises:
             ConnectionError: no leader has got the write. OutcomeUnknown: one may have got it.
         """
-        await self._session.write(key, value, _size(key, value))
+        await self._write(key, value, _size(key, value))
 
     async def compare_and_set(self, key: str, expected: str | None, value: str | None) -> bool:
         """Give a key a value if it has the expected one; tell whether it had. See `set`.
@@ -68,13 +85,13 @@ class AsyncClient:
         """
         size = _size(key, "" if expected is None else expected)
         size += _size(key, "" if value is None else value)
-        return await self._session.write(
+        return await self._write(
             key, value or "", size, compares=True, expected=expected, deletes=value is None
         )
 
     async def delete(self, key: str) -> bool:
         """Remove a key; tell whether it was there. See `set`."""
-        return await self._session.write(key, "", _size(key, ""), deletes=True)
+        return await self._write(key, "", _size(key, ""), deletes=True)
 
     async def get(self, key: str) -> str | None:
         """Return the value of a key, or None; the read is linearizable.
@@ -84,9 +101,7 @@ class AsyncClient:
         """
         if check_texts(key) > MAX_COMMAND:
             return None
-        ask = partial(self._get, key)
-        reply = await self._connections.retry(partial(self._read, ask))
-        return reply.value if reply.success else None
+        return await self._loops.run(lambda state: state.reader.get(key))
 
     async def status(self) -> list[ServerStatus]:
         """Return the state of each server of the cluster.
@@ -94,10 +109,7 @@ class AsyncClient:
         Raises:
             ConnectionError: no server has answered.
         """
-        self._connections.ownership.claim()
-        if self._connections.is_closed:
-            raise ConnectionError(CLOSED)
-        return await survey(self._connections, self._leader.addresses)
+        return await self._loops.run(lambda state: state.status())
 
     async def list(self, prefix: str = "") -> dict[str, str]:
         """Return the keys that begin with a prefix, sorted, and their values, all of one instant.
@@ -107,74 +119,17 @@ class AsyncClient:
         """
         if prefix != "" and check_texts(prefix) > MAX_COMMAND:
             return {}
-        ask = partial(self._list, prefix)
-        values = await self._connections.retry(partial(self._read, ask))
-        return {key: values[key] for key in sorted(values)}
+        return await self._loops.run(lambda state: state.reader.list(prefix))
 
-    async def _read(
-        self, ask: Callable[[Connection, Attempts], Awaitable[T | None]], attempts: Attempts
-    ) -> T | None:
-        """Make one attempt at a read; `ask` returns None unless a majority has confirmed it."""
-        address = self._leader.address
-        try:
-            async with self._connections.to(address, attempts) as server:
-                answer = await ask(server, attempts)
-        except grpc.aio.AioRpcError:
-            await self._leader.replace(address, attempts, has_answered=False)
-            return None
-        except Refused as reason:
-            attempts.problem = f"{address}: {reason}"
-            is_late = now() - attempts.queued >= self._upgrade_timeout
-            if is_late or NOT_ANSWERED not in attempts.problem:
-                raise ConnectionError(attempts.problem) from None
-            await attempts.pause()
-            return None
-        if answer is None:
-            await self._leader.replace(address, attempts, has_answered=True)
-        return answer
-
-    async def _get(self, key: str, server: Connection, attempts: Attempts) -> Message:
-        reply = await server.call("GetVal", self._messages.GetValRequest(key=key), attempts)
-        return reply if reply.confirmed else None
-
-    async def _list(
-        self, prefix: str, server: Connection, attempts: Attempts
-    ) -> dict[str, str] | None:
-        request = self._messages.ListRequest
-        page = self._messages.ListPage
-        async with self._connections.limit("listings", MAX_LISTINGS):
-            if server.is_closed:
-                return None
-            begin: Any = server.channel.unary_stream(
-                "/raft.Raft/List", request.SerializeToString, page.FromString
-            )
-            pages = begin(request(prefix=prefix))
-            since = attempts.since
-            try:
-                with refusals():
-                    is_confirmed = await within(attempts.countdown(), pages.read())
-                return await self._collect(pages, attempts) if is_confirmed else None
-            finally:
-                pages.cancel()
-                attempts.since = since  # Else one that always breaks off would be retried for ever.
-
-    async def _collect(self, pages: Any, attempts: Attempts) -> dict[str, str]:
-        """Read a listing to its end. Each page restarts the timeout, as there may be any number."""
-        values: dict[str, str] = {}
-        while page := await within(attempts.countdown(PAGE_SIZE), pages.read()):
-            values.update((pair.key, pair.value) for pair in page.values)
-            self._connections.note_progress(attempts)
-        return values
+    async def _write(self, key: str, value: str, size: int, **more: object) -> bool:
+        return await self._loops.run(lambda state: state.session.write(key, value, size, **more))
 
     async def close(self) -> None:
         """Close the connections; operations that are in flight fail."""
-        if self._connections.ownership.is_inherited:
-            return
-        self._connections.is_closed = True
-        await self._session.close()
-        await self._connections.close()
+        await self._loops.close()
 
     async def __aenter__(self) -> "AsyncClient":
+        self._loops.expect_close()
         return self
 
     async def __aexit__(self, *exception: object) -> None:

@@ -68,6 +68,12 @@ class Leader:
         self.address = addresses[0]
         self._known = deque(addresses)  # the first is the one whose turn it was last
         self._connections = connections
+        self._searching = asyncio.Lock()
+
+    def learn_from(self, other: "Leader") -> None:
+        """Take over what the client has found out in another event loop."""
+        self.address = other.address
+        self._known = other._known.copy()
 
     @property
     def addresses(self) -> list[str]:
@@ -79,7 +85,7 @@ class Leader:
         if has_answered:
             attempts.problem = f"{address}: it does not lead a majority"
         await attempts.pause()
-        async with self._connections.limit("searches", 1):
+        async with self._searching:
             if self.address != address or (has_answered and attempts.left <= 0):
                 return
             named = await self._ask(address, attempts) if has_answered else ""
@@ -148,11 +154,15 @@ class Session:
         self._attempts = Attempts()  # each write has its own deadline
         self._task: asyncio.Task[None] | None = None
 
+    def resume(self, closed: "Session") -> None:
+        """Go on with a session, so that no write that it has given up can overtake a later one."""
+        self._id = closed._id
+        self._sequence = closed._sequence + len(closed._sent)
+
     async def write(self, key: str, value: str, size: int, **more: object) -> bool:
         """Queue a write with `more` fields of the .proto's Entry, and wait for its result."""
         if self._connections.is_closed:
             raise ConnectionError(CLOSED)
-        self._connections.ownership.claim()
         if not self._id:
             self._id = secrets.randbits(62) + 1
         done = asyncio.get_running_loop().create_future()

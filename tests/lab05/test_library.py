@@ -186,7 +186,8 @@ def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
         relay.deafen()
         removal = pool.submit(ring.remove, "key")
         wait_until(lambda: not node.find(key, 5).success, "the first attempt to arrive")
-        save = rpc.Operation(kind=2, key="key", text="new", ring=ring._client._ring.view.ring)
+        view = ring._client._loops._first_state._ring.view
+        save = rpc.Operation(kind=2, key="key", text="new", ring=view.ring)
         for process in range(1, 111):
             save.request_id.process = process
             save.request_id.counter = 1

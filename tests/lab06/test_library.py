@@ -115,15 +115,18 @@ def test_a_leader_without_a_majority_leaves_a_write_unknown_and_answers_no_read(
 
 
 def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(three):
-    async def scene():
+    async def check(state):
         attempts = raft_client._calls.Attempts()
         slow, other = addresses(three, 0, 1)
         error = raft_client._batches.failure(rpc.grpc.StatusCode.DEADLINE_EXCEEDED, "")
         attempts.note(slow, error)
-        async with raft_client.AsyncClient(slow) as client:
-            for address, seconds in (slow, 5), (other, 2):
-                async with client._connections.to(address, attempts):
-                    assert seconds / 2 < attempts.countdown()() <= seconds
+        for address, seconds in (slow, 5), (other, 2):
+            async with state._connections.to(address, attempts):
+                assert seconds / 2 < attempts.countdown()() <= seconds
+
+    async def scene():
+        async with raft_client.AsyncClient(*addresses(three)) as client:
+            await client._loops.run(check)
 
     three.roles()
     asyncio.run(scene())

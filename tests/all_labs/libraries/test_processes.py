@@ -1,56 +1,15 @@
 """Both client libraries in a program that forks, has threads, drops its clients, or exits."""
 
 import sys
-import textwrap
+from importlib.util import find_spec
 
 import pytest
 
-from tests.lab05.ring import Ring
-from tests.lab06.cluster import Cluster
+from tests.support.marks import some_in_ci
 from tests.support.namespaces import with_file
 from tests.support.packages import need
 
 pytestmark = [pytest.mark.slow, pytest.mark.linux]
-
-PRELUDE = """
-import asyncio, multiprocessing, sys, threading, warnings
-import grpc
-from labtools import clients
-
-warnings.simplefilter("ignore", DeprecationWarning)  # of a fork beside threads
-library, address = getattr(clients, sys.argv[1]), sys.argv[2]
-
-def write(client, key, value="x"):
-    return (client.save if library is clients.chord_client else client.set)(key, value)
-
-def in_child(work, *arguments):
-    child = multiprocessing.get_context("fork").Process(target=work, args=arguments, daemon=True)
-    child.start()
-    child.join(15)
-    assert child.exitcode == 0, child.exitcode
-"""
-
-
-@pytest.fixture(scope="module", params=["chord_client", "raft_client"])
-def service(request, shared_spawn, tmp_path_factory):
-    if request.param == "chord_client":
-        return request.param, Ring(shared_spawn, 1).address
-    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("raft"), 2)
-    return request.param, f"127.0.0.1:{cluster.ports[cluster.followers()[0]]}"
-
-
-@pytest.fixture
-def run(service, spawn, tmp_path, monkeypatch):
-    for name in ("GRPC_DNS_RESOLVER", "GRPC_ENABLE_FORK_SUPPORT"):  # our own imports set them
-        monkeypatch.delenv(name, raising=False)
-
-    def run(text, **options):
-        (tmp_path / "program.py").write_text(PRELUDE + textwrap.dedent(text))
-        program = spawn(tmp_path / "program.py", *service, **options)
-        assert program.wait() == 0 and "Traceback" not in program.err, program.err
-        return program.lines
-
-    return run
 
 
 def test_each_fork_of_an_unused_client_is_a_client_of_its_own(run, service):
@@ -129,33 +88,6 @@ def test_a_client_may_be_closed_while_python_exits(run):
     """) == ["closed"]
 
 
-def test_an_async_client_serves_one_event_loop_after_the_other(run):
-    values = run("""
-        client = library.AsyncClient(address)
-        async def work(key):
-            await write(client, key)
-            print(*set(await asyncio.gather(*(client.get(key) for _ in range(300)))))
-        for key in ("first loop", "second loop", "third loop"):
-            asyncio.run(work(key))
-        asyncio.run(client.close())
-    """)
-    assert values == ["x"] * 3
-
-
-def test_the_time_for_which_a_program_holds_up_its_event_loop_causes_no_timeout(run):
-    """The sleep stands for the start of the other tasks of a very large gather."""
-    assert run("""
-        import time
-        async def others():
-            time.sleep(5.5)
-        async def work():
-            async with library.AsyncClient(address, timeout=5) as client:
-                await asyncio.gather(write(client, "held up"), client.get("held up"), others())
-                print(await client.get("held up"))
-        asyncio.run(work())
-    """) == ["x"]
-
-
 def test_dropped_clients_leave_no_threads_and_files(run):
     need("psutil")
     run("""
@@ -168,21 +100,39 @@ def test_dropped_clients_leave_no_threads_and_files(run):
     """)
 
 
-def test_where_gevent_has_patched_the_threads_an_operation_raises_and_does_not_hang(run):
-    program = """
-        import types
-        patched = set()
-        sys.modules["gevent.monkey"] = types.SimpleNamespace(is_module_patched=patched.__contains__)
-        print(library.Client(address).get("absent"))
-        patched.add("threading")
-        blocking, awaited = library.Client(address), library.AsyncClient(address)
-        for get in blocking.get, lambda key: asyncio.run(awaited.get(key)):
-            try:
-                get("absent")
-            except RuntimeError as error:
-                print(str(error).split()[0])
-    """
-    assert run(program) == ["None", "gevent", "gevent"]
+EACH_WAY_TO_CALL = """
+    async def get():
+        async with library.AsyncClient(address) as client:
+            return await client.get("absent")
+    for call in (
+        lambda: library.Client(address).get("absent"),
+        lambda: asyncio.run(get()),
+        lambda: by_hand(library.AsyncClient(address).get("absent")),
+    ):
+        try:
+            print(call())
+        except RuntimeError as error:
+            print(error)
+"""
+PATCHES = {"gevent.monkey": "patch_all", "eventlet": "monkey_patch"}
+
+
+@pytest.mark.parametrize("module", some_in_ci(PATCHES, "eventlet"))
+def test_with_green_threads_an_operation_raises_and_does_not_hang(run, module):
+    lines = run(EACH_WAY_TO_CALL, first_line=patching(module))
+    assert ["use Client and AsyncClient in a process" in line for line in lines] == [True] * 3
+
+
+@pytest.mark.parametrize("module", PATCHES)
+def test_with_green_sockets_and_real_threads_a_client_works(run, module):
+    assert run(EACH_WAY_TO_CALL, first_line=patching(module, "thread=False")) == ["None"] * 3
+
+
+def patching(module, arguments=""):
+    package = module.partition(".")[0]
+    if not find_spec(package):
+        pytest.skip(f"needs {package} of requirements-dev.txt")
+    return f"import {module}; {module}.{PATCHES[module]}({arguments})"
 
 
 def test_a_name_of_the_hosts_file_is_found_beside_a_silent_name_server(run, network, tmp_path):
