@@ -98,6 +98,8 @@ class Servicer(services.NodeServiceServicer):
         if outcome is None or outcome.status != Status.DONE:
             shown = key[:MAX_SHOWN]
             reason = f"the owner of {shown} cannot be reached, or cannot reach its replicas"
+            if why_outside := self.member.why_outside():
+                reason = f"the owner of {shown} cannot be reached, as {why_outside}"
             await context.abort(grpc.StatusCode.UNAVAILABLE, reason)
         id, message = outcome.node.id, ""
         if log.isEnabledFor(logging.INFO):
@@ -115,18 +117,18 @@ class Servicer(services.NodeServiceServicer):
         )
 
     async def get_finger_table(self, request, context):
-        """Tell this node's id and fingers."""
+        """Tell this node's id and fingers; outside the ring it has the id -1, and no fingers."""
+        if self.member.why_outside():  # No error: clients connect and probe by this call.
+            return protobuf.FingerTable(id=-1)
         id, view = self.member.place.id, self.member.place.view
-        fingers = view.fingers(id) if id in view.by_id else []
-        table = [to_message(node) for node in fingers]
+        table = [to_message(node) for node in view.fingers(id)]
         return protobuf.FingerTable(id=id, finger_table=table)
 
     async def inspect(self, request, context):
         """Tell where this node stands and how many keys it has, or also which it owns."""
         place, store = self.member.place, self.member.store
         id, view = place.id, place.view
-        if id not in view.by_id:
-            reason = "this node is not in the ring yet"
+        if reason := self.member.why_outside():
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
         predecessor = view.predecessor(id)
         state = protobuf.NodeState(
@@ -246,6 +248,7 @@ async def serve(args: argparse.Namespace) -> int:
     announced, announced_port = args.announce
     ipaddr = f"[{announced}]" if ":" in announced else announced
     member = Member(host, ipaddr, announced_port or bound, cli.join_address(*args.registry))
+    member.report = lambda line: cli.complain(cli.printable(line))
     host.view = lambda: member.place.view
     own_address = cli.join_address("127.0.0.1" if is_wildcard(name) else name, bound)
     servicer = Servicer(host, member, own_address)

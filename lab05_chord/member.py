@@ -4,6 +4,7 @@ Each of its RPCs is a method of the same name. Each of its parts has a file of i
 """
 
 import math
+from collections.abc import Callable
 
 import messages
 from chord import REPLICAS, Node, View
@@ -22,6 +23,7 @@ SOONEST_HEARTBEAT = 0.05  # s between two heartbeats out of turn
 ADMISSION_TIMEOUT = 0.5  # s: a node that is told to leave while it joins may just be admitted
 COPIES_TIMEOUT = TOMBSTONE_TIMEOUT / 2  # s; what was copied earlier may have been removed since
 PREPARATIONS = 3  # times that a newcomer begins to copy, as the ring changes, before it is admitted
+_DROPPED = "this node was dropped from the ring"
 
 
 class Member:
@@ -45,6 +47,9 @@ class Member:
         self.sync = Sync(self)  # agreement after a change of view
         self.lookup = Lookup(self)  # the walk to the owner of a key
         self.operate = self.lookup.operate
+        self.report: Callable[[str], object] = lambda line: None  # takes a line for the user
+        self._is_dropped = False  # by the registry's word; this node's view may still list it
+        self._rejoin_problem = ""  # the last that was reported
 
     # --- joining ---
 
@@ -82,9 +87,36 @@ class Member:
             copied.drop(tuple(copied.records))
         self.store.rejoin(copied)
         place.enter(reply.id, reply.view, sent)
-        self.host.joined(place.id, place.view)
+        self._note_joined()
         self._get_in_sync()
         return reply
+
+    def why_outside(self) -> str:
+        """Return why this node is not in the ring, or "" if it is, as far as it knows."""
+        if self.place.id < 0:
+            return "this node is not in the ring yet"
+        if self._rejoin_problem:
+            return f"{_DROPPED} and cannot rejoin: {self._rejoin_problem}"
+        if self._is_dropped or not self.place.is_in(self.place.view):
+            return _DROPPED
+        return ""
+
+    def _note_joined(self) -> None:
+        self._is_dropped = False
+        self._rejoin_problem = ""
+        self.host.joined(self.place.id, self.place.view)
+
+    async def _rejoin(self) -> None:
+        self._is_dropped = True
+        reply = await self.join()
+        if reply.id < 0:
+            self._report_rejoin_problem(reply.reason)
+
+    def _report_rejoin_problem(self, problem: str) -> None:
+        """Report a problem only if it is new: each heartbeat is another attempt."""
+        if problem != self._rejoin_problem and not self.place.told_to_leave:
+            self._rejoin_problem = problem
+            self.report(f"{self.why_outside()}; retrying")
 
     def _lives_on(self, old: View, new: View) -> bool:
         """Tell whether a ring has one of its old nodes left; else their keys may have gone, too."""
@@ -136,6 +168,8 @@ class Member:
         except messages.Unreachable as error:
             is_gone = isinstance(error, messages.Refused)
             self.place.contact = Contact.GONE if is_gone else Contact.SILENT
+            if self.why_outside() and not self.place.joining:
+                self._report_rejoin_problem(f"no registry of its ring answers at {self.registry}")
             if silent > messages.SILENCE_TIMEOUT:  # it hung, and others may own what it had
                 self.place.serve_nothing()
                 self.host.spawn(self.sync.run())
@@ -148,6 +182,7 @@ class Member:
 
     async def _ask_registry(self, sent: float) -> None:
         place, view = self.place, self.place.view
+        was_outside = bool(self.why_outside())  # Else the reply may date from before the drop.
         request = messages.Heartbeat(
             place.id, place.address, view.epoch, place.in_sync_epoch, view.ring
         )
@@ -166,13 +201,15 @@ class Member:
         if reply.known:
             place.renew_lease(sent)
             self.adopt(reply.view)
+            if was_outside and self.why_outside() and place.is_member():
+                self._note_joined()  # The reply to its registration was lost.
             if reply.all_in_sync and reply.epoch == place.view.epoch == place.in_sync_epoch:
                 await self.sync.sweep()
         elif view.epoch == place.view.epoch and not place.joining:  # it has dropped this node
             if place.told_to_leave:
                 self.adopt(reply.view)  # which ends leave(): others own what this node had
             else:
-                await self.join()
+                await self._rejoin()
 
     async def ask_successors(self) -> int | None:
         """Ask the next two living successors for a lease, as the registry is away.
