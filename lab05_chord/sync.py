@@ -16,6 +16,7 @@ What if a node dies in between?
     A newcomer, before it is in sync: its successor still has every record, as a replica, and the
     view without the newcomer makes it the owner again. After: it is a dead owner.
     Two nodes at once: one copy of every record is left, and the next sync makes it three again.
+    That takes three members: a smaller ring has fewer copies, and a dropped node gets none.
 """
 
 from itertools import chain

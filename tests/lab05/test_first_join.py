@@ -1,6 +1,7 @@
 """When a new node asks the registry again, and when it gives up."""
 
 import asyncio
+import math
 from types import SimpleNamespace
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time
+from tests.lab05.parts import membership
 from tests.support.harness import VirtualTime, load
 from tests.support.marks import next_stage
 
@@ -47,6 +49,12 @@ def test_a_node_asks_until_the_ring_stands_still(monkeypatch, refusals, growth, 
     member = SimpleNamespace(place=place, registry="host:1", join=register)
     assert asyncio.run(joining.join(member, None, 2.5)) == problem
     assert len(asked) == attempts
+
+
+def test_the_manual_says_how_long_a_node_waits_for_silent_nodes():
+    attempts = math.ceil(joining._STANDSTILL_TIMEOUT / membership.QUEUE_TIMEOUT)
+    manual = " ".join((ROOT / "docs/labs/chord.md").read_text("utf-8").split())
+    assert f"a new node waits {attempts * membership.QUEUE_TIMEOUT:g} s" in manual
 
 
 SLOW_START = """
