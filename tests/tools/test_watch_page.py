@@ -224,13 +224,13 @@ def test_the_saved_file_needs_nothing_and_a_program_s_text_stays_text(open_page,
     assert not page.value("document.querySelector('img')")
     downloads = {"behavior": "allow", "downloadPath": str(tmp_path)}
     page.browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
-    page.click("Save")
+    page.click("Save page")
     saved = tmp_path / "lab6b-run.html"
     wait_until(saved.exists)
     page.run.script.interrupt()
     wait_until(lambda: page.browser.find_element("id", "lost").is_displayed())
     before = saved.rename(tmp_path / "before the end.html")
-    page.click("Save")
+    page.click("Save page")
     wait_until(saved.exists)
     for file in (before, saved):
         page.browser.get(file.as_uri())
