@@ -137,3 +137,39 @@ def test_a_key_may_be_lost_in_a_crash_but_not_in_a_leave(watch, tmp_path, button
     else:
         run.shows("verdict", "find of a was not judged")
         assert not run.text("findings")
+
+
+@pytest.mark.parametrize("fault", ["kill", "pause", "isolate"])
+def test_a_dropped_node_owns_no_key_until_it_is_back(watch, fault):
+    run = watch("ring", None, count=3)
+    owner = f"node on {run.port + 1}"
+    entry = f"node on {run.port + 3}"
+    run.shows("verdict", "Nothing found")
+    if fault == "isolate":
+        run.do("cut", one=owner)
+    else:
+        run.do("press", button=fault, lane=owner)
+    wait_until(lambda: "node_id=26" in run.send(entry, "find", key="Kazan"))
+    run.shows("state", "its owner is node 26.* route 2 → 26")
+    run.shows("verdict", "The registry has dropped node 24")
+    if fault == "kill":
+        return
+
+    if fault == "isolate":
+        run.do("heal")
+    else:
+        run.do("press", button="resume", lane=owner)
+    wait_until(lambda: "nothing is judged" not in run.text("verdict").lower(), "a steady ring")
+    run.send(entry, "find", key="Kazan")
+    run.shows("state", "its owner is node 24")
+    assert not run.text("findings")
+
+
+def test_a_dead_node_stays_the_owner_while_the_registry_lists_it(watch, tmp_path):
+    run = watch("ring", plain(tmp_path, "lab5"), count=3)
+    run.shows("verdict", "Nothing found")
+    run.do("press", button="kill", lane=f"node on {run.port + 1}")
+    pass_time(4)  # Silence alone must not take it off the ring.
+    run.send(f"node on {run.port + 3}", "find", key="Kazan")
+    run.shows("state", "its owner is node 24")
+    assert "dropped" not in run.text("verdict")

@@ -53,11 +53,15 @@ class Chord:
             self._edits.copy_to(self._scene.folder)
         self._lanes.add(lane)
         is_registry = number == 0
-        self._has_restarted |= lane in self.state.ids or (is_registry and len(cluster.lanes) > 1)
+        self._has_restarted |= self._is_registered(lane) or (is_registry and len(cluster.lanes) > 1)
         self._started_at = time.monotonic()
         if is_registry:
             return REGISTRY.start(self._scene, port, m=self._m, lane=lane)
         return NODE.start(self._scene, cluster.relay(lane, 0).port, port=port, lane=lane)
+
+    def _is_registered(self, lane: str) -> bool:
+        """Tell whether a node has joined and has not left, even if the registry has dropped it."""
+        return lane in self.state.ids or lane in self.state.dropped
 
     def lanes(self) -> list[str]:
         """Return the client, the registry, the nodes by id, and then those that have no id yet.
@@ -106,6 +110,8 @@ class Chord:
         for lane in self.programs.lanes[2:]:
             if lane not in self.programs.names:
                 yield f"The {lane} has not registered."
+            elif lane in self.state.dropped:
+                yield f"The registry has dropped {self.programs.name(lane)}, so it owns no keys."
         yield from self.state.keys.notes()
 
     def _disturbances(self, has_faults: bool) -> Iterator[tuple[str, str]]:
@@ -115,7 +121,7 @@ class Chord:
         for lane in self.programs.ports:
             name = self.programs.name(lane).capitalize()
             state = self.programs.state(lane)
-            is_member = lane in ("registry", *self.state.ids)
+            is_member = lane == "registry" or self._is_registered(lane)
             if self.programs[lane].interrupted and (is_member or state != "ended"):
                 text = "is to leave (R15). Nothing is judged until it has deregistered and ended."
                 yield f"{lane} leaves", f"{name} {text}"
@@ -123,7 +129,7 @@ class Chord:
                 text = "has ended. The task does not cover a crash, so nothing is judged."
                 yield "crash", f"{name} {text}"
             has_faults |= state == "paused"
-        if has_faults:
+        if has_faults or self.state.dropped:
             yield "fault", "A node may avoid a peer that fails, so nothing is judged now."
 
     def _start_next(self) -> None:

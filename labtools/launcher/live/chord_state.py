@@ -22,6 +22,7 @@ from labtools.records.methods import plain_name
 _Findings = Iterator[tuple[str, Unsafe]]
 _SLOWEST_POLL = 12.0  # s after which a ring is steady anyway; some nodes poll every 10 s
 _TIMEOUT = 0.9  # s after which a False may mean that a node has given up on a call
+_SILENCE = 1.5  # s without a call to the registry, after which it may have dropped a node
 _COMMANDS = "save", "find", "remove", "get"
 _MAX_CALLS = 200  # of one request; a loop goes on for thousands
 _RPCS = {  # by the task's name: what a submission's name for it contains
@@ -82,6 +83,9 @@ class Ring:
     def __init__(self, m: int, names: dict[str, str]) -> None:
         self.ids: dict[str, int] = {}
         self.last_ids: dict[str, int] = {}  # also of the nodes that have left
+        self.dropped: dict[str, float] = {}  # by lane: since when the registry leaves it out
+        self._heard: dict[str, float] = {}  # by lane: when it has last called the registry
+        self._is_disturbed = False
         self._m = m
         self._names = names
         self._changed = time.perf_counter()
@@ -90,6 +94,7 @@ class Ring:
         self._failed = 0.0  # when a call between nodes has last failed
         self.keys = Keys()
         self._request: _Request | None = None
+        self._last_request: _Request | None = None  # also when it is over
         self._route: RingPicture | None = None
         # The ports that nodes have named to a node, which follows them in an iterative lookup.
         self._told: dict[str, set[int]] = defaultdict(set)
@@ -111,7 +116,9 @@ class Ring:
         )
 
     def read(self, batch: Batch, disturbances: Iterable[str]) -> _Findings:
+        self._is_disturbed = False
         for cause in disturbances:
+            self._is_disturbed = True
             self._change(cause)
         for call in batch.begun:
             yield from self._read_begun(call)
@@ -158,24 +165,54 @@ class Ring:
         name = _name(call)
         lane = call.sender
         text = answers.replied(call)
+        self._heard[lane] = call.returned
         if name == "deregister":
             self.ids.pop(lane, None)
+            self.dropped.pop(lane, None)
         elif name == "register":
             named = answers.numbers_named("id", call.reply) or set()
             told = [*named] if len(named) == 1 else answers.ids_in(text)
             if told and not re.match(r"\D*-1\b", text):
                 self.ids[lane] = told[0]
                 self.last_ids[lane] = told[0]
+                self.dropped.pop(lane, None)
                 self._names[lane] = f"node {told[0]}"
                 self._ports[lane] = answers.ports_in(call.requests)
         else:
             if call.began > self._changed:
                 self._polls[lane] += 1
-            if name == "populate_finger_table" and lane in self.ids and self.is_steady(call.began):
-                yield from self._judge_fingers(call, text)
+            if name == "populate_finger_table" and lane in self.ids:
+                if self.is_steady(call.began):
+                    yield from self._judge_fingers(call, text)
+                elif self._is_disturbed:
+                    self._read_members(call, text)
             return
         self._change(_move_of(call))
         self._route = None
+
+    def _read_members(self, poll: Call, text: str) -> None:
+        """Follow a registry that drops silent nodes, which no call announces.
+
+        The reply to a poll names the node's successor, so the silent nodes before that are out.
+        """
+        ports = {port for _, port in answers.peers_in(text)}
+        listed = {lane for lane in self._ports if self._ports[lane] & ports}
+        if not listed:
+            return
+        before = self._ring
+        for lane in listed & self.dropped.keys():
+            if poll.began > self.dropped[lane]:
+                del self.dropped[lane]
+                self.ids[lane] = self.last_ids[lane]
+        others = [lane for lane in self.ids if lane != poll.sender]
+        others.sort(key=lambda lane: before.distance(self.ids[poll.sender], self.ids[lane]))
+        for lane in others:
+            if lane in listed or poll.began < self._heard[lane] + _SILENCE:
+                break
+            del self.ids[lane]
+            self.dropped[lane] = poll.returned
+        if self._ring != before:
+            self._redraw(poll.began - _SILENCE)
 
     def _judge_fingers(self, poll: Call, text: str) -> _Findings:
         node = self.ids[poll.sender]
@@ -206,6 +243,7 @@ class Ring:
         is_steady = self.is_steady(call.began)
         is_bare = key == key.strip() and not re.search("[\"'“”]", key)  # Else its id is not sure.
         self._request = _Request(call, key, self._ring, is_steady and is_bare)
+        self._last_request = self._request
         step = Ask(command, Key(self._request.id, 0), self.ids[call.receiver])
         self.keys.begin(call, step, key, is_steady)
 
@@ -228,18 +266,39 @@ class Ring:
         if not request or request.ring != self._ring:
             return
         hops = request.hops
-        key_id = request.id
-        owner = request.ring.successor(request.id)
         for hop in hops:
             self._told[hop.sender] |= answers.ports_in(hop.replies)
-        route = [self.ids[lane] for lane in route_of(hops, request.call.receiver)]
-        caption = f"{request.call.method.name} {request.key[:40]}: by R9 its id is {key_id}"
-        caption += f", and its owner is node {owner}."
-        self._route = RingPicture(caption, request.ring.size, [*request.ring.nodes], key_id, route)
+        self._route = self._draw(request, hops)
         if request.is_judged:
             yield from self._judge_hops(request, hops, self._route)
             if is_over:
-                yield from self._judge_owner(request, owner)
+                yield from self._judge_owner(request, request.ring.successor(request.id))
+
+    def _redraw(self, since: float) -> None:
+        """Move the last request to the present ring, unless it was answered before `since`.
+
+        A request for a key of a silent node waits for the drop, and then goes to the next owner.
+        """
+        self._route = None
+        request = self._last_request
+        if not request or request.call.receiver not in self.ids:
+            self._request = None
+            return
+        if request.call.done and request.call.answered < since:
+            return
+        request.ring = self._ring
+        request.calls = [
+            call for call in request.calls if {call.sender, call.receiver} <= self.ids.keys()
+        ]
+        self._route = self._draw(request, request.hops)
+
+    def _draw(self, request: _Request, hops: list[Call]) -> RingPicture:
+        key_id = request.id
+        owner = request.ring.successor(key_id)
+        route = [self.ids[lane] for lane in route_of(hops, request.call.receiver)]
+        caption = f"{request.call.method.name} {request.key[:40]}: by R9 its id is {key_id}"
+        caption += f", and its owner is node {owner}."
+        return RingPicture(caption, request.ring.size, [*request.ring.nodes], key_id, route)
 
     def _judge_hops(self, request: _Request, hops: list[Call], route: RingPicture) -> _Findings:
         """R10, as the checks read it: a hop may also go straight to the owner."""
