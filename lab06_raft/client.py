@@ -24,6 +24,7 @@ import shell
 from _contract import NEEDS_UPGRADE, THIS_ONE
 from config import find_config, read_config
 from raft_client import AsyncClient, OutcomeUnknown
+from raft_client._leader import OUT_OF_REACH
 from raft_client._process import Background
 from raft_client._status import ServerStatus
 from rpc import grpc
@@ -177,7 +178,7 @@ class Client(pipeline.Shell):
         if line or self.target is None:
             return self.fail("usage: status" if line else _NOT_CONNECTED)
         try:
-            servers = self._submit("status").result()
+            servers = self._submit("_status_now").result()
             if servers[0].id is None:
                 servers = self._status_by_config() or servers
         except (ConnectionError, ValueError) as error:
@@ -232,6 +233,8 @@ class Client(pipeline.Shell):
 
     def _why_failed(self, error: Exception) -> str:
         """Return the line for an error of the library, which names gRPC's last status."""
+        if OUT_OF_REACH in str(error):
+            return cli.printable(str(error))
         if grpc.StatusCode.UNIMPLEMENTED.name in str(error):
             return rpc.lacks_call(self.target, "raft.proto")
         return f"The server {self.target} is unavailable"
@@ -286,7 +289,7 @@ def _may_have_run(error: grpc.RpcError) -> bool:
 def _describe(server: ServerStatus) -> str:
     name = f"{'?' if server.id is None else server.id} {server.address}"
     if server.role == "foreign":
-        return f"{name} seems to belong to another cluster: check each config.conf"
+        return f"{name} seems to belong to another cluster: check each config.conf, and any tunnel"
     if not server.answers:
         return f"{name} does not answer"
     progress = "follows no leader" if server.behind is None else f"{server.behind} behind"

@@ -34,6 +34,7 @@ class RaftServicer(PeerServicer):
         super().__init__(node)
         self.addresses = addresses
         self.printer = printer
+        self._process = secrets.randbits(62) + 1
         self._listing_turn = asyncio.Lock()
         self._last_forwarded = 0  # index of the latest write that a leader has committed for it
 
@@ -309,6 +310,7 @@ class RaftServicer(PeerServicer):
             state=state_of(self.node),
             recovering=self.node.is_recovering,
             addresses=self.addresses,
+            process=self._process,
         )
         if not (self.raft.leadership or request.at_once):
             await self.node.saved()  # A follower has not caught up before its disk has.

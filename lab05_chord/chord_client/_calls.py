@@ -13,7 +13,7 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -253,9 +253,14 @@ class Connections:
         """Tell whether no call has failed on a connection."""
         return self._current.get(address) is connection
 
-    def deadline(self, called: float) -> float:
-        """Return when an operation gives up; it may wait for others as long as these succeed."""
-        return max(called, self._progress) + self.timeout
+    @contextlib.contextmanager
+    def queued(self, attempts: Attempts) -> Iterator[None]:
+        """Have the timeout of an operation restarted whenever one ahead of it succeeds."""
+        self._in_flight.add(attempts)
+        try:
+            yield
+        finally:
+            self._in_flight.remove(attempts)
 
     def note_progress(self, done: Attempts) -> None:
         """Restart the timeouts of the operations that were queued behind one that has succeeded.
@@ -277,15 +282,12 @@ class Connections:
         called = now()
         async with self._turns:
             attempts = Attempts(self.timeout, max(called, self._progress))
-            self._in_flight.add(attempts)
-            try:
+            with self.queued(attempts):
                 while attempts.left > 0 and not self.is_closed:
                     result = await attempt(attempts)
                     if result is not None:
                         self.note_progress(attempts)
                         return result
-            finally:
-                self._in_flight.remove(attempts)
         problem = CLOSED if self.is_closed else attempts.problem
         raise give_up(problem, attempts.may_be_done)
 

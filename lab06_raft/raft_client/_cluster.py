@@ -4,10 +4,11 @@ from types import SimpleNamespace
 
 from ._calls import Connections, check_address, check_texts, compiled
 from ._contract import MAX_COMMAND
+from ._leader import Leader
 from ._loops import Loops
 from ._process import Background
 from ._reader import Reader
-from ._session import Leader, Session
+from ._session import Session
 from ._status import ServerStatus, survey
 
 TIMEOUT = 10.0  # s
@@ -37,8 +38,8 @@ class _LoopState:
         self.session = Session(self._leader, self._connections, upgrade_timeout)
         self.reader = Reader(self._leader, self._connections, upgrade_timeout)
 
-    async def status(self) -> list[ServerStatus]:
-        return await survey(self._connections, self._leader.addresses)
+    async def status(self, retries: bool) -> list[ServerStatus]:
+        return await survey(self._connections, self._leader.addresses, retries)
 
     def successor(self, has_ended: bool) -> "_LoopState":
         state = _LoopState(self._addresses, self._connections.messages, self._connections.timeout)
@@ -50,6 +51,7 @@ class _LoopState:
     async def close(self) -> None:
         self._connections.is_closed = True
         await self.session.close()
+        await self._leader.close()
         await self._connections.close()
 
 
@@ -107,9 +109,13 @@ class AsyncClient:
         """Return the state of each server of the cluster.
 
         Raises:
-            ConnectionError: no server has answered.
+            ConnectionError: no server has answered in time.
         """
-        return await self._loops.run(lambda state: state.status())
+        return await self._loops.run(lambda state: state.status(retries=True))
+
+    async def _status_now(self) -> list[ServerStatus]:
+        """Do as `status`, but without retries: at the prompt, a dead server is an answer."""
+        return await self._loops.run(lambda state: state.status(retries=False))
 
     async def list(self, prefix: str = "") -> dict[str, str]:
         """Return the keys that begin with a prefix, sorted, and their values, all of one instant.

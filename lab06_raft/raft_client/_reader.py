@@ -10,8 +10,9 @@ import grpc
 from ._batches import Message
 from ._calls import Attempts, Connection, Connections, within
 from ._contract import NOT_ANSWERED, PAGE_SIZE
+from ._leader import Leader
 from ._process import now
-from ._session import Leader, Refused, refusals
+from ._session import Refused, refusals
 
 T = TypeVar("T")
 

@@ -1,4 +1,4 @@
-"""How a client finds the leader, and keeps its writes in order.
+"""How a client keeps its writes in order.
 
 A client is one session (see state_machine.py), and has one request with writes in flight. Writes
 that come meanwhile go with the next. The leader appends those of a request in one step, so a log
@@ -20,10 +20,11 @@ from dataclasses import dataclass, field
 import grpc
 
 from ._batches import Message
-from ._calls import Attempts, Connection, Connections, check_address, give_up
+from ._calls import Attempts, Connection, Connections, give_up
 from ._contract import MAX_RESULTS, NEEDS_LATER, NEEDS_UPGRADE, NOT_ANSWERED, THIS_ONE
+from ._identity import ask_status
+from ._leader import Leader
 from ._process import CLOSED, now
-from ._status import ask_status
 
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
 SINCE_INTERVAL = 1.0  # s without a commit after which a session asks for the commit index
@@ -59,52 +60,6 @@ def refusals(need: str = NEEDS_UPGRADE) -> Iterator[None]:
         if error.code() is grpc.StatusCode.FAILED_PRECONDITION:
             raise Refused(error.details()) from None
         raise
-
-
-class Leader:
-    """The server that is taken for the leader, and the search for a better one."""
-
-    def __init__(self, addresses: list[str], connections: Connections) -> None:
-        self.address = addresses[0]
-        self._known = deque(addresses)  # the first is the one whose turn it was last
-        self._connections = connections
-        self._searching = asyncio.Lock()
-
-    def learn_from(self, other: "Leader") -> None:
-        """Take over what the client has found out in another event loop."""
-        self.address = other.address
-        self._known = other._known.copy()
-
-    @property
-    def addresses(self) -> list[str]:
-        """All servers that the client was given, or has heard of."""
-        return sorted(self._known)
-
-    async def replace(self, address: str, attempts: Attempts, has_answered: bool) -> None:
-        """Move on from a server that has failed: to the leader that it names, else to the next."""
-        if has_answered:
-            attempts.problem = f"{address}: it does not lead a majority"
-        await attempts.pause()
-        async with self._searching:
-            if self.address != address or (has_answered and attempts.left <= 0):
-                return
-            named = await self._ask(address, attempts) if has_answered else ""
-            if named in ("", address):
-                self._known.rotate(-1)
-                if self._known[0] == address:
-                    self._known.rotate(-1)
-                named = self._known[0]
-            elif named not in self._known:
-                self._known.append(named)
-            self.address = named
-
-    async def _ask(self, address: str, attempts: Attempts) -> str:
-        request = self._connections.messages.GetLeaderRequest()
-        with contextlib.suppress(grpc.aio.AioRpcError, ValueError):  # ValueError: it names none
-            async with self._connections.to(address, attempts) as server:
-                reply = await server.call("GetLeader", request, attempts)
-                return check_address(reply.address)
-        return ""
 
 
 @dataclass
@@ -152,6 +107,7 @@ class Session:
         self._method = _PLAIN  # of the latest request
         self._unsent: deque[_Write] = deque()
         self._attempts = Attempts()  # each write has its own deadline
+        self._oldest = Attempts()  # the place of the oldest write among the client's operations
         self._task: asyncio.Task[None] | None = None
 
     def resume(self, closed: "Session") -> None:
@@ -186,15 +142,22 @@ class Session:
         self._task = None  # Its traceback would keep a channel alive.
 
     def _watch(self, write: _Write) -> None:
-        """Give a write up at its deadline, which moves while earlier writes are committed."""
-        left = self._connections.deadline(write.called) - now()
+        """Give a write up at its deadline, which moves while earlier operations succeed."""
+        since = max(write.called, self._oldest.since)
+        left = since + self._connections.timeout - now()
         if left > 0:
             write.timer = write.done.get_loop().call_later(left, self._watch, write)
         else:
             write.fail(self._attempts.problem)
 
     async def _run(self) -> None:
+        with self._connections.queued(self._oldest):
+            await self._send_queued()
+
+    async def _send_queued(self) -> None:
         while self._drop_finished():
+            writes = self._sent or self._unsent
+            self._oldest.queued = writes[0].called
             address = self._leader.address
             reply = None
             try:
@@ -326,6 +289,7 @@ class Session:
 
     def _commit(self, reply: Message) -> None:
         self._connections.note_progress(self._attempts)
+        self._oldest.since = now()
         self._attempts = Attempts()
         for write in self._sent:
             result = True

@@ -11,7 +11,9 @@ from typing import Any, NamedTuple
 import grpc
 
 from ._batches import Message
-from ._calls import Attempts, Connection, Connections, within
+from ._calls import Attempts, Connections, within
+from ._identity import Server, ask_status, is_peer
+from ._process import CLOSED, now
 
 _INTERVAL = 0.1  # s between two rounds of questions
 _ROUNDS = 10  # in which a server may catch up
@@ -38,41 +40,60 @@ class ServerStatus(NamedTuple):
         return self.is_caught_up
 
 
-async def survey(connections: Connections, given: Iterable[str]) -> list[ServerStatus]:
+async def survey(connections: Connections, given: list[str], retries: bool) -> list[ServerStatus]:
     """Return the state of all servers that these know; raise ConnectionError if none answers."""
-    attempts = Attempts()
-    members, replies = await _discover(connections, list(given), attempts)
+    attempts = _new_attempts(connections)
+    while not (replies := await _ask_all(connections, given, attempts)):
+        if connections.is_closed:
+            raise ConnectionError(CLOSED)
+        if not retries or attempts.left <= 0:
+            raise ConnectionError(attempts.problem)
+        await attempts.pause()
+    members, replies = await _discover(connections, given, replies)
     leaders = [reply.state for reply in replies.values() if reply.state.role == "leader"]
     leader = max(leaders, key=lambda state: state.term, default=None)
     for _ in range(_ROUNDS if leader else 1):
         await asyncio.sleep(_INTERVAL)
-        replies = await _ask_all(connections, replies, attempts)
+        replies = await _ask_all(connections, replies, _new_attempts(connections))
         statuses = [_judge(member, replies.get(member.address), leader) for member in members]
-        if all(status.is_caught_up for status in statuses if status.answers):
+        have_caught_up = all(status.is_caught_up for status in statuses if status.answers)
+        if have_caught_up or attempts.left <= 0:
             break
     return statuses
 
 
+def _new_attempts(connections: Connections) -> Attempts:
+    """Give a round of questions its own time, or a server that hangs would leave others none."""
+    return Attempts(connections.timeout, now())
+
+
 async def _discover(
-    connections: Connections, given: list[str], attempts: Attempts
+    connections: Connections, given: list[str], replies: dict[str, Message]
 ) -> tuple[list[ServerStatus], dict[str, Message]]:
     """Return the members of the cluster, and by address the replies of all but foreign ones."""
-    replies = await _ask_all(connections, given, attempts)
-    if not replies:
-        raise ConnectionError(attempts.problem)
     members = _members(replies)
     if not members:
-        members = [ServerStatus(None, address) for address in given]
+        return [ServerStatus(None, address) for address in given], replies
+    ours = next(Server(address, reply) for address, reply in replies.items() if reply.addresses)
     others = [member.address for member in members if member.address not in given]
-    replies |= await _ask_all(connections, others, attempts)
+    answers = await _ask_all(connections, others, _new_attempts(connections))
+    foreign = await _not_peers(connections, ours, answers)
+    replies |= {address: reply for address, reply in answers.items() if address not in foreign}
+    foreign |= _with_other_ids(members, replies, ours)
 
-    # The members may know each other under further addresses.
-    named = {address for reply in replies.values() for _, address in _peers(reply)}
-    replies |= await _ask_all(connections, named - {*given, *others}, attempts)
+    # If their config.conf differs, the members may know each other under further addresses.
+    configs = [reply.addresses for reply in replies.values() if reply.addresses]
+    if any(config != ours.status.addresses for config in configs):
+        named = {address for reply in replies.values() for _, address in _peers(reply)}
+        further = named - {*given, *others}
+        replies |= await _ask_all(connections, further, _new_attempts(connections))
+        foreign |= _with_other_peers(members, replies)
 
-    members = _mark_foreign(members, replies)
-    own = {member.address for member in members if member.role != "foreign"}
-    return members, {address: reply for address, reply in replies.items() if address in own}
+    own = {member.address for member in members} - foreign
+    marked = [
+        member if member.address in own else member._replace(role="foreign") for member in members
+    ]
+    return marked, {address: reply for address, reply in replies.items() if address in own}
 
 
 def _members(replies: dict[str, Message]) -> list[ServerStatus]:
@@ -90,28 +111,48 @@ def _peers(reply: Message) -> list[tuple[int, str]]:
     return [(id, address) for id, address in reply.addresses.items() if id != reply.id]
 
 
-def _mark_foreign(members: list[ServerStatus], replies: dict[str, Message]) -> list[ServerStatus]:
-    """Mark the members at whose address a server with another id, or with other peers, answers.
+async def _not_peers(
+    connections: Connections, ours: Server, answers: dict[str, Message]
+) -> set[str]:
+    """Return the addresses that `ours` has named, but that lead to another cluster from here."""
+    attempts = _new_attempts(connections)
+    checks = [
+        is_peer(connections, ours, Server(address, reply), attempts, needs_proof=False)
+        for address, reply in answers.items()
+    ]
+    verdicts = await asyncio.gather(*checks)
+    return {address for address, is_ours in zip(answers, verdicts, strict=True) if not is_ours}
+
+
+def _with_other_ids(
+    members: list[ServerStatus], replies: dict[str, Message], ours: Server
+) -> set[str]:
+    """Return the addresses at which a server with another id, or another set of ids, answers."""
+    foreign = set()
+    for member in members:
+        reply = replies.get(member.address)
+        if not (reply and reply.addresses):
+            continue
+        if reply.id != member.id or set(reply.addresses) != set(ours.status.addresses):
+            foreign.add(member.address)
+    return foreign
+
+
+def _with_other_peers(members: list[ServerStatus], replies: dict[str, Message]) -> set[str]:
+    """Return the addresses at which a server answers whose peers are not these members.
 
     A peer may have two addresses, as behind NAT. So it is recognised by its own config.conf.
     """
     replies = {address: reply for address, reply in replies.items() if reply.addresses}
-    by_id = {member.id: replies[member.address] for member in members if member.address in replies}
-    first: Message = next(iter(replies.values()), None)  # from a server that the user has named
-
-    def is_foreign(member: ServerStatus) -> bool:
-        reply = by_id.get(member.id)
-        if not reply:
-            return False
-        if reply.id != member.id or set(reply.addresses) != set(first.addresses):
-            return True
-        for id, address in _peers(reply):
+    answering = [member for member in members if member.address in replies]
+    by_id = {member.id: replies[member.address] for member in answering}
+    foreign = set()
+    for member in answering:
+        for id, address in _peers(by_id[member.id]):
             have_both_answered = address in replies and id in by_id
             if have_both_answered and replies[address].addresses != by_id[id].addresses:
-                return True
-        return False
-
-    return [member._replace(role="foreign") if is_foreign(member) else member for member in members]
+                foreign.add(member.address)
+    return foreign
 
 
 def _judge(member: ServerStatus, reply: Message, leader: Message) -> ServerStatus:
@@ -160,14 +201,4 @@ async def _ask(connections: Connections, address: str, attempts: Attempts) -> Me
             state = report.states[-1]
             return None if state.suspended else messages.StatusReply(state=state)
     except grpc.aio.AioRpcError:
-        return None
-
-
-async def ask_status(server: Connection, request: Message, attempts: Attempts) -> Message:
-    """Call Status; return None if the server is too old to have it."""
-    try:
-        return await server.call("Status", request, attempts)
-    except grpc.aio.AioRpcError as error:
-        if error.code() is not grpc.StatusCode.UNIMPLEMENTED:
-            raise
         return None

@@ -95,7 +95,8 @@ def test_status_names_all_servers_to_a_client_that_knows_one(start):
             assert states == [(member, True) for member in range(3)]
 
     three.settled(scene)
-    with raft_client.Client(f"127.0.0.1:{free_port()}") as store, pytest.raises(ConnectionError):
+    store = raft_client.Client(f"127.0.0.1:{free_port()}", timeout=0.3)
+    with store, pytest.raises(ConnectionError):
         store.status()
 
 

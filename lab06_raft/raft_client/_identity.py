@@ -1,0 +1,109 @@
+"""Tells whether an address that a server names leads to the same cluster from the client's side.
+
+The addresses in config.conf hold where the servers run. At the other end of a tunnel, 127.0.0.1 or
+a container's name may belong to another cluster with the same config.conf. A cluster has no name,
+so the client checks the way back:
+
+    client --(tunnel)--> server 0     "server 1 is at A"
+    client ----(A)-----> server 1     "server 0 is at B"
+    client ----(B)-----> server 0     Is this the process that has answered first?
+"""
+
+import asyncio
+import ipaddress
+from typing import NamedTuple
+
+import grpc
+
+from ._batches import Message
+from ._calls import Attempts, Connection, Connections
+
+
+class Server(NamedTuple):
+    """A server that has answered."""
+
+    address: str  # at which the client has reached it
+    status: Message  # its StatusReply, which has no addresses before 1.6.0
+
+
+async def ask_status(server: Connection, request: Message, attempts: Attempts) -> Message:
+    """Call Status; return None if the server is too old to have it."""
+    try:
+        return await server.call("Status", request, attempts)
+    except grpc.aio.AioRpcError as error:
+        if error.code() is not grpc.StatusCode.UNIMPLEMENTED:
+            raise
+        return None
+
+
+async def identify(connections: Connections, address: str, attempts: Attempts) -> Server | None:
+    """Return the server at an address, or None if none answers."""
+    request = connections.messages.StatusRequest(at_once=True)
+    try:
+        async with connections.to(address, attempts) as server:
+            status = await ask_status(server, request, attempts)
+    except grpc.aio.AioRpcError:
+        return None
+    return Server(address, status or connections.messages.StatusReply())
+
+
+async def is_peer(
+    connections: Connections, ours: Server, other: Server, attempts: Attempts, needs_proof: bool
+) -> bool:
+    """Tell whether the server at an address that `ours` has named is of the same cluster.
+
+    Args:
+        needs_proof: say no, instead of judging by signs, where the way back proves nothing.
+    """
+    members = other.status.addresses or ours.status.addresses
+    if set(members) != set(ours.status.addresses):
+        return False
+    way_back = members[ours.status.id]
+    if way_back == ours.address:
+        return True
+    found = await identify(connections, way_back, attempts)
+    if not (found and found.status.addresses and found.status.id == ours.status.id):
+        return not needs_proof and await _is_plausible(ours, other)
+    if found.status.process or ours.status.process:
+        return found.status.process == ours.status.process
+    return not needs_proof and await _has_same_state(connections, ours, found, attempts)
+
+
+async def _is_plausible(ours: Server, other: Server) -> bool:
+    """Judge a server whose way back is closed to the client, as behind NAT or a firewall."""
+    is_direct = ours.address == ours.status.addresses[ours.status.id]
+    if await _is_loopback(other.address):
+        return is_direct and await _is_loopback(ours.address)
+    if is_direct or not other.status.addresses:
+        return True
+    return other.status.state.term == ours.status.state.term
+
+
+async def _is_loopback(address: str) -> bool:
+    """Tell whether an address means "this machine" on every machine."""
+    host = address.rpartition(":")[0].strip("[]")
+    try:
+        resolved = await asyncio.get_running_loop().getaddrinfo(host, None)
+    except OSError:
+        return False
+    ips = [ipaddress.ip_address(socket_address[0]) for *_, socket_address in resolved]
+    return any(ip.is_loopback or ip.is_unspecified for ip in ips)
+
+
+async def _has_same_state(
+    connections: Connections, ours: Server, found: Server, attempts: Attempts
+) -> bool:
+    """Compare two servers that tell no process id, as those before 1.12.0.
+
+    If they are one, the answer of `found` fits between an earlier and a later answer of `ours`.
+    """
+    later = await identify(connections, ours.address, attempts)
+    if not later or found.status.addresses != ours.status.addresses:
+        return False
+    first, second, third = (server.status.state for server in (ours, found, later))
+    return (
+        first.time <= second.time <= third.time
+        and first.term <= second.term <= third.term
+        and first.commit_index <= second.commit_index <= third.commit_index
+        and second.leader_id in (first.leader_id, third.leader_id)
+    )

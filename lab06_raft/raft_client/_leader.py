@@ -1,0 +1,173 @@
+"""How a client finds the leader.
+
+A follower names the leader by its address in config.conf. The client may know that server under
+another address, such as that of a tunnel. So it first looks among the addresses that it was given,
+and takes a new one only if that leads to the same cluster (see _identity.py).
+"""
+
+import asyncio
+import contextlib
+from collections import deque
+from collections.abc import Coroutine
+from typing import Any, TypeVar
+
+import grpc
+
+from ._batches import Message
+from ._calls import Attempts, Connections, check_address
+from ._identity import Server, identify, is_peer
+
+T = TypeVar("T")
+
+OUT_OF_REACH = "but from here that address does not lead to its cluster"
+_STALE_HINT = 0.5  # s for which followers may still name a leader that has died
+
+
+class Leader:
+    """The server that is taken for the leader, and the search for a better one."""
+
+    def __init__(self, addresses: list[str], connections: Connections) -> None:
+        self.address = addresses[0]
+        self._given = addresses
+        self._known = deque(addresses)  # the first is the one whose turn it was last
+        self._connections = connections
+        self._search: asyncio.Task[None] | None = None
+        self._tasks: set[asyncio.Task[Any]] = set()  # the search, and its questions
+        self._problems: dict[str, str] = {}  # by address: why its last hint was not followed
+
+    @property
+    def addresses(self) -> list[str]:
+        """All servers that the client was given, or has found."""
+        return sorted(self._known)
+
+    def learn_from(self, other: "Leader") -> None:
+        """Take over what the client has found out in another event loop."""
+        self.address = other.address
+        self._known = other._known.copy()
+
+    async def replace(self, address: str, attempts: Attempts, has_answered: bool) -> None:
+        """Move on from a server that has failed: to the leader that it names, else to the next."""
+        if has_answered:
+            problem = self._problems.get(address, "it does not lead a majority")
+            attempts.problem = f"{address}: {problem}"
+        await attempts.pause()
+        if self.address != address or self._connections.is_closed:
+            return
+        if not self._search or self._search.done():
+            if not has_answered:
+                self.address = self._next_after(address)
+                return
+            self._search = self._spawn(self._follow_hint(address, attempts.timed_out))
+        # All operations share one search, but each waits for it only as long as it has time.
+        await asyncio.wait([self._search], timeout=attempts.left)
+
+    async def close(self) -> None:
+        self._search = None  # Its traceback would keep a channel alive.
+        for task in self._tasks:
+            task.cancel()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+
+    def _spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    def _next_after(self, address: str) -> str:
+        self._known.rotate(-1)
+        if self._known[0] == address:
+            self._known.rotate(-1)
+        return self._known[0]
+
+    async def _follow_hint(self, follower: str, timed_out: set[str]) -> None:
+        attempts = Attempts()
+        attempts.timed_out = timed_out
+        self._problems.pop(follower, None)
+        hint = await self._ask_hint(follower, attempts)
+        found = await self._locate(hint, follower, attempts) if hint else ""
+        if found in ("", follower):
+            found = self._next_after(follower)
+        elif found not in self._known:
+            self._known.append(found)
+        self.address = found
+
+    async def _ask_hint(self, address: str, attempts: Attempts) -> Message:
+        """Return a server's GetLeaderReply, or None if it names no leader."""
+        request = self._connections.messages.GetLeaderRequest()
+        with contextlib.suppress(grpc.aio.AioRpcError, ValueError):
+            async with self._connections.to(address, attempts) as server:
+                reply = await server.call("GetLeader", request, attempts)
+                check_address(reply.address)
+                return reply
+        return None
+
+    async def _locate(self, hint: Message, follower: str, attempts: Attempts) -> str:
+        """Return the client's address of the leader that a follower has named, or ""."""
+        if hint.address in self._known:
+            return hint.address
+        ours = await identify(self._connections, follower, attempts)
+        if not ours:
+            return ""
+        if not ours.status.addresses:
+            return await self._locate_unchecked(hint, follower, attempts)
+        if hint.leader_id == ours.status.id:
+            return ""
+        has_all = len(self._given) >= len(ours.status.addresses)
+        if has_all and (given := await self._find_given(hint.leader_id, attempts)):
+            return given
+        # Even a client with enough addresses gets here, if a server has moved.
+        return await self._check_hint(hint.address, ours, attempts, needs_proof=has_all)
+
+    async def _check_hint(
+        self, address: str, ours: Server, attempts: Attempts, needs_proof: bool
+    ) -> str:
+        """Return an address if it leads to the cluster of `ours`; else note why not."""
+        other = await identify(self._connections, address, attempts)
+        if other and await is_peer(self._connections, ours, other, attempts, needs_proof):
+            return address
+        reason = "another cluster seems to run there" if other else "no server answers there"
+        self._problems[ours.address] = (
+            f"it names the leader {address}, {OUT_OF_REACH} ({reason}). "
+            "Through a tunnel, the client needs a forwarded address of the leader"
+        )
+        return ""
+
+    async def _locate_unchecked(self, hint: Message, follower: str, attempts: Attempts) -> str:
+        """Do as `_locate` for servers without Status, which cannot tell how many they are."""
+        if len(self._given) == 1:
+            return hint.address
+        if given := await self._find_given(hint.leader_id, attempts):
+            return given
+        await asyncio.sleep(_STALE_HINT)
+        if given := await self._find_given(hint.leader_id, attempts):
+            return given
+        still_holds = await self._ask_hint(follower, attempts) == hint
+        return hint.address if still_holds else ""
+
+    async def _find_given(self, leader_id: int, attempts: Attempts) -> str:
+        """Return the given address of a leader, or "". A server that hangs delays no other."""
+
+        async def ask(address: str) -> str:
+            return address if await self._is_leader(address, leader_id, attempts) else ""
+
+        # The other questions run to their end: a cancelled one would count as a server's silence.
+        questions = [self._spawn(ask(address)) for address in self._given]
+        for answer in asyncio.as_completed(questions):
+            if address := await answer:
+                return address
+        return ""
+
+    async def _is_leader(self, address: str, leader_id: int, attempts: Attempts) -> bool:
+        server = await identify(self._connections, address, attempts)
+        if not server:
+            return False
+        if server.status.addresses:
+            return server.status.id == leader_id
+        # This server does not tell its id, but only a leader confirms a read.
+        request = self._connections.messages.GetValRequest()
+        with contextlib.suppress(grpc.aio.AioRpcError):
+            async with self._connections.to(address, attempts) as connection:
+                reply = await connection.call("GetVal", request, attempts)
+                return reply.confirmed
+        return False

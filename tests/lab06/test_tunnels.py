@@ -1,0 +1,156 @@
+"""Clients that reach a cluster under other addresses than those of its config.conf."""
+
+import contextlib
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+
+from labtools.clients import raft_client
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
+from tests.lab06.cluster import CLIENT, SERVER, Cluster
+from tests.support.marks import some_in_ci
+from tests.support.releases import unpacked
+from tests.support.tunnels import Tunnel
+
+pytestmark = pytest.mark.slow
+
+TODAY = "today"
+WITHOUT_PROCESS_ID = "eb4ea1c9"
+WITHOUT_STATUS = "8452a99"
+RELEASES = TODAY, WITHOUT_PROCESS_ID, WITHOUT_STATUS
+FOREIGN = "another cluster seems to run there"
+
+
+def server_of(release):
+    return SERVER if release == TODAY else unpacked(release) / SERVER
+
+
+class Twin(Cluster):
+    """Another cluster with the same config.conf."""
+
+    def __init__(self, spawn, folder, original, script):
+        self.original = original
+        folder.mkdir()
+        super().__init__(spawn, folder, len(original.ports), script=script)
+
+    def _config(self, n, relay):
+        return self.original._config(n, relay)
+
+
+@pytest.fixture
+def twins(start, spawn, tmp_path, network):
+    """Start a local cluster with a key, and a far one with a tunnel to each of its servers."""
+
+    def begin(far_release=TODAY, local_release=TODAY):
+        host = network.host()
+        local = start(3, script=server_of(local_release))
+        far = Twin(partial(spawn, host=host), tmp_path / "far", local, server_of(far_release))
+        for _ in range(10):  # So the two logs differ in length, whatever elections come.
+            local.write("city", "local")
+        tunnels = [stack.enter_context(Tunnel(host, port)) for port in local.ports]
+        return SimpleNamespace(local=local, far=far, tunnels=tunnels)
+
+    with contextlib.ExitStack() as stack:
+        yield begin
+
+
+def city_of(cluster):
+    with raft_client.Client(*(f"127.0.0.1:{port}" for port in cluster.ports)) as client:
+        return client.get("city")
+
+
+def why_no_write(*addresses):
+    """Return the error of a write that has had no effect, or "" if it has been committed."""
+    with raft_client.Client(*addresses, timeout=3) as client:
+        try:
+            client.set("city", "far")
+        except ConnectionError as error:
+            return str(error)
+    return ""
+
+
+@pytest.mark.parametrize("release", some_in_ci(RELEASES, TODAY))
+def test_a_client_with_all_tunnels_stays_with_them_also_when_the_leader_dies(twins, release):
+    both = twins(release)
+    leader, followers = both.far.roles()
+    addresses = [both.tunnels[member].address for member in (*followers, leader)]
+    with raft_client.Client(*addresses, timeout=30) as client:
+        assert client.get("city") is None
+        client.set("city", "far")
+        both.far.servers[both.far.leader()].kill()
+        client.set("city", "still far")
+        assert client.get("city") == "still far"
+        assert {server.address for server in client.status() if server.answers} < set(addresses)
+    assert city_of(both.local) == "local"
+
+
+@pytest.mark.parametrize(
+    "far_release, local_release",
+    [(TODAY, TODAY), (WITHOUT_PROCESS_ID, TODAY), (WITHOUT_PROCESS_ID, WITHOUT_PROCESS_ID)],
+)
+def test_without_a_tunnel_to_the_leader_a_write_fails(twins, far_release, local_release):
+    both = twins(far_release, local_release)
+
+    def scene():
+        first, second = (both.tunnels[member].address for member in both.far.followers())
+        assert FOREIGN in why_no_write(first)
+        assert why_no_write(first, second, f"127.0.0.1:{free_port()}")
+
+    both.far.settled(scene)
+    assert city_of(both.local) == "local"
+
+
+def test_a_local_cluster_is_not_taken_for_the_far_one_while_one_of_its_servers_is_down(twins):
+    both = twins()
+    follower = both.far.followers()[0]
+    both.local.servers[follower].kill()
+    why_no_write(both.tunnels[follower].address)
+    assert city_of(both.local) == "local"
+
+
+@pytest.mark.ci
+def test_the_prompt_neither_changes_nor_shows_the_local_cluster(twins, spawn):
+    both = twins()
+
+    def scene():
+        connect = f"connect {both.tunnels[both.far.followers()[0]].address}"
+        piped = spawn(CLIENT, "--pipeline", "-c", connect, "-c", "setval city far")
+        plain = spawn(CLIENT, "-c", connect, "-c", "setval city far", "-c", "list", "-c", "status")
+        assert (plain.wait(), piped.wait()) == (1, 1)
+        written, listed, *servers = plain.lines[1:-1]
+        assert written == "True" and FOREIGN in listed and FOREIGN in piped.out
+        assert sum("another cluster" in line for line in servers) == 2
+
+    both.far.settled(scene)
+    assert city_of(both.local) == "local"
+
+
+@pytest.mark.parametrize("release", some_in_ci(RELEASES, TODAY))
+def test_a_hint_that_holds_is_followed(start, relay, release):
+    cluster = start(3, script=server_of(release))
+    first, second = (cluster.ports[member] for member in cluster.followers())
+    set_ups = {
+        "another name": [f"localhost:{first}"],
+        "a proxy": [f"127.0.0.1:{relay(first).port}"],
+        "some servers": [f"127.0.0.1:{port}" for port in (first, second)],
+        "a leader that has moved": [f"127.0.0.1:{port}" for port in (first, second, free_port())],
+    }
+    for name, addresses in set_ups.items():
+        with raft_client.Client(*addresses, timeout=20) as client:
+            client.set("set-up", name)
+            assert client.get("set-up") == name
+
+
+def test_a_client_with_a_proxy_for_each_server_goes_around_none(three, relay):
+    leader, followers = three.roles()
+    proxies = [relay(three.ports[member]) for member in (*followers, leader)]
+    addresses = {f"127.0.0.1:{proxy.port}": proxy for proxy in proxies}
+    with raft_client.Client(*addresses, timeout=3) as client:
+        client.set("proxied", "x")
+        wait_until(lambda: all(server.is_caught_up for server in client.status()))
+        for proxy in proxies:
+            proxy.hold()
+        with pytest.raises(ConnectionError):
+            client.get("proxied")
