@@ -17,6 +17,7 @@ import cli
 import pipeline
 import rpc
 import shell
+from _ring_check import ring_of, why_foreign
 from chord_client._window import back_off
 from codec import protobuf, services
 from large_replies import call_while_answering
@@ -143,11 +144,19 @@ class Client(pipeline.Shell):
         if self.registry:
             reply = self.registry.get_chord_info(protobuf.Empty(), timeout=CALL_TIMEOUT)
             addresses = [node.address for node in reply.nodes]
+        ring = 0
         for address in addresses:
             try:
-                self.show(cli.printable(info_line(address)))
+                line = info_line(address)
             except grpc.RpcError as error:  # of one; the others may answer
                 self.fail(describe(error, cli.printable(address)))
+                continue
+            if self.registry and not ring:  # Only now: a plain ring has no identity to ask for.
+                ring = ring_of(self.address)
+            if problem := why_foreign(address, ring):
+                self.fail(cli.printable(problem))
+            else:
+                self.show(cli.printable(line))
 
     def do_keys(self, text: str) -> None:
         """List the keys that this node owns."""

@@ -12,6 +12,7 @@ from functools import partial
 
 import cli
 import web
+from _ring_check import ring_of, why_foreign
 from chord import Node, View, between, closest_preceding_finger, key_id, next_hop
 from codec import protobuf, services
 from large_replies import call_while_answering
@@ -131,6 +132,7 @@ class Actions:
 
     def __init__(self, watcher: Watcher):
         self.watcher = watcher
+        self._ring = 0  # its identity, as the registry has told it last
 
     def find(self, arguments: dict) -> dict:
         """Walk to a key, and get its text."""
@@ -149,6 +151,7 @@ class Actions:
 
     def _operate(self, arguments: dict, method: str, done: str, **text) -> dict:
         key, node = self._key(arguments), self._node(arguments)
+        self._require_our_ring(node)
         walk = Walk(self.watcher.view(), key)
         walk.go(node)
         request = (protobuf.SaveRequest if text else protobuf.KeyRequest)(key=key, **text)
@@ -173,6 +176,12 @@ class Actions:
             "message": f"{reply.success}, {message}",
             "text": reply.text[:LONGEST_TEXT],
         }
+
+    def _require_our_ring(self, node: Node) -> None:
+        if not (self._ring and self.watcher.poll.trouble()):
+            self._ring = ring_of(self.watcher.registry) or self._ring
+        if problem := why_foreign(node.address, self._ring):
+            raise ValueError(problem)
 
     @staticmethod
     def _key(arguments: dict) -> str:

@@ -210,7 +210,12 @@ class _Operation:
         elif time.monotonic() - self._sent > TOMBSTONE_TIMEOUT:
             raise give_up(FORGOTTEN, may_be_done=True)
         attempts.may_be_done = request.kind != GET
-        outcome = await node.call("route", request, attempts)
+        try:
+            outcome = await node.call("route", request, attempts)
+        except grpc.aio.AioRpcError as error:
+            if error.code() is grpc.StatusCode.FAILED_PRECONDITION:  # a node of another ring
+                attempts.may_be_done = not request.fresh
+            raise
         if outcome.status == NEXT or outcome.untouched:
             attempts.may_be_done = not request.fresh
         attempts.problem = f"{address}: it cannot serve the key now"
