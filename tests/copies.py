@@ -19,6 +19,7 @@ SHARED = {
     "rpc.py": (5, 4, 6),
     "proto_stubs.py": (5, 4, 6),
     "{topic}_client/_batches.py": (5, 6),
+    "{topic}_client/_bridge.py": (5, 6),
     "{topic}_client/_calls.py": (5, 6),
     "{topic}_client/_loops.py": (5, 6),
     "{topic}_client/_process.py": (5, 6),

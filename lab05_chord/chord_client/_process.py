@@ -163,14 +163,16 @@ class Background:
         try:
             self._ownership.claim()
             with self._lock:
-                if self._is_closed or sys.is_finalizing():
-                    raise ConnectionError(CLOSED)
-                if not self._thread or self._loop.exception():
-                    self._start()
-                return asyncio.run_coroutine_threadsafe(work, self._loop.result())
+                return asyncio.run_coroutine_threadsafe(work, self._open_loop())
         except Exception:
             work.close()
             raise
+
+    def call_soon(self, callback: Callable[[], None]) -> None:
+        """Do as `submit` for a plain function."""
+        self._ownership.claim()
+        with self._lock:
+            self._open_loop().call_soon_threadsafe(callback)
 
     def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
         """Do work, and return its result."""
@@ -196,6 +198,13 @@ class Background:
         """Close when a client is garbage. That may be found in any thread, so it does not wait."""
         finalizer = weakref.finalize(client, self.close, last, wait=False)
         finalizer.atexit = False
+
+    def _open_loop(self) -> asyncio.AbstractEventLoop:
+        if self._is_closed or sys.is_finalizing():
+            raise ConnectionError(CLOSED)
+        if not self._thread or self._loop.exception():
+            self._start()
+        return self._loop.result()
 
     def _start(self) -> None:
         self._loop = concurrent.futures.Future[asyncio.AbstractEventLoop]()

@@ -13,9 +13,10 @@ thread of the client's own, and so do those of a second loop beside the first.
 import asyncio
 import inspect
 import threading
-from collections.abc import AsyncGenerator, Callable, Coroutine
-from typing import Any, Generic, Protocol, TypeVar
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from typing import Generic, Protocol, TypeVar
 
+from ._bridge import Bridge
 from ._process import CLOSED, Background, Ownership
 
 T = TypeVar("T")
@@ -85,26 +86,26 @@ class Loops(Generic[State]):
         self._caller_end: AsyncGenerator[None, None] | None = None
         self._background = Background()
         self._background_state: State | None = None
+        self._bridge: Bridge | None = None  # of the loop that has used the thread last
         self._is_closed = False
 
     def expect_close(self) -> None:
         """Note that close() will be called before the running loop ends."""
         self._entered_in = asyncio.get_running_loop()
 
-    async def run(self, operation: Callable[[State], Coroutine[Any, Any, T]]) -> T:
+    async def run(self, operation: Callable[[State], Awaitable[T]]) -> T:
         """Carry out an operation. Those from one loop begin in the order of these calls."""
         self._ownership.claim()
         with self._lock:
             if self._is_closed:
                 raise ConnectionError(CLOSED)
             caller = self._running_caller() or await self._adopt_running_loop()
-            if not caller:
-                work = self._background.submit(operation(self._state_in_background()))
+            state = caller.state if caller else self._state_in_background()
         if not caller:
-            return await asyncio.wrap_future(work)
+            return await self._running_bridge().run(lambda: operation(state))
         caller.in_flight += 1
         try:
-            return await operation(caller.state)
+            return await operation(state)
         finally:
             caller.in_flight -= 1
 
@@ -147,6 +148,13 @@ class Loops(Generic[State]):
         self._caller_end = self._caller.until_end()
         await anext(self._caller_end)
         return self._caller
+
+    def _running_bridge(self) -> Bridge:
+        bridge = self._bridge
+        if not bridge or bridge.loop is not asyncio.get_running_loop():
+            bridge = Bridge(self._background)
+            self._bridge = bridge
+        return bridge
 
     def _state_in_background(self) -> State:
         if not self._background_state:

@@ -166,6 +166,23 @@ def test_writes_are_applied_once_and_in_order_although_the_leader_fails(start, f
 
 
 @pytest.mark.slow
+def test_writes_keep_their_order_in_each_kind_of_event_loop(start):
+    cluster = start(3, "--data-dir", "data")
+    client = raft_client.AsyncClient(*addresses(cluster), timeout=30)
+    keys = [f"key {n}" for n in range(900)]
+
+    async def write(some_keys):
+        await asyncio.gather(*(client.set(key, "x") for key in some_keys))
+
+    asyncio.run(write(keys[:300]))
+    asyncio.run(write(keys[300:600]))
+    with contextlib.closing(asyncio.new_event_loop()) as loop:
+        loop.run_until_complete(write(keys[600:]))
+    asyncio.run(client.close())
+    assert applied(cluster) == keys
+
+
+@pytest.mark.slow
 def test_servers_of_1_3_0_get_the_writes_one_by_one_and_in_order(start):
     cluster = start(3, "--data-dir", "data", script=unpacked("4223893") / SERVER)
     keys = [f"key {n}" for n in range(100)]

@@ -3,6 +3,7 @@
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.common.ports import free_port
 from tests.support.marks import some_in_ci
 
 pytestmark = [pytest.mark.slow, pytest.mark.linux]
@@ -111,6 +112,20 @@ def test_only_a_loop_that_may_end_without_notice_costs_a_thread(run):
         print(by_hand(threads_in_a_block()))
         print(by_hand(threads(client)))
     """) == ["0 0", "0", "1"]
+
+
+def test_operations_in_the_client_s_thread_fail_at_their_timeout_and_at_a_close(run):
+    assert run(f"""
+        hasty = library.AsyncClient("127.0.0.1:{free_port()}", timeout=0.2)
+        patient = library.AsyncClient("127.0.0.1:{free_port()}", timeout=600)
+        async def work():
+            early = asyncio.create_task(write(patient, "key"))
+            errors = await asyncio.gather(write(hasty, "key"), return_exceptions=True)
+            late = patient.get("key")
+            errors += await asyncio.gather(early, late, patient.close(), return_exceptions=True)
+            print(*(type(error).__name__ for error in errors[:3]))
+        by_hand(work())
+    """) == ["ConnectionError ConnectionError ConnectionError"]
 
 
 def test_a_fork_works_after_a_close_by_hand_and_after_the_end_of_asyncio_run(run):
