@@ -7,6 +7,7 @@ Each file is replaced atomically. Those that tell the old place come last, so th
 finishes an interrupted one. Prints the old places, or nothing if there was no move.
 """
 
+import ast
 import json
 import os
 import re
@@ -21,6 +22,8 @@ from urllib.parse import unquote
 ENVIRONMENT = Path(sys.prefix).resolve()
 COMMANDS = ENVIRONMENT / "bin"
 PACKAGES = Path(sysconfig.get_path("purelib"))
+# These tell the old place. A command of the user's may name another Python on purpose.
+KNOWN_COMMANDS = "labs", "pip", "pytest"
 MAX_SHEBANG = 127  # bytes, on Linux before 5.1
 HEAD_SIZE = 8192  # bytes of a command that hold its shebang
 SHEBANG = re.compile(r"#!(?P<python>/.*/bin/(?:python|pypy)[\w.]*)(?P<options>(?: -.*)?)\n")
@@ -29,8 +32,9 @@ SHELL_SHEBANG = re.compile(
     r"#!/bin/sh\n'''exec' (?P<python>['\"]?/.*/bin/(?:python|pypy)[\w.]*['\"]?)"
     r"(?P<options>(?: -.*)?) \"\$0\" \"\$@\"\n' '''\n"
 )
+ESCAPED_PATH = re.compile(r"""import sys; sys\.path\.append\(('[^']*'|"[^"]*")\)""")
 # An absolute path for VIRTUAL_ENV, with its quotes, in sh, csh, fish or Nushell.
-ASSIGNMENT = re.compile(r"(?im)^[\w \t-]*\bVIRTUAL_ENV[ =]+((?:r#)?['\"]?/.*)$")
+ASSIGNMENT = re.compile(r"(?im)^[\w \t-]*\b(?:VIRTUAL_ENV|_virtualenv_dir)[ =]+((?:r#)?['\"]?/.*)$")
 
 
 def read(file: Path, size: int = -1) -> str:
@@ -80,9 +84,8 @@ def old_places() -> set[Path]:
             # Each tool quotes in its own way, so let the shell read the word.
             shown = subprocess.run(["sh", "-c", f"printf %s {word}"], capture_output=True)
             places.add(Path(os.fsdecode(shown.stdout)))
-    # `python -m venv` in the new place renews only the activate scripts. Ask no command of the
-    # user's, which may name another Python on purpose.
-    for name in "labs", "pip", "pytest":
+    # `python -m venv` in the new place renews only the activate scripts.
+    for name in KNOWN_COMMANDS:
         for command in own_files(COMMANDS, name):
             shebang = shebang_of(command)
             if shebang:
@@ -106,6 +109,23 @@ def new_path(path: str, old_place: Path) -> str:
     return path
 
 
+def adapt_path_file(file: Path, old_place: Path) -> None:
+    lines = read(file).split("\n")
+    for index, line in enumerate(lines):
+        escaped = ESCAPED_PATH.fullmatch(line)
+        old_path = ast.literal_eval(escaped[1]) if escaped else line
+        path = new_path(old_path, old_place)
+        if path == old_path:
+            continue
+        # Python turns on its UTF-8 mode in the C locale, but may still read a .pth file as ASCII,
+        # and would then not start at all.
+        if sys.flags.utf8_mode and file.suffix == ".pth" and not path.isascii():
+            lines[index] = f"import sys; sys.path.append({path!a})"
+        else:
+            lines[index] = path
+    replace(file, "\n".join(lines))
+
+
 def adapt_editable_installations(old_place: Path) -> None:
     def new_literal(literal: re.Match[str]) -> str:
         path = new_path(literal[2], old_place)
@@ -117,7 +137,7 @@ def adapt_editable_installations(old_place: Path) -> None:
         return url[0] if path == old_path else json.dumps(Path(path).as_uri())
 
     for file in own_files(PACKAGES, "*.pth") + own_files(PACKAGES, "*.egg-link"):
-        replace(file, re.sub(r"(?m)^/.*", lambda line: new_path(line[0], old_place), read(file)))
+        adapt_path_file(file, old_place)
     for file in own_files(PACKAGES, "_*editable*.py"):  # import hooks, as of setuptools
         replace(file, re.sub(r"""(['"])(/.*?)\1""", new_literal, read(file)))
     for file in own_files(PACKAGES, "*.dist-info/direct_url.json"):
@@ -133,7 +153,8 @@ def shebang_for(python: Path, options: str) -> str:
 
 
 def adapt_commands(old_place: Path) -> None:
-    for command in own_files(COMMANDS, "[!.]*"):
+    commands = own_files(COMMANDS, "[!.]*")
+    for command in sorted(commands, key=lambda file: file.name in KNOWN_COMMANDS):
         shebang = shebang_of(command)
         if shebang and python_in(shebang).parents[1] == old_place:
             python = COMMANDS / python_in(shebang).name
@@ -148,7 +169,7 @@ def adapt_activate_script(script: Path) -> None:
         new_word = json.dumps(str(ENVIRONMENT), ensure_ascii=False)
     text = read(script)
     for old_word in set(ASSIGNMENT.findall(text)):
-        parts = re.split(rf"(?<=[ =]){re.escape(old_word)}(?![^\s)])", text)
+        parts = re.split(rf'(?<=[ =]){re.escape(old_word)}(?![^\s)"])', text)
         text = new_word.join(parts)
     replace(script, text)
 

@@ -165,7 +165,8 @@ def assert_works_here():
 
 
 @next_stage
-def test_a_moved_environment_works_without_a_network_and_keeps_its_additions(make, index):
+def test_a_moved_environment_works_offline_and_keeps_its_additions(make, index, monkeypatch):
+    monkeypatch.setenv("LC_ALL", "C")  # Python may then read a .pth file as ASCII.
     make("all.txt")
     shutil.rmtree(index)
     (packages() / "mine.py").write_text("print('mine')")
