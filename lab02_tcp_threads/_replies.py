@@ -14,25 +14,6 @@ _VERDICT = re.compile(_WORD, re.IGNORECASE)
 _BARE_VERDICT = re.compile(rf"\D*{_WORD}(?: number)?[^\w:]*", re.IGNORECASE)
 # These only announce a verdict: "Checking if 7 is prime", "Is 7 prime?".
 _QUESTION = re.compile(r"\b(?:if|whether)\b.*?prime|prime(?: number)? ?\?", re.IGNORECASE)
-# Lines such as "Y", "7 0", "7 is not" or "not prime, divisible by 3", with the number taken out.
-# Other answers are printed too: this only spares the wait for a verdict that might follow.
-_SHORT_ANSWER = re.compile(
-    r"""
-    # Words that say nothing yet,
-    (?: [ :=>,;"'{(-] | \b(?: the | number | result | answer | it | is | not | non | no | an?
-                            | ist | nicht | k?eine | es | est | n'est | pas | è | не )\b )*
-    # the word that decides,
-    (?: [01yntfpc] | np | not | isn't | yes | no | true | false | prim[eo]? | composite
-      | ja | nein | primzahl | oui | non | premier | s[ií] | да | нет | простое | составное )
-    (?: [ ]number | [ ]число )?
-    # and its value or a reason.
-    (?: [.!"')}]{0,2} | "?[ :=]+ [yn\d][\d *x}]* | [ ]\( .* \d .* \)
-      | [ ,;:.] .* (?: divisible | divisor | factor | \d[ ]?[*x][ ]?\d ) .* )
-    # Or a sign, a binary flag, or a denial with any reason.
-    | (?: :[ ] )? [+-] | [\x00\x01]+ | (?: is[ ] )? not[ ] (?: a[ ] )? prime \b .*
-    """,
-    re.IGNORECASE | re.VERBOSE,
-)
 # The first bytes from servers that may hold the port instead, such as those of labs 3 and 4.
 _OTHER_PROTOCOLS = {
     "ZeroMQ": rb"\xff.{8}\x7f",
@@ -50,8 +31,8 @@ class Reply:
         verdict: the server's verdict as a line that names the number, or "" if there is none.
         is_complete: the verdict has come, and nothing seems to be missing at its end.
         is_bare: the server's own verdict does not name the number.
-        ends_line: the last line seems to be whole, or is a prompt.
-        prompt: what follows the last line end, if it seems to ask for the next number.
+        line_count: the number of lines, without empty ones and a repeated request.
+        ends_line: the last line is whole.
     """
 
     def __init__(self, number: int, received: bytes) -> None:
@@ -62,40 +43,9 @@ class Reply:
         self.verdict = ended_verdict or _verdict(number, text)
         self.is_complete = bool(ended_verdict or (self.verdict and text.endswith("prime")))
         self.is_bare = not _named_verdict(number, text)
-        self._number = number
+        self.line_count = sum(line.strip() not in ("", str(number)) for line in text.split("\n"))
+        self.ends_line = text.endswith("\n")
         self._received = received
-        *self._lines, rest = map(_one_line, received.decode("utf-8", "replace").split("\n"))
-        is_prompt = bool(rest and self.line_count) and (
-            rest.endswith((":", ">", "?", "$")) or self.has_short_answer
-        )
-        self.prompt = received.rpartition(b"\n")[2] if is_prompt else b""
-        self.ends_line = not rest or is_prompt or rest.endswith("prime")
-        if not is_prompt:
-            self._lines.append(rest)
-
-    @property
-    def line_count(self) -> int:
-        """The number of lines, without a prompt and a repeated request."""
-        return sum(line not in ("", str(self._number)) for line in self._lines)
-
-    @property
-    def has_short_answer(self) -> bool:
-        """Whether a line is too much like an answer to be a greeting or a progress report."""
-        for line in self._lines:
-            words = re.split(r"(-?\d+)", _QUESTION.sub("", line))
-            if str(self._number) in words:
-                words.remove(str(self._number))
-            if _SHORT_ANSWER.fullmatch("".join(words).strip()):
-                return True
-        return False
-
-    @property
-    def numbered_line(self) -> str:
-        """All that has come but a prompt, with the number in front."""
-        line = Reply(self._number, self._received.removesuffix(self.prompt)).line
-        if line.startswith((f"{self._number} ", f"{self._number}:")):
-            return line
-        return f"{self._number}: {line}"
 
     @property
     def other_protocol(self) -> str:
@@ -137,8 +87,8 @@ def _has_number(line: str, digits: str) -> bool:
 
 def _bare_verdict(number: int, text: str) -> str:
     """Return the first line that is only a verdict, such as "is prime", with the number added."""
-    # A line end after digits comes from a repeated request, if the sentence goes on.
-    for line in map(_one_line, re.split(r"(?<!\d)\n|\n(?! |is )", text)):
+    # A line end after digits comes from a repeated request, and the sentence goes on.
+    for line in map(_one_line, re.split(r"(?<!\d)\n", text)):
         is_flag = line in ("0", "1") and line != str(number)
         if is_flag or _BARE_VERDICT.fullmatch(_QUESTION.sub("", line)):
             return f"{number} {line}" if line.startswith("is ") else f"{number}: {line}"

@@ -23,7 +23,6 @@ CONNECT_TIMEOUT = 5.0  # s
 REPLY_TIMEOUT = 30.0  # s: some servers divide by every smaller number, which takes long
 QUIET = 1.0  # s of silence that end a reply without a line end
 _VERDICT_TIMEOUT = 5.0  # s of silence that end a reply without a verdict, such as a greeting
-_PAUSE = 0.2  # s of silence that end the first short answer, such as "Y"
 MAX_DIGITS = 1000  # of a number
 MAX_REPLY = 4096  # bytes
 
@@ -36,11 +35,13 @@ class _Dialogue:
     """Reads the replies on one connection, and learns where those without a verdict end."""
 
     def __init__(self) -> None:
-        self.has_unknown_wording = False  # A reply had neither a verdict nor a short answer.
         self.longest_delay = 0.0  # s from a request to the last byte of its reply
         self._usual_lines: int | None = None  # of the last reply that only silence has ended
-        self._prompt = b""
-        self._briefly_answered: int | None = None  # the last number, if it got only a short answer
+
+    @property
+    def has_unknown_wording(self) -> bool:
+        """Whether a reply has had no verdict that _replies.py knows."""
+        return self._usual_lines is not None
 
     def exchange(self, sock: socket.socket, number: int) -> Reply:
         """Send one number, and read until the reply is complete or the server falls silent."""
@@ -63,30 +64,8 @@ class _Dialogue:
                 break
             self.longest_delay = max(self.longest_delay, time.monotonic() - sent_at)
             received += data
-            reply = Reply(number, self._without_rest_of_last_reply(received))
-        is_brief = not (reply.verdict or self.has_unknown_wording)
-        self._briefly_answered = number if is_brief else None
+            reply = Reply(number, received)
         return reply
-
-    def refuse_further_verdict(self, sock: socket.socket, last_number: int, timeout: float) -> None:
-        """Raise ServerGone if a verdict is left over: only the order ties bare ones to numbers."""
-        sock.settimeout(timeout)
-        try:
-            rest = self._without_rest_of_last_reply(sock.recv(MAX_REPLY))
-        except OSError:
-            return
-        if Reply(last_number, rest).verdict:
-            problem = "there are more verdicts than numbers, so the lines above may be wrong"
-            raise ServerGone(problem)
-
-    def _without_rest_of_last_reply(self, received: bytes) -> bytes:
-        """Drop a late prompt, and a sentence that repeats the last short answer."""
-        received = received.removeprefix(self._prompt)
-        number = self._briefly_answered
-        first_line, _, rest = received.partition(b"\n")
-        if number is None or not first_line.startswith(b"%d " % number):
-            return received
-        return rest if Reply(number, first_line).verdict else received
 
     def _is_complete(self, reply: Reply) -> bool:
         if reply.is_complete:
@@ -94,17 +73,13 @@ class _Dialogue:
         return self._is_as_usual(reply) and reply.ends_line and reply.line_count > 0
 
     def _is_as_usual(self, reply: Reply) -> bool:
-        if self._usual_lines is None or reply.line_count < self._usual_lines:
-            return False
-        return self.has_unknown_wording or reply.has_short_answer
+        return self._usual_lines is not None and reply.line_count >= self._usual_lines
 
     def _timeout_after(self, reply: Reply) -> float:
         if not reply.line:
             return REPLY_TIMEOUT
         if reply.verdict or self._is_as_usual(reply):
             return QUIET
-        if reply.has_short_answer:
-            return _PAUSE if reply.ends_line else QUIET
         return _VERDICT_TIMEOUT
 
     def _accept_as_whole(self, reply: Reply) -> None:
@@ -116,8 +91,6 @@ class _Dialogue:
         if reply.other_protocol:
             raise ServerGone(f"the server speaks {reply.other_protocol}: is this lab 2's port?")
         self._usual_lines = reply.line_count
-        self._prompt = reply.prompt
-        self.has_unknown_wording |= not reply.has_short_answer
 
 
 # What `ask` has learned must last as long as the caller's socket.
@@ -139,23 +112,33 @@ def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
             raise ServerGone("Connection refused")
         cli.show(f"Connected to {sock.getpeername()[:2]}")
         dialogue = _Dialogue()
-        last_wait = 0.0  # s for a verdict that is left over
+        has_bare_verdicts = False
         for number in numbers:
             reply = dialogue.exchange(sock, number)
-            reply_time = _PAUSE + 2 * dialogue.longest_delay
-            if dialogue.has_unknown_wording:
-                # That may have been the greeting of a slow server, whose answers then come one
-                # number late. So add no number to them.
-                cli.show(cli.printable(reply.line))
-                last_wait = reply_time
-            else:
-                cli.show(cli.printable(reply.verdict or reply.numbered_line))
-                if reply.is_bare:
-                    wait = min(reply_time, QUIET) if reply.has_short_answer else QUIET
-                    last_wait = max(last_wait, wait)
-        if last_wait:
-            dialogue.refuse_further_verdict(sock, numbers[-1], last_wait)
+            # Unknown words may have been the greeting of a slow server, whose answers then come
+            # one number late. So add no number to them.
+            line = reply.line if dialogue.has_unknown_wording else reply.verdict
+            cli.show(cli.printable(line))
+            has_bare_verdicts |= reply.is_bare
+        if dialogue.has_unknown_wording:
+            rest = _left_over(sock, numbers[-1], QUIET + dialogue.longest_delay)
+            if rest.line:
+                cli.show(cli.printable(rest.line))
+        elif has_bare_verdicts and _left_over(sock, numbers[-1], QUIET).verdict:
+            # Only their order ties bare verdicts to numbers.
+            problem = "there are more verdicts than numbers, so the lines above may be wrong"
+            raise ServerGone(problem)
         cli.show("Completed")
+
+
+def _left_over(sock: socket.socket, last_number: int, timeout: float) -> Reply:
+    """Return what the server sends after its last reply."""
+    sock.settimeout(timeout)
+    try:
+        rest = sock.recv(MAX_REPLY)
+    except OSError:
+        rest = b""
+    return Reply(last_number, rest)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:

@@ -138,16 +138,21 @@ def dialogue(module, monkeypatch, capsys):
 @pytest.mark.parametrize(
     "pieces, line",
     [
-        ([b"N\n"], "9: N"),
-        ([b"N\n", 0.1, b"Next: "], "9: N"),
-        ([b"9 0\r\n"], "9 0"),
-        ([b"9\n", 3, b" is not\n"], "9 is not"),
-        ([b"composite (3 * 3)\n"], "9: composite (3 * 3)"),
+        ([b"N\n"], "N"),
+        ([b"N\n", 0.1, b"Next: "], "N Next:"),
+        ([b"0 0\r\n"], "0 0"),
+        ([b"\0"], r"\x00"),
+        ([b"composite (3 * 3)\n"], "composite (3 * 3)"),
     ],
 )
-def test_a_short_answer_is_printed_without_a_long_wait(dialogue, pieces, line):
-    lines, waited = dialogue([b"Y\nNext: "], pieces, [b"Y\n"])
-    assert lines == ["7: Y", line, "11: Y"] and waited < 5
+def test_a_reply_without_a_known_verdict_is_printed(dialogue, pieces, line):
+    lines, waited = dialogue(pieces, pieces, pieces)
+    assert lines == [line] * 3 and waited < 10
+
+
+def test_a_repeated_request_does_not_end_a_reply_in_unknown_words(dialogue):
+    lines, _ = dialogue([b"Y\n"], [b"9\n", 3, b" is not\n"], [b"Y\n"])
+    assert lines == ["Y", "9 is not", "Y"]
 
 
 def test_unknown_words_are_printed_as_they_are_after_one_wait(dialogue):
@@ -169,13 +174,12 @@ def test_a_line_before_a_slow_answer_shifts_no_answer(dialogue, text, answers):
 
 def test_a_late_sentence_is_not_taken_for_the_next_answer(dialogue):
     lines, _ = dialogue([b"Y\n", 2, b"7 is prime\n"], [b"N\n", 2, b"9 is not prime\n"], [b"Y\n"])
-    assert lines == ["7: Y", "9: N", "11: Y"]
+    assert lines == ["7 is prime", "9 is not prime", "Y"]
 
 
-def test_answers_that_come_one_number_late_get_no_number_and_fail(module, dialogue, capsys):
-    with pytest.raises(module.ServerGone, match="more verdicts than numbers"):
-        dialogue([b"Hola\n", 6, b"yes\n"], [b"no\n"], [b"yes\n"])
-    assert capsys.readouterr().out.splitlines()[1:] == ["Hola", "yes", "no"]
+def test_answers_that_come_one_number_late_are_all_printed_and_get_no_number(dialogue):
+    lines, _ = dialogue([b"Hola\n", 6, b"yes\n"], [b"no\n"], [b"yes\n"])
+    assert lines == ["Hola", "yes", "no", "yes"]
 
 
 @pytest.mark.parametrize(
