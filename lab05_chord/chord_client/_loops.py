@@ -11,8 +11,10 @@ thread of the client's own, and so do those of a second loop beside the first.
 """
 
 import asyncio
+import contextlib
 import inspect
 import threading
+import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Generic, Protocol, TypeVar
 
@@ -23,6 +25,8 @@ T = TypeVar("T")
 State = TypeVar("State", bound="LoopState")
 
 _POLL_INTERVAL = 0.005  # s between two checks that work has ended
+# asyncio refers to generators and tasks only weakly, and a client may be garbage before they end.
+_in_use: set[object] = set()
 
 
 class LoopState(Protocol):
@@ -41,37 +45,60 @@ class LoopState(Protocol):
 class _CallerLoop(Generic[State]):
     """A loop of the program in which the client works, and the client's state there."""
 
-    def __init__(self, state: State) -> None:
+    def __init__(self, state: State, owner: object) -> None:
         self.loop = asyncio.get_running_loop()
         self.state = state
         self.in_flight = 0
-        self.is_aborted = False  # The client is closed, so no operation is waited for.
         self.is_ending = False
         self.has_ended = False
+        self._is_closed = False
+        self._is_loop_ending = False
+        self._generator = self._end_with_loop()
+        self._finalizer = weakref.finalize(owner, self.close_soon)
+        self._finalizer.atexit = False
 
-    async def until_end(self) -> AsyncGenerator[None, None]:
-        """Close the state with this generator.
+    async def begin(self) -> None:
+        _in_use.add(self)
+        await anext(self._generator)
 
-        asyncio closes a generator in its own loop: at the end of run(), or when it is garbage.
-        """
+    async def close(self) -> None:
+        """Close the state at once; call this in its loop."""
+        self._is_closed = True
+        await self._end()
+        if not self._is_loop_ending:
+            await self._generator.aclose()
+
+    def close_soon(self) -> None:
+        """Have the loop call close(); any thread may ask for that."""
+
+        def start() -> None:
+            if not self.is_ending:
+                task = self.loop.create_task(self.close())
+                _in_use.add(task)
+                task.add_done_callback(_in_use.discard)
+
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            self.loop.call_soon_threadsafe(start)
+
+    async def _end_with_loop(self) -> AsyncGenerator[None, None]:
+        """Close the state with this generator, which asyncio.run() closes before it returns."""
         try:
             yield
         finally:
-            try:
-                await self.end()
-            except asyncio.CancelledError:  # by the end of run(), which waits for this task
-                await self.end()
-                raise
+            self._is_loop_ending = True
+            await self._end()
 
-    async def end(self) -> None:
+    async def _end(self) -> None:
         if self.has_ended:
             return
         self.is_ending = True
         # The program's generators are closed beside ours, and may still use the client.
-        while self.in_flight and not self.is_aborted:
+        while self.in_flight and not self._is_closed:
             await asyncio.sleep(_POLL_INTERVAL)
         await self.state.close()
         self.has_ended = True
+        self._finalizer.detach()
+        _in_use.discard(self)
 
 
 class Loops(Generic[State]):
@@ -83,7 +110,6 @@ class Loops(Generic[State]):
         self._lock = threading.RLock()  # A __del__ may close the client while the lock is held.
         self._entered_in: asyncio.AbstractEventLoop | None = None
         self._caller: _CallerLoop[State] | None = None
-        self._caller_end: AsyncGenerator[None, None] | None = None
         self._background = Background()
         self._background_state: State | None = None
         self._bridge: Bridge | None = None  # of the loop that has used the thread last
@@ -115,16 +141,12 @@ class Loops(Generic[State]):
             return
         with self._lock:
             self._is_closed = True
-            caller = self._running_caller()
-            caller_end = self._caller_end if caller else None
-            if self._caller:
-                self._caller.is_aborted = True
-            self._caller_end = None  # If it belongs to another loop, that loop closes it now.
         if self._background_state:
             self._background.close(self._background_state.close, wait=False)
-        if caller and caller_end:
-            await caller.end()  # Not in the generator, which asyncio may close at the same time.
-            await caller_end.aclose()
+        if self._caller and self._caller.loop is asyncio.get_running_loop():
+            await self._caller.close()
+        elif self._caller:
+            self._caller.close_soon()  # That loop may be waiting for this one.
         while self._background.is_running:
             await asyncio.sleep(_POLL_INTERVAL)
 
@@ -144,9 +166,8 @@ class Loops(Generic[State]):
             return None
         if loop is not self._entered_in and not _is_managed_loop():
             return None
-        self._caller = _CallerLoop(self._new_state())
-        self._caller_end = self._caller.until_end()
-        await anext(self._caller_end)
+        self._caller = _CallerLoop(self._new_state(), owner=self)
+        await self._caller.begin()
         return self._caller
 
     def _running_bridge(self) -> Bridge:
@@ -175,8 +196,9 @@ def _is_managed_loop() -> bool:
     """
     managers = asyncio.runners.__name__, Background.__module__
     frame = inspect.currentframe()
-    while frame:
-        if frame.f_globals.get("__name__") in managers:
-            return True
+    while frame and frame.f_globals.get("__name__") not in managers:
+        is_start_of_loop = frame.f_code.co_name == "run_until_complete"
         frame = frame.f_back
-    return False
+        if is_start_of_loop:  # Only its caller counts: nest_asyncio runs one loop inside another.
+            break
+    return frame is not None and frame.f_globals.get("__name__") in managers

@@ -128,6 +128,12 @@ def test_operations_in_the_client_s_thread_fail_at_their_timeout_and_at_a_close(
     """) == ["ConnectionError ConnectionError ConnectionError"]
 
 
+def test_a_client_that_is_dropped_as_its_loop_ends_prints_nothing(run):
+    assert run("""
+        print({asyncio.run(library.AsyncClient(address).get("absent")) for _ in range(40)})
+    """) == ["{None}"]
+
+
 def test_a_fork_works_after_a_close_by_hand_and_after_the_end_of_asyncio_run(run):
     assert run("""
         closed, left_open = library.AsyncClient(address), library.AsyncClient(address)
