@@ -24,7 +24,7 @@ import shell
 from _contract import NEEDS_UPGRADE, THIS_ONE
 from config import find_config, read_config
 from raft_client import AsyncClient, OutcomeUnknown
-from raft_client._leader import OUT_OF_REACH
+from raft_client._leader import TUNNEL_ADVICE
 from raft_client._process import Background
 from raft_client._status import ServerStatus
 from rpc import grpc
@@ -233,7 +233,7 @@ class Client(pipeline.Shell):
 
     def _why_failed(self, error: Exception) -> str:
         """Return the line for an error of the library, which names gRPC's last status."""
-        if OUT_OF_REACH in str(error):
+        if TUNNEL_ADVICE in str(error):
             return cli.printable(str(error))
         if grpc.StatusCode.UNIMPLEMENTED.name in str(error):
             return rpc.lacks_call(self.target, "raft.proto")

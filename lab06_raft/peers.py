@@ -102,6 +102,14 @@ class Peer:
         """Pass a client's GetVal on; return the reply, which may be large, or None."""
         return await self._answer(self._large.GetVal(request, timeout=timeout))
 
+    async def get_process(self, timeout: float) -> int:
+        """Return the id of the peer's process, or 0 if it tells none."""
+        request = messages.StatusRequest(at_once=True)
+        reply = None
+        with contextlib.suppress(grpc.aio.AioRpcError):
+            reply = await self._small.Status(request, timeout=timeout)
+        return reply.process if reply else 0
+
     async def _send(self, method: str, message):
         """Make one of a leader's calls, and let the pace learn from it; None if it is muted."""
         if self.is_muted:

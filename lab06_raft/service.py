@@ -312,6 +312,9 @@ class RaftServicer(PeerServicer):
             addresses=self.addresses,
             process=self._process,
         )
+        if request.HasField("peer_id") and request.peer_id in self.node.peers:
+            await self._check(context)
+            reply.peer_process = await self.node.peers[request.peer_id].get_process(READ_TIMEOUT)
         if not (self.raft.leadership or request.at_once):
             await self.node.saved()  # A follower has not caught up before its disk has.
         await self._check(context)

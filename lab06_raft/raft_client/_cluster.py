@@ -78,7 +78,7 @@ class AsyncClient:
         Raises:
             ConnectionError: no leader has got the write. OutcomeUnknown: one may have got it.
         """
-        await self._write(key, value, _size(key, value))
+        await self._queue_write(key, value, _size(key, value))
 
     async def compare_and_set(self, key: str, expected: str | None, value: str | None) -> bool:
         """Give a key a value if it has the expected one; tell whether it had. See `set`.
@@ -87,13 +87,13 @@ class AsyncClient:
         """
         size = _size(key, "" if expected is None else expected)
         size += _size(key, "" if value is None else value)
-        return await self._write(
+        return await self._queue_write(
             key, value or "", size, compares=True, expected=expected, deletes=value is None
         )
 
     async def delete(self, key: str) -> bool:
         """Remove a key; tell whether it was there. See `set`."""
-        return await self._write(key, "", _size(key, ""), deletes=True)
+        return await self._queue_write(key, "", _size(key, ""), deletes=True)
 
     async def get(self, key: str) -> str | None:
         """Return the value of a key, or None; the read is linearizable.
@@ -127,7 +127,7 @@ class AsyncClient:
             return {}
         return await self._loops.run(lambda state: state.reader.list(prefix))
 
-    async def _write(self, key: str, value: str, size: int, **more: object) -> bool:
+    async def _queue_write(self, key: str, value: str, size: int, **more: object) -> bool:
         return await self._loops.run(lambda state: state.session.write(key, value, size, **more))
 
     async def close(self) -> None:

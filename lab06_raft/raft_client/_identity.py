@@ -2,14 +2,16 @@
 
 The addresses in config.conf hold where the servers run. At the other end of a tunnel, 127.0.0.1 or
 a container's name may belong to another cluster with the same config.conf. A cluster has no name,
-so the client checks the way back:
+but each server's process has a random id. So the client lets the server that it trusts ask its peer
+for that id, and compares it with the id that it gets at the peer's address itself.
+
+If that server cannot reach its peer, or is too old to ask it, the client checks the way back:
 
     client --(tunnel)--> server 0     "server 1 is at A"
     client ----(A)-----> server 1     "server 0 is at B"
     client ----(B)-----> server 0     Is this the process that has answered first?
 """
 
-import asyncio
 import ipaddress
 from typing import NamedTuple
 
@@ -36,9 +38,11 @@ async def ask_status(server: Connection, request: Message, attempts: Attempts) -
         return None
 
 
-async def identify(connections: Connections, address: str, attempts: Attempts) -> Server | None:
+async def identify(
+    connections: Connections, address: str, attempts: Attempts, peer_id: int | None = None
+) -> Server | None:
     """Return the server at an address, or None if none answers."""
-    request = connections.messages.StatusRequest(at_once=True)
+    request = connections.messages.StatusRequest(at_once=True, peer_id=peer_id)
     try:
         async with connections.to(address, attempts) as server:
             status = await ask_status(server, request, attempts)
@@ -58,36 +62,39 @@ async def is_peer(
     members = other.status.addresses or ours.status.addresses
     if set(members) != set(ours.status.addresses):
         return False
+    if ours.status.process and other.status.process:
+        asked = await identify(connections, ours.address, attempts, other.status.id)
+        if asked and asked.status.peer_process:
+            return asked.status.peer_process == other.status.process
+        needs_proof = True
     way_back = members[ours.status.id]
     if way_back == ours.address:
         return True
     found = await identify(connections, way_back, attempts)
     if not (found and found.status.addresses and found.status.id == ours.status.id):
-        return not needs_proof and await _is_plausible(ours, other)
+        return not needs_proof and _is_plausible(ours, other)
     if found.status.process or ours.status.process:
         return found.status.process == ours.status.process
     return not needs_proof and await _has_same_state(connections, ours, found, attempts)
 
 
-async def _is_plausible(ours: Server, other: Server) -> bool:
+def _is_plausible(ours: Server, other: Server) -> bool:
     """Judge a server whose way back is closed to the client, as behind NAT or a firewall."""
     is_direct = ours.address == ours.status.addresses[ours.status.id]
-    if await _is_loopback(other.address):
-        return is_direct and await _is_loopback(ours.address)
-    if is_direct or not other.status.addresses:
-        return True
-    return other.status.state.term == ours.status.state.term
+    is_on_this_machine = is_direct and _is_loopback(ours.address)
+    if _is_loopback(other.address) and not is_on_this_machine:
+        return False
+    return not other.status.addresses or other.status.state.term == ours.status.state.term
 
 
-async def _is_loopback(address: str) -> bool:
+def _is_loopback(address: str) -> bool:
     """Tell whether an address means "this machine" on every machine."""
     host = address.rpartition(":")[0].strip("[]")
     try:
-        resolved = await asyncio.get_running_loop().getaddrinfo(host, None)
-    except OSError:
-        return False
-    ips = [ipaddress.ip_address(socket_address[0]) for *_, socket_address in resolved]
-    return any(ip.is_loopback or ip.is_unspecified for ip in ips)
+        ip = ipaddress.ip_address(host)
+    except ValueError:
+        return host.lower() == "localhost"
+    return ip.is_loopback or ip.is_unspecified
 
 
 async def _has_same_state(

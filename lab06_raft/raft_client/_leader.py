@@ -1,7 +1,7 @@
 """How a client finds the leader.
 
 A follower names the leader by its address in config.conf. The client may know that server under
-another address, such as that of a tunnel. So it first looks among the addresses that it was given,
+another address, such as that of a tunnel. So it looks among the addresses that it was given,
 and takes a new one only if that leads to the same cluster (see _identity.py).
 """
 
@@ -19,7 +19,7 @@ from ._identity import Server, identify, is_peer
 
 T = TypeVar("T")
 
-OUT_OF_REACH = "but from here that address does not lead to its cluster"
+TUNNEL_ADVICE = "If you use a tunnel, forward the leader's port too, and give the client that one"
 _STALE_HINT = 0.5  # s for which followers may still name a leader that has died
 
 
@@ -113,23 +113,27 @@ class Leader:
             return await self._locate_unchecked(hint, follower, attempts)
         if hint.leader_id == ours.status.id:
             return ""
-        has_all = len(self._given) >= len(ours.status.addresses)
-        if has_all and (given := await self._find_given(hint.leader_id, attempts)):
+        questions = self._ask_given(hint.leader_id, attempts)
+        if len(self._given) < len(ours.status.addresses):
+            check = self._spawn(self._check_hint(hint, ours, attempts, needs_proof=False))
+            return await _first_address([*questions, check])
+        if given := await _first_address(questions):
             return given
-        # Even a client with enough addresses gets here, if a server has moved.
-        return await self._check_hint(hint.address, ours, attempts, needs_proof=has_all)
+        # The client has enough addresses, but a server may have moved.
+        return await self._check_hint(hint, ours, attempts, needs_proof=True)
 
     async def _check_hint(
-        self, address: str, ours: Server, attempts: Attempts, needs_proof: bool
+        self, hint: Message, ours: Server, attempts: Attempts, needs_proof: bool
     ) -> str:
-        """Return an address if it leads to the cluster of `ours`; else note why not."""
-        other = await identify(self._connections, address, attempts)
-        if other and await is_peer(self._connections, ours, other, attempts, needs_proof):
-            return address
-        reason = "another cluster seems to run there" if other else "no server answers there"
+        """Return the address of a hint if it leads to the cluster of `ours`; else note why not."""
+        reason = "no server answers there"
+        if other := await identify(self._connections, hint.address, attempts):
+            has_its_id = not other.status.addresses or other.status.id == hint.leader_id
+            if has_its_id and await is_peer(self._connections, ours, other, attempts, needs_proof):
+                return hint.address
+            reason = "the server there may be of another cluster"
         self._problems[ours.address] = (
-            f"it names the leader {address}, {OUT_OF_REACH} ({reason}). "
-            "Through a tunnel, the client needs a forwarded address of the leader"
+            f"it names the leader {hint.address}, but {reason}. {TUNNEL_ADVICE}"
         )
         return ""
 
@@ -137,26 +141,21 @@ class Leader:
         """Do as `_locate` for servers without Status, which cannot tell how many they are."""
         if len(self._given) == 1:
             return hint.address
-        if given := await self._find_given(hint.leader_id, attempts):
+        if given := await _first_address(self._ask_given(hint.leader_id, attempts)):
             return given
         await asyncio.sleep(_STALE_HINT)
-        if given := await self._find_given(hint.leader_id, attempts):
+        if given := await _first_address(self._ask_given(hint.leader_id, attempts)):
             return given
         still_holds = await self._ask_hint(follower, attempts) == hint
         return hint.address if still_holds else ""
 
-    async def _find_given(self, leader_id: int, attempts: Attempts) -> str:
-        """Return the given address of a leader, or "". A server that hangs delays no other."""
+    def _ask_given(self, leader_id: int, attempts: Attempts) -> list[asyncio.Task[str]]:
+        """Start a task for each given address, which returns it if it is the leader's."""
 
         async def ask(address: str) -> str:
             return address if await self._is_leader(address, leader_id, attempts) else ""
 
-        # The other questions run to their end: a cancelled one would count as a server's silence.
-        questions = [self._spawn(ask(address)) for address in self._given]
-        for answer in asyncio.as_completed(questions):
-            if address := await answer:
-                return address
-        return ""
+        return [self._spawn(ask(address)) for address in self._given]
 
     async def _is_leader(self, address: str, leader_id: int, attempts: Attempts) -> bool:
         server = await identify(self._connections, address, attempts)
@@ -171,3 +170,14 @@ class Leader:
                 reply = await connection.call("GetVal", request, attempts)
                 return reply.confirmed
         return False
+
+
+async def _first_address(questions: list[asyncio.Task[str]]) -> str:
+    """Return the first address that a task finds, or "". A server that hangs delays no other.
+
+    The other tasks run to their end, since a cancelled call would count as its server's silence.
+    """
+    for answer in asyncio.as_completed(questions):
+        if address := await answer:
+            return address
+    return ""

@@ -44,8 +44,6 @@ async def survey(connections: Connections, given: list[str], retries: bool) -> l
     """Return the state of all servers that these know; raise ConnectionError if none answers."""
     attempts = _new_attempts(connections)
     while not (replies := await _ask_all(connections, given, attempts)):
-        if connections.is_closed:
-            raise ConnectionError(CLOSED)
         if not retries or attempts.left <= 0:
             raise ConnectionError(attempts.problem)
         await attempts.pause()
@@ -179,6 +177,8 @@ async def _ask_all(
     """Ask the servers at once; return the replies of those that answer, by address."""
     asked = list(addresses)
     replies = await asyncio.gather(*(_ask(connections, address, attempts) for address in asked))
+    if connections.is_closed:
+        raise ConnectionError(CLOSED)
     return {address: reply for address, reply in zip(asked, replies, strict=True) if reply}
 
 

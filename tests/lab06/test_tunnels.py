@@ -1,6 +1,7 @@
 """Clients that reach a cluster under other addresses than those of its config.conf."""
 
 import contextlib
+import socket
 from functools import partial
 from types import SimpleNamespace
 
@@ -20,7 +21,7 @@ TODAY = "today"
 WITHOUT_PROCESS_ID = "eb4ea1c9"
 WITHOUT_STATUS = "8452a99"
 RELEASES = TODAY, WITHOUT_PROCESS_ID, WITHOUT_STATUS
-FOREIGN = "another cluster seems to run there"
+FOREIGN = "the server there may be of another cluster"
 
 
 def server_of(release):
@@ -102,8 +103,9 @@ def test_without_a_tunnel_to_the_leader_a_write_fails(twins, far_release, local_
     assert city_of(both.local) == "local"
 
 
-def test_a_local_cluster_is_not_taken_for_the_far_one_while_one_of_its_servers_is_down(twins):
-    both = twins()
+@pytest.mark.parametrize("release", [TODAY, WITHOUT_PROCESS_ID])
+def test_a_local_cluster_that_lacks_a_server_is_not_taken_for_the_far_one(twins, release):
+    both = twins(release)
     follower = both.far.followers()[0]
     both.local.servers[follower].kill()
     why_no_write(both.tunnels[follower].address)
@@ -141,6 +143,35 @@ def test_a_hint_that_holds_is_followed(start, relay, release):
         with raft_client.Client(*addresses, timeout=20) as client:
             client.set("set-up", name)
             assert client.get("set-up") == name
+
+
+def test_a_hint_is_followed_through_a_tunnel_that_has_the_server_s_own_port(
+    spawn, tmp_path, network
+):
+    host = network.host()
+    far = Cluster(partial(spawn, host=host), tmp_path, 3)
+    given = far.ports[far.followers()[0]]
+    with contextlib.ExitStack() as stack:
+        for port in set(far.ports) - {given}:
+            stack.enter_context(Tunnel(host, port, near_port=port))
+        assert not why_no_write(stack.enter_context(Tunnel(host, given)).address)
+
+
+def test_a_silent_hint_does_not_keep_a_client_from_a_leader_that_it_was_given(
+    spawn, tmp_path, network
+):
+    host = network.host()
+    far = Cluster(partial(spawn, host=host), tmp_path, 5)
+
+    def scene():
+        leader, followers = far.roles()
+        assert not why_no_write(*(tunnels[member].address for member in (*followers[1:], leader)))
+
+    with contextlib.ExitStack() as stack:
+        tunnels = [stack.enter_context(Tunnel(host, port)) for port in far.ports]
+        for port in far.ports:
+            stack.enter_context(socket.create_server(("127.0.0.1", port)))
+        far.settled(scene)
 
 
 def test_a_client_with_a_proxy_for_each_server_goes_around_none(three, relay):

@@ -33,13 +33,16 @@ class TcpRelay:
         piece: the most bytes to pass on at a time; 0: as many as have come.
         delay: s that each piece takes, as on a long way.
         rate: bytes/s in each direction, shared by all connections; 0: no limit.
+        port: on which it listens; 0: any.
     """
 
-    def __init__(self, server_port: int, piece: int = 0, delay: float = 0.0, rate: float = 0.0):
+    def __init__(
+        self, server_port: int, piece: int = 0, delay: float = 0.0, rate: float = 0.0, port: int = 0
+    ):
         self.server = (HOST, server_port)
         self.piece, self.delay, self.rate = piece or (PACKET if rate else 0), delay, rate
         self._busy_until = {UP: 0.0, DOWN: 0.0}
-        self.listener = socket.create_server((HOST, 0))
+        self.listener = socket.create_server((HOST, port))
         self.port = self.listener.getsockname()[1]
         self._passing = asyncio.Event()  # of the connections made since the last release
         self._passing.set()
