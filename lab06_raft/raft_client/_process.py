@@ -7,6 +7,7 @@ grpc/grpc). So a client gets its thread, its channels and its id only with its f
 
 import asyncio
 import concurrent.futures
+import contextlib
 import gc
 import logging
 import math
@@ -33,17 +34,18 @@ _GREEN_THREADS = (
     "gevent, eventlet or a similar library has replaced the threads of this process, and gRPC "
     "would hang: use Client and AsyncClient in a process whose threads are not patched"
 )
+_THREAD_EXIT = 0.05  # s for the thread of grpc.aio to end; its shutdown does not always wait
 _TICK = 0.25  # s between two checks that the event loop runs
 _IDLE_TICKS = 40  # after the last reading of the clock; then the checks end
 _grpc_pid: int | None = None  # of the process in which grpc.aio was running at the last fork
 
 
-def _is_grpc_running() -> bool:
-    """Tell whether grpc.aio has its thread, as it does until its last channel object is freed.
+def _grpc_threads() -> list[threading.Thread]:
+    """Return the thread of grpc.aio, which runs until its last channel object is freed.
 
     gRPC has no public way to ask. A count of our channels would miss those of the program.
     """
-    return any("_poll_wrapper" in thread.name for thread in threading.enumerate())
+    return [thread for thread in threading.enumerate() if "_poll_wrapper" in thread.name]
 
 
 def _has_green_threads() -> bool:
@@ -58,9 +60,12 @@ def _has_green_threads() -> bool:
 def _before_fork() -> None:
     global _grpc_pid
     if _grpc_pid in (None, os.getpid()):
-        if _is_grpc_running():
+        if _grpc_threads():
             gc.collect()  # Cancelled calls keep their closed channels in reference cycles.
-        _grpc_pid = os.getpid() if _is_grpc_running() else None
+        for thread in _grpc_threads():
+            with contextlib.suppress(RuntimeError):  # Another thread is just starting it.
+                thread.join(_THREAD_EXIT)
+        _grpc_pid = os.getpid() if _grpc_threads() else None
 
 
 if sys.platform != "win32":

@@ -67,7 +67,9 @@ def test_grpc_shuts_down_only_after_the_loop_of_a_client_is_closed(run):
         import gc
         def tell():
             gc.collect()
-            print(library._process._is_grpc_running())
+            for thread in library._process._grpc_threads():
+                thread.join(1)
+            print(bool(library._process._grpc_threads()))
         close = asyncio.SelectorEventLoop.close
         asyncio.SelectorEventLoop.close = lambda loop: (tell(), close(loop))
         with library.Client(address) as client:
