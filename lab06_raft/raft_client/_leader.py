@@ -40,6 +40,11 @@ class Leader:
         """All servers that the client was given, or has found."""
         return sorted(self._known)
 
+    @property
+    def is_out_of_reach(self) -> bool:
+        """Whether the server at `address` has last named a leader that the client cannot use."""
+        return self.address in self._problems
+
     def learn_from(self, other: "Leader") -> None:
         """Take over what the client has found out in another event loop."""
         self.address = other.address
@@ -86,6 +91,7 @@ class Leader:
         self._problems.pop(follower, None)
         hint = await self._ask_hint(follower, attempts)
         found = await self._locate(hint, follower, attempts) if hint else ""
+        self._problems.pop(found, None)
         if found in ("", follower):
             found = self._next_after(follower)
         elif found not in self._known:

@@ -159,6 +159,9 @@ class Session:
             writes = self._sent or self._unsent
             self._oldest.queued = writes[0].called
             address = self._leader.address
+            if self._leader.is_out_of_reach:  # A timeout in mid-call would leave a write unknown.
+                await self._leader.replace(address, self._attempts, has_answered=True)
+                continue
             reply = None
             try:
                 async with self._connections.to(address, self._attempts) as server:
