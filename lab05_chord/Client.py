@@ -17,8 +17,10 @@ import cli
 import pipeline
 import rpc
 import shell
+from chord_client._window import back_off  # before the stubs: it checks the version of protobuf
+
+# isort: split
 from _ring_check import ring_of, why_foreign
-from chord_client._window import back_off
 from codec import protobuf, services
 from large_replies import call_while_answering
 from overlapping import Overlapping, may_retry
