@@ -16,11 +16,20 @@ from labtools.catalog import LabId, label
 from labtools.common.arguments import Parser
 from labtools.common.words import counted
 from labtools.grading import reports
-from labtools.grading.commands import batch, check_lab, cli, due_labs, older_out, regrading
+from labtools.grading.commands import (
+    batch,
+    check_lab,
+    cli,
+    due_labs,
+    guessing,
+    older_out,
+    regrading,
+)
 from labtools.grading.commands.batch import say
 from labtools.grading.commands.cli import parse_path
 from labtools.grading.commands.request import DEFAULT_LABS, REMEMBERED, Request
 from labtools.grading.commands.settings import Resolver, Settings
+from labtools.grading.commands.survey import Survey
 from labtools.grading.commands.undo import undo
 from labtools.grading.common.results import LabResult
 from labtools.grading.common.simulations import SIMULATED_LABS
@@ -31,7 +40,9 @@ from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster
 from labtools.grading.submissions.rubrics import ignored_fields, labs_left_out, lost_caps
 from labtools.grading.term import decisions, intake, migration, publishing, restoring
+from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.guesses import WouldGuess
 from labtools.grading.term.record import Run, Term
 from labtools.grading.term.student_reports import StudentReports
 
@@ -40,27 +51,43 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
     """Add SUBS to the term, grade what needs it, and write the reports; return the exit status."""
     request = Request.of(args)
     say(f"grading {request.subs} into {request.out}")
+    survey = Survey(request.subs, request.out)
+    copies = Copies(request.out, scratch)
+    attempt = functools.partial(_attempt, request, survey, copies, scratch)
+    return guessing.repeat_without_guesses(request, attempt)
+
+
+def _attempt(
+    request: Request, survey: Survey, copies: Copies, scratch: Path, guesses: list[WouldGuess]
+) -> int:
+    """Do the run without the options of these guesses; raise WouldGuess for a further one."""
     with Term(request.out) as term:
-        resolver = Resolver(request, term, scratch)
+        resolver = Resolver(request, term, survey, copies, guesses)
         settings = resolver.resolve()
-        if not resolver.has_saved_settings:
-            older_out.require_roster(request, term)
-        for line in resolver.lines:
-            say(f"  {line}")
         run = _new_run(request, settings)
         restoring.take_back(term, run)
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, settings.subs, scratch, settings.options, settings.map)
-        _require_no_guess(request, resolver, settings, term, hand_ins, run)
+        resolver.require_no_guess(settings, hand_ins, run.due)
+        resolver.keep_checks_hidden(settings.rubric, hand_ins, run.due)
+        run.notices += resolver.notices
+        if "labs" not in request.given:
+            if settings.are_labs_named:
+                run.notices += due_labs.left_out(request, survey, term, hand_ins, settings.labs)
+            elif not resolver.earlier.has_saved_settings:
+                older_out.warn_of_replaced_marks(request, term, hand_ins, run)
+        for line in resolver.lines:
+            say(f"  {line}")
+        guessing.confirm(request, resolver.guesses, resolver.dropped)
         resolver.try_new_packages()
         term.claim()  # Up to here, nothing was written.
         if kept:
             place = migration.keep_older(term.out, kept)
             count = reports.submissions(len(kept))
             say(f"an older grader's results of {count} are kept in {place}")
-        resolver.save(settings, run.due)
+        resolver.save(settings, hand_ins, run.due)
         term.save()
-        run.settings = resolver.saved.describe(term.out)
+        _describe_settings(request, survey, resolver, term, run)
         status = _grade_and_publish(settings, term, run, hand_ins)
         term.journal.end()
         return status
@@ -70,7 +97,8 @@ def _new_run(request: Request, settings: Settings) -> Run:
     run = Run(settings.labs, class_list=settings.class_list)
     if settings.overrides:
         *run.more_overrides, run.overrides = settings.overrides
-    run.is_map_remembered = "map" not in request.given
+    run.stand_ins = settings.stand_ins
+    run.remembered = REMEMBERED.keys() - request.given.keys()
     run.to_regrade = functools.partial(regrading.commands, settings, run)
     if not settings.are_labs_named:
         run.left_out = labs_left_out(settings.rubric, settings.labs)
@@ -79,25 +107,24 @@ def _new_run(request: Request, settings: Settings) -> Run:
     return run
 
 
-def _require_no_guess(
-    request: Request,
-    resolver: Resolver,
-    settings: Settings,
-    term: Term,
-    hand_ins: list[HandIn],
-    run: Run,
+def _describe_settings(
+    request: Request, survey: Survey, resolver: Resolver, term: Term, run: Run
 ) -> None:
-    """Raise WouldGuess if the submissions or the record show that an option is missing."""
-    unsaved = [lab for lab in run.due if lab not in resolver.saved.of_labs]
-    # The first settings pass on to all later labs, so they must suit the whole semester.
-    to_compare = unsaved if resolver.has_saved_settings else term.labs
-    older_out.require_rubric(request, term, settings.options, to_compare)
-    older_out.require_map(request, hand_ins, unsaved)
-    resolver.require_map_for_new_folders(settings, hand_ins)
-    if "labs" not in request.given and not settings.are_labs_named:
-        due_labs.require_begun(request, term, hand_ins, run.due)
-        if not resolver.has_saved_settings:
-            older_out.warn_of_replaced_marks(request, term, hand_ins, run)
+    """Tell the reports by which options the marks are given, and which of these are in doubt."""
+    saved = resolver.earlier.saved
+    counting = (work for account in term for work in account.current.values())
+    works = [work for work in counting if work.basis or work.download]
+    run.settings = saved.describe(term.out, works)
+    own = saved.downloads[survey.digest]
+    in_use = {work.download for work in works}
+    for digest, download in saved.downloads.items():
+        is_told = (download.path, download.dropped) == (own.path, own.dropped)
+        if digest in in_use and download.dropped and not is_told:
+            run.notices.append(guessing.reminder(download))
+    step = term.journal.last_step()
+    can_undo = step is not None and step.command == request.command()
+    if warning := guessing.warning(request, resolver.guesses, own, can_undo):
+        run.warnings.append(warning)
 
 
 def _grade_and_publish(settings: Settings, term: Term, run: Run, hand_ins: list[HandIn]) -> int:
@@ -118,7 +145,12 @@ def _grade_and_publish(settings: Settings, term: Term, run: Run, hand_ins: list[
     student_reports.remember(most)
     roster = term.roster()
     roster.strays = run.strays
-    return conclude(settings, roster, term.graded(), term.overrides(), overview, run.due)
+    overview.notices = [notice for notice in overview.notices if notice not in run.warnings]
+    status = conclude(settings, roster, term.graded(), term.overrides(), overview, run.due)
+    sys.stdout.flush()  # The warnings come last also in a log of both streams.
+    for warning in run.warnings:
+        say(warning)
+    return status
 
 
 def conclude(
@@ -162,7 +194,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add = parser.add_argument
     add("subs", nargs="?", type=parse_path, help="a folder of submissions, or a platform's export")
     add("out", nargs="?", type=parse_path, help="where the reports go")
-    labs = "such as 1,3,6b, or your own lab's folder (default: 1 to 6, until a run names its labs)"
+    labs = "such as 1,3,6b, or your own lab's folder (default: the download's last, or 1 to 6)"
     add("--labs", type=parse_labs, default=DEFAULT_LABS, help=labs)
     listed = "the list of your class, such as an export of Moodle or Canvas, to fill the marks into"
     add("--roster", type=parse_path, metavar="FILE", help=listed)

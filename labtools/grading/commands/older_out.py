@@ -1,26 +1,30 @@
-"""What the record tells of the options of runs that saved none, as those up to 1.10.0.
+"""What the record tells of the options that older releases did not save.
 
-It tells the task's edition and the seed. Of a rubric, a roster or a map, it tells only that there
-was one, so a run that lacks it stops.
+Those up to 1.10.0 saved none. The record tells the task's edition and the seed. Of a rubric, a
+roster or a map, it tells only that there was one. Release 1.11.0 saved most options only by lab,
+and not for each download.
 """
 
 import json
+from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.common.words import typed
 from labtools.grading.commands import lab_folders
-from labtools.grading.commands.request import Request, WouldGuess
+from labtools.grading.commands.request import Request
 from labtools.grading.common.editions import release_order
 from labtools.grading.common.results import Test
 from labtools.grading.engine.options import Options
-from labtools.grading.submissions import Unusable
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, rubrics
 from labtools.grading.submissions.exports import CANVAS, MOODLE
 from labtools.grading.term import basis
+from labtools.grading.term.copies import COPIES
 from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.guesses import WouldGuess
 from labtools.grading.term.record import FOLDER, Account, Run, Term, Work
-from labtools.grading.term.saved_settings import LabOptions, SavedSettings
+from labtools.grading.term.saved_settings import LabOptions, SavedFile, SavedSettings
 from labtools.grading.term.upgrades import have_same_rows
 
 COLUMNS = Path(FOLDER, "columns")  # where those releases kept --column
@@ -28,57 +32,100 @@ COLUMNS = Path(FOLDER, "columns")  # where those releases kept --column
 
 def first_settings(term: Term) -> SavedSettings:
     """Return the settings of an OUT that has saved none."""
-    editions = [_task_edition(term, lab) for lab in term.labs]
-    newest = max(editions, key=release_order, default="")
-    return SavedSettings(
-        LabOptions(seed=_seed(term), task_edition=newest), columns=_columns(term.out)
-    )
+    works = [work for lab in term.labs for work in term.last_graded(lab)]
+    options = LabOptions(seed=_seed(works), task_edition=_task_edition(works))
+    return SavedSettings(options, columns=_columns(term.out))
 
 
 def options_of(term: Term, lab: LabId, of_new_labs: LabOptions) -> LabOptions:
     """Return the options of a lab that has none saved."""
-    return replace(of_new_labs, task_edition=_task_edition(term, lab) or of_new_labs.task_edition)
+    works = term.last_graded(lab)
+    options = replace(of_new_labs, task_edition=_task_edition(works) or of_new_labs.task_edition)
+    rubric = options.rubric
+    if rubric and works and not rubrics.is_source_of(works[0].tests, rubric.copy, lab):
+        built_in = [test for test in rubrics.read_rubric(DEFAULT_RUBRIC) if test.lab == lab]
+        if all(_is_same_rubric(work.tests, built_in) for work in works):
+            return replace(options, rubric=None)
+    return options
 
 
-def require_roster(request: Request, term: Term) -> None:
-    """Raise WouldGuess if --roster is left out, although earlier runs had one."""
-    if "roster" not in request.given and any(map(_was_in_a_roster, term)):
-        raise WouldGuess(
-            f"Earlier runs had a roster, which {request.out} has not saved. Name it, or grade "
-            "without one:",
-            request.command(roster="FILE"),
-            request.command(roster=None),
-        )
+def complete_downloads(saved: SavedSettings, term: Term) -> None:
+    """Tie the submissions to the downloads of 1.11.0, and give each download their options."""
+    by_download = defaultdict(list)
+    for lab in term.labs:
+        for work in term.last_graded(lab):
+            work.download = _download_of(work, saved)
+            if work.download:
+                by_download[work.download, lab].append(work)
+    for (digest, lab), works in by_download.items():
+        of_labs = saved.downloads[digest].of_labs
+        options = replace(of_labs[lab], rubric=_rubric_of(works, saved, term.out))
+        if any(work.result.seed not in (None, options.seed) for work in works):
+            options = replace(options, seed=_seed(works))
+        if any(work.basis.get(basis.TASK) for work in works) and isinstance(lab, int):
+            options = replace(options, task_edition=_task_edition(works))
+        of_labs[lab] = options
 
 
-def require_rubric(request: Request, term: Term, options: Options, labs: list[LabId]) -> None:
-    """Raise WouldGuess if --rubric is left out, and these labs had another than this run's."""
-    if "rubric" in request.given:
-        return
-    for lab in labs:
+def _download_of(work: Work, saved: SavedSettings) -> str:
+    """Return the digest of the last saved download from a submission's place, if there is one."""
+    place = Path(work.receipt.place)
+    downloads = reversed(saved.downloads.items())
+    paths = {
+        digest: download.path for digest, download in downloads if work.lab in download.of_labs
+    }
+    exact = [digest for digest, path in paths.items() if place.is_relative_to(path)]
+    moved = [digest for digest, path in paths.items() if path.name == place.name]
+    return next(iter(exact + moved), "")
+
+
+def _rubric_of(works: list[Work], saved: SavedSettings, out: Path) -> SavedFile | None:
+    """Return the rubric that has given most of these results of one lab."""
+    lab = works[0].lab
+    hashes = [work.basis.get(basis.RUBRIC) for work in works]
+    tests = works[hashes.index(max(hashes, key=hashes.count))].tests
+    of_lab = saved.of_labs[lab].rubric
+    if of_lab and not of_lab.copy.exists():
+        return of_lab
+    files = [of_lab, saved.rubric_of_last_new_lab]
+    files += [options.rubric for options in saved.of_labs.values()]
+    files += [SavedFile(copy, copy) for copy in sorted((out / COPIES).resolve().glob("*/*"))]
+    fitting = (file for file in files if file and rubrics.is_source_of(tests, file.copy, lab))
+    return next(fitting, None)
+
+
+def require_roster(term: Term) -> None:
+    """Raise WouldGuess if earlier runs had a roster."""
+    if any(map(_was_in_a_roster, term)):
+        reason = f"Earlier runs had a roster, which {term.out} has not saved."
+        raise WouldGuess("roster", reason, "FILE", None)
+
+
+def require_rubric(
+    term: Term, saved: SavedSettings, options: Options, hand_ins: list[HandIn], due: list[LabId]
+) -> None:
+    """Raise WouldGuess if an unsaved rubric that may be meant differs from this run's."""
+    own = (work for hand_in in hand_ins for _, work in hand_in.works)
+    works = [work for work in own if work.basis and not work.download]
+    labs = [lab for lab in due if lab not in saved.of_labs]
+    labs = [lab for lab in labs if all(work.lab != lab for work in works)]
+    if not saved.of_labs and not all(map(term.last_graded, due)):
+        labs = term.labs  # A new lab gets the rubric of those before it.
+    works += [work for lab in labs for work in term.last_graded(lab)]
+    for lab in dict.fromkeys(work.lab for work in works):
         today = options.tests(lab) or lab_folders.default_rubric(lab)
-        if not all(_is_same_rubric(work.tests, today) for work in _last_graded(term, lab)):
-            raise WouldGuess(
-                f"Lab {label(lab)} was graded by a rubric that {request.out} has not saved. Name "
-                "it once, or take the built-in rubric, which hides no check:",
-                request.command(rubric="FILE"),
-                request.command(rubric=None),
-            )
+        if not all(_is_same_rubric(work.tests, today) for work in works if work.lab == lab):
+            reason = f"Lab {label(lab)} was graded by a rubric that {term.out} has not saved."
+            raise WouldGuess("rubric", reason, "FILE", None)
 
 
-def require_map(request: Request, hand_ins: list[HandIn], labs: list[LabId]) -> None:
-    """Raise WouldGuess if --map is left out, and has named the folder of one of these labs."""
-    if "map" in request.given:
-        return
+def require_map(hand_ins: list[HandIn], labs: list[LabId]) -> None:
+    """Raise WouldGuess if an unsaved map has named a submission's folder for one of these labs."""
     for hand_in in hand_ins:
         for account, work in hand_in.works:
             if work.lab in labs and work.lab not in hand_in.mapped and _was_mapped(work):
-                raise WouldGuess(
-                    f"Lab {label(work.lab)} of {account.name} was found by a map that "
-                    f"{request.out} has not saved. Name it once, or grade without one:",
-                    request.command(map="FILE"),
-                    request.command(map=None),
-                )
+                reason = f"A submission of lab {label(work.lab)} was found by an unsaved map."
+                raise WouldGuess("map", reason, "FILE", None, details=f"({account.name})")
 
 
 def warn_of_replaced_marks(request: Request, term: Term, hand_ins: list[HandIn], run: Run) -> None:
@@ -86,7 +133,7 @@ def warn_of_replaced_marks(request: Request, term: Term, hand_ins: list[HandIn],
 
     The run goes on, since the earlier runs may have had no --labs either.
     """
-    new = [lab for lab in run.due if not _last_graded(term, lab)]
+    new = [lab for lab in run.due if not term.last_graded(lab)]
     works = (pair for hand_in in hand_ins for pair in hand_in.works)
     has_changes = any(account.last_mark(work.lab) and not work.basis for account, work in works)
     if not (new and has_changes):
@@ -96,18 +143,8 @@ def warn_of_replaced_marks(request: Request, term: Term, hand_ins: list[HandIn],
     run.notices.append("\n    ".join([text, undo, request.command(labs=new)]))
 
 
-def _last_graded(term: Term, lab: LabId) -> list[Work]:
-    """Return each student's last submission of a lab that has been graded."""
-    works = []
-    for account in term:
-        graded = [work for work in account.works_on(lab) if work.basis]
-        works += graded[-1:]
-    return works
-
-
-def _seed(term: Term) -> int | None:
-    """Return the seed of --seed, if all runs had it. Without it, other programs get other seeds."""
-    works = [work for lab in term.labs for work in _last_graded(term, lab)]
+def _seed(works: list[Work]) -> int | None:
+    """Return the seed of --seed, if all these had it. Else other programs get other seeds."""
     works = [work for work in works if work.sources and work.result.seed is not None]
     seeds = {work.result.seed for work in works}
     if len(seeds) != 1:
@@ -120,12 +157,12 @@ def _seed(term: Term) -> int | None:
     return seeds.pop() if len(programs) > 1 else None
 
 
-def _task_edition(term: Term, lab: LabId) -> str:
-    """Return the edition that --task-edition has given a lab, if any."""
-    if isinstance(lab, str):  # A teacher's own lab may state its edition itself.
-        return ""
+def _task_edition(works: list[Work]) -> str:
+    """Return the newest edition that --task-edition has given these submissions, if any."""
     editions = []
-    for work in _last_graded(term, lab):
+    for work in works:
+        if isinstance(work.lab, str):  # A teacher's own lab may state its edition itself.
+            continue
         edition = basis.task_edition_of(work.basis)
         if edition not in (test.task_edition for test in work.tests):
             editions.append(edition)

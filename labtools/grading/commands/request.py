@@ -28,13 +28,6 @@ REMEMBERED = {
 }
 
 
-class WouldGuess(Unusable):
-    """A run stops before it writes, and offers the commands that leave no doubt."""
-
-    def __init__(self, reason: str, *commands: str) -> None:
-        super().__init__("\n    ".join([f"nothing was changed. {reason}", *commands]))
-
-
 @dataclass(frozen=True)
 class Request:
     """A command line. Of the remembered options, `given` has only those that were typed."""

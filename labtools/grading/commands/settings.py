@@ -1,27 +1,31 @@
 """Resolve the settings of `labs grade`: what was typed, or else what OUT remembers.
 
-This happens once, before anything is written. Where "as before" would be a guess, the run stops.
+This happens before anything is written. Where "as before" would be a guess, WouldGuess begins the
+run again, and the option is then dropped. For a new download all remembered options are dropped
+with it, so that a script for a release that remembered none gets the same marks.
 """
 
-import contextlib
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labtools.catalog import PACKAGE, REQUIRED, LabId, label
+from labtools.catalog import REQUIRED, LabId, label
 from labtools.common.words import counted
-from labtools.grading.commands import cli, due_labs, older_out
-from labtools.grading.commands.request import REMEMBERED, Request, WouldGuess, as_typed
+from labtools.grading.commands import cli, due_labs, hidden_checks, older_out
+from labtools.grading.commands.due_labs import labels
+from labtools.grading.commands.earlier_runs import EarlierRuns
+from labtools.grading.commands.request import REMEMBERED, Request, as_typed
+from labtools.grading.commands.survey import Survey
 from labtools.grading.engine.options import Options
-from labtools.grading.loader import known
 from labtools.grading.reports.review import some
-from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, rubrics
 from labtools.grading.submissions.rubrics import Rubric, load_rubric
 from labtools.grading.term import columns, saved_settings
 from labtools.grading.term.basis import hashed
 from labtools.grading.term.class_lists import ClassList, read_class_list
-from labtools.grading.term.copies import Copies, have_same_content
+from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.guesses import WouldGuess, reading
 from labtools.grading.term.record import Term
 from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile
 
@@ -39,6 +43,7 @@ class Settings:
     class_list: ClassList | None
     map: Path | None
     overrides: list[Path]  # in the order in which they are read
+    stand_ins: dict[Path, Path]  # the copies of those that are gone
     packages: list[str]  # with those that a teacher's lab asks for
     simulate: bool
     new_marks: bool
@@ -50,50 +55,65 @@ class Settings:
 class Resolver:
     """Joins a command line with the saved settings, and saves the result for later runs."""
 
-    def __init__(self, request: Request, term: Term, scratch: Path) -> None:
+    def __init__(
+        self,
+        request: Request,
+        term: Term,
+        survey: Survey,
+        copies: Copies,
+        guesses: list[WouldGuess],
+    ) -> None:
         self._request = request
+        self._given = request.given
         self._term = term
-        self._scratch = scratch
-        self._copies = Copies(term, scratch)
-        self._digest = due_labs.digest_of(request.subs, request.out)
-        stored = saved_settings.read(term.out)
-        self.has_saved_settings = bool(stored)
-        self.saved = stored or older_out.first_settings(term)
+        self._survey = survey
+        self._copies = copies
+        self._raised = guesses
+        self.earlier = EarlierRuns(term, survey, copies)
+        self.guesses = list(guesses)  # with those that drop no option
+        self.dropped = [guess.option for guess in guesses]
         self.lines: list[str] = []  # that say what is in force
+        self.notices: list[str] = []
+        self._held: list[LabId] = []  # the labs of this run that the download has
         self._lab_options = LabOptions()
+        self._roster: SavedFile | None = None
+        self._tables: list[SavedFile] = []  # the roster, map and overrides that this run reads
 
     def resolve(self) -> Settings:
-        """Return the settings; raise Unusable for a mistake, or where they would be a guess."""
+        """Return the settings; raise Unusable for a mistake, or WouldGuess."""
         request = self._request
-        named = due_labs.named(request, self.saved, self._digest, self._term, self._scratch)
+        named = self._named_labs()
         wanted = named or list(REQUIRED)
-        self._show("labs", _labels(named) or "those of 1 to 6 that it has", is_default=not named)
-        rubric_file, rubric = self._rubric(wanted)
-        labs = _labs_with_checks(wanted, rubric, bool(named))
+        self._held = self.earlier.labs_held(wanted)
+        self.earlier.recognise(self._held)
+        self._drop_more()
+        with reading("rubric", self._is_open("rubric")):
+            rubric_file, rubric = self._rubric()
+            labs = _labs_with_checks(wanted, rubric, bool(named))
+            if rubric_file and self._is_open("rubric"):
+                _labs_with_checks(self._held, rubric, are_named=False)
+        self._held = [lab for lab in self._held if lab in labs] or labs
         class_list = self._class_list()
-        map_file, map_path = self._file("map", self._value("map", labs))
-        overrides = self._overrides()
+        map_file, map_path = self._table("map", self._value("map"))
+        overrides, stand_ins = self._overrides()
         own = LabOptions(
             rubric_file,
             map_file,
-            self._shown_value("seed", labs),
-            tuple(self._shown_value("packages", labs)),
-            self._shown_value("task_edition", labs),
-            self._shown_value("simulate", labs),
+            self._shown_value("seed"),
+            tuple(self._shown_value("packages")),
+            self._shown_value("task_edition"),
+            self._shown_value("simulate"),
         )
         self._lab_options = own
-        if own.packages and request.scheduler:
-            raise WouldGuess(
-                "These labs have packages from --with, which --scheduler cannot install. Leave "
-                "--scheduler out, or install the packages on the workers and run:",
-                request.command(packages=None),
-            )
+        if own.packages and request.scheduler and self._is_open("packages"):
+            reason = "Earlier runs had packages from --with, which --scheduler cannot install."
+            raise WouldGuess("packages", reason, None)
         roster_path = class_list.path if class_list else None
-        private = request.subs, request.out, map_path, roster_path, *overrides
+        private = request.subs, request.out, map_path, roster_path, *filter(Path.exists, overrides)
         options = cli.options_of(wanted, rubric, own.task_edition, private)
         options.seed = own.seed
         options.hurried = bool(request.deadline)
-        if not self.has_saved_settings:
+        if not self.earlier.has_saved_settings:
             self.lines.append(_why_nothing_is_remembered(request.out))
         return Settings(
             subs=request.subs,
@@ -105,6 +125,7 @@ class Resolver:
             class_list=class_list,
             map=map_path,
             overrides=overrides,
+            stand_ins=stand_ins,
             packages=cli.with_those_of_labs(own.packages, wanted),
             simulate=own.simulate,
             new_marks=request.new_marks,
@@ -113,102 +134,123 @@ class Resolver:
             scheduler=request.scheduler,
         )
 
-    def require_map_for_new_folders(self, settings: Settings, hand_ins: list[HandIn]) -> None:
-        """Raise WouldGuess if the map of another download may pass over a student's repair."""
-        if self._digest in self.saved.downloads:
+    def require_no_guess(
+        self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]
+    ) -> None:
+        """Raise WouldGuess if the submissions or the record show that an option is missing."""
+        saved = self.earlier.saved
+        if self._is_open("rubric"):
+            older_out.require_rubric(self._term, saved, settings.options, hand_ins, due)
+        if self._is_open("map"):
+            older_out.require_map(hand_ins, [lab for lab in due if lab not in saved.of_labs])
+            if not self.earlier.is_repeat:
+                _require_map_for_new_folders(settings.map, hand_ins)
+        if self._is_open("labs") and not settings.are_labs_named:
+            due_labs.require_begun(self._term, hand_ins, due)
+
+    def keep_checks_hidden(self, rubric: Rubric, hand_ins: list[HandIn], due: list[LabId]) -> None:
+        """Hide the rows of a rubric that were hidden before, unless this run has named it."""
+        if "rubric" in self._given:
             return
-        cases = []
-        for hand_in in hand_ins:
-            for lab in hand_in.changed_elsewhere:
-                cases.append(f"{hand_in.submission.name} (lab {label(lab)})")
-        if cases:
-            raise WouldGuess(
-                f"These submissions have changed, but not in the folder that {settings.map} names: "
-                f"{some(cases)}. Keep or correct the map and run the first command, or let the "
-                "grader choose the folders:",
-                self._request.command(map=settings.map),
-                self._request.command(map=None),
-            )
+        saved = self.earlier.saved
+        count = 0
+        for lab in due:
+            hidden = hidden_checks.in_record(self._term, hand_ins, lab)
+            if not self.earlier.has_own_options(lab):
+                hidden |= hidden_checks.in_file(self.earlier.value("rubric", lab), lab)
+            if not self._term.last_graded(lab) and lab not in saved.of_labs:
+                hidden |= hidden_checks.in_file(saved.rubric_of_last_new_lab, lab)
+            for test in hidden_checks.shown(rubric.tests, lab, hidden):
+                test.visibility = hidden[test.test]
+                count += 1
+        if count:
+            checks = counted(count, "check")
+            self.lines.append(f"hidden as before, until you give or reset --rubric: {checks}")
 
     def try_new_packages(self) -> None:
         """Raise Unusable if new packages cannot be installed, so that no typo is remembered."""
-        earlier = [options.packages for options in self.saved.of_labs.values()]
+        earlier = [options.packages for options in self.earlier.saved.of_labs.values()]
         if self._lab_options.packages not in earlier:
             with cli.installed(list(self._lab_options.packages)):
                 pass
 
-    def save(self, settings: Settings, due: list[LabId]) -> None:
+    def save(self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]) -> None:
         """Begin this run's changes to OUT with its settings, which now hold for the labs `due`."""
-        self._remember_options(settings.rubric, due)
-        self._remember_download(settings)
-        text = self.saved.as_text(settings.out)
+        own = self._lab_options
+        works = [work for hand_in in hand_ins for _, work in hand_in.works]
+        self.earlier.remember(self._as_download(settings, due), own, self._given, works)
+        saved = self.earlier.saved
+        for table in self._tables:
+            saved.renew(table)
+        text = saved.as_text(settings.out)
         journal = self._term.journal
-        journal.begin(self._request.command(), hashed(self._digest, text, settings.new_marks))
-        self._copies.save()
+        key = hashed(self._survey.digest, text, settings.new_marks)
+        journal.begin(self._request.command(), key)
+        for file in filter(None, [own.rubric, *self._tables]):
+            self._copies.save(file, journal)
         journal.store(settings.out / saved_settings.FILE, text)
         journal.remove(settings.out / older_out.COLUMNS)
 
-    def _remember_options(self, rubric: Rubric, due: list[LabId]) -> None:
-        saved = self.saved
-        own = self._lab_options
-        given = {name: value for name, value in vars(own).items() if name in self._request.given}
-        if self._is_saved_copy(self._request.given.get("rubric")):
-            del given["rubric"]  # That means "as before", and new labs follow the teacher's file.
-        saved.of_new_labs = _with_edited_map(replace(saved.of_new_labs, **given), own.map)
-        if not saved.of_labs.keys() >= set(due):
-            saved.rubric_of_last_new_lab = own.rubric
-        saved.of_labs |= dict.fromkeys(due, own)
-        for lab, options in saved.of_labs.items():
-            options = _with_edited_map(options, own.map)
-            if _is_edited_elsewhere(lab, options.rubric, own.rubric, rubric):
-                options = replace(options, rubric=own.rubric)
-            saved.of_labs[lab] = options
+    def _as_download(self, settings: Settings, due: list[LabId]) -> Download:
+        before = self.earlier.download
+        overrides = (before or self.earlier.saved).overrides
+        if "overrides" in self._given:
+            path = self._given["overrides"]
+            overrides = self._copies.entry(path) if path else None
+        why_dropped = " ".join(guess.reason for guess in self._raised)
+        if before and self.dropped and not why_dropped:
+            why_dropped = before.why_dropped
+        return Download(
+            path=settings.subs.resolve(),
+            labs=tuple(settings.labs) if settings.are_labs_named else (),
+            of_labs=dict.fromkeys(due, self._lab_options),
+            roster=self._roster,
+            overrides=overrides,
+            dropped=tuple(self.dropped),
+            why_dropped=why_dropped,
+        )
 
-    def _is_saved_copy(self, rubric: Path | None) -> bool:
-        files = (options.rubric for options in self.saved.of_labs.values())
-        copies = {file.copy for file in files if file}
-        return rubric is not None and rubric.resolve() in copies
+    def _is_open(self, name: str) -> bool:
+        """Tell whether an option is left to earlier runs."""
+        return name not in self._given and name not in self.dropped
 
-    def _remember_download(self, settings: Settings) -> None:
-        saved = self.saved
-        if "labs" in self._request.given:
-            saved.needs_labs = settings.are_labs_named
-        labs = tuple(settings.labs) if settings.are_labs_named else ()
-        roster = saved.roster.path if saved.roster else None
-        own = self._lab_options
-        download = Download(settings.subs.resolve(), labs, roster, own.map, own.packages)
-        saved.downloads[self._digest] = download
-        for lab in labs:
-            folder = known.get(lab).folder
-            if folder and not folder.is_relative_to(PACKAGE):
-                saved.lab_folders[lab] = folder
+    def _drop_more(self) -> None:
+        """Drop what the download's last run has dropped, or all that a new one would inherit."""
+        earlier = self.earlier
+        names = set(self.dropped)
+        if earlier.download:
+            names |= set(earlier.download.dropped)
+        elif self._raised:
+            for name, default in vars(LabOptions()).items():
+                if any(earlier.value(name, lab) != default for lab in self._held):
+                    names.add(name)
+            names |= {name for name in ("roster", "overrides") if getattr(earlier.saved, name)}
+        self.dropped = [name for name in REMEMBERED if name in names and name not in self._given]
 
-    def _value(self, name: str, labs: list[LabId]) -> Any:
-        """Return an option of these labs: as it was typed, or else as they all had it before."""
-        given = self._request.given
-        if name in given:
-            return getattr(LabOptions(), name) if given[name] is None else given[name]
-        # A late student's download may have had a map or packages for that student alone.
-        download = self.saved.downloads.get(self._digest)
-        is_repeat = download and download.labs in ((), tuple(labs))
-        if is_repeat and name in ("map", "packages") and getattr(download, name):
-            return getattr(download, name)
-        labs_by_value: dict[object, list[LabId]] = {}
-        for lab in labs:
-            options = self.saved.of_labs.get(lab)
-            options = options or older_out.options_of(self._term, lab, self.saved.of_new_labs)
-            labs_by_value.setdefault(getattr(options, name), []).append(lab)
-        if len(labs_by_value) > 1:
-            raise WouldGuess(
-                f"The labs {_labels(labs)} do not all have the same --{REMEMBERED[name]}. Give "
-                "that option, or grade them apart, as far as this download is for them:",
-                *(self._request.command(labs=alike) for alike in labs_by_value.values()),
+    def _named_labs(self) -> list[LabId]:
+        named = self._given.get("labs") or []
+        if self._is_open("labs"):
+            named = due_labs.remembered(self.earlier.saved, self._survey, self._term)
+        self._show("labs", labels(named) or "those of 1 to 6 that it has", is_default=not named)
+        return named
+
+    def _value(self, name: str) -> Any:
+        """Return one of the LabOptions: as it was typed, or else as earlier runs have left it."""
+        if not self._is_open(name):
+            typed = self._given.get(name)
+            return getattr(LabOptions(), name) if typed is None else typed
+        values = {self.earlier.value(name, lab) for lab in self._held}
+        if len(values) > 1:
+            reason = (
+                f"The labs {labels(self._held)} do not all have the same --{REMEMBERED[name]}; "
+                "with --labs you can grade them apart."
             )
-        [value] = labs_by_value
-        return value
+            choices = (_as_choice(name, self.earlier.value(name, lab)) for lab in self._held)
+            raise WouldGuess(name, reason, *choices)
+        return values.pop()
 
-    def _shown_value(self, name: str, labs: list[LabId]) -> Any:
-        value = self._value(name, labs)
+    def _shown_value(self, name: str) -> Any:
+        value = self._value(name)
         if isinstance(value, list | tuple):
             text = " ".join(value)
         else:
@@ -217,132 +259,180 @@ class Resolver:
             self._show(name, text)
         return value
 
-    def _file(
-        self, name: str, value: Path | SavedFile | None
-    ) -> tuple[SavedFile | None, Path | None]:
+    def _file(self, name: str, value: Path | SavedFile) -> tuple[SavedFile, Path]:
         """Return the entry of a file that was typed or is remembered, and where to read it."""
-        if value is None:
-            return None, None
         if isinstance(value, Path):
             self._show(name, str(value))
-            return self._copies.add(value)
+            return self._copies.entry(value), self._copies.to_parse(value)
         path = as_typed(value.path)
+        if self.earlier.is_edited(value):
+            self._show(name, f"{path}, with your edits")
+            return self._copies.entry(value.path), path
         if path.exists():
-            today, _ = self._copies.add(path)
-            is_edited = not have_same_content(today, value)
-            self._show(name, f"{path}, with your edits" if is_edited else str(path))
-            return today if is_edited else value, path
+            self._show(name, str(path))
+            return value, path
         if not value.copy.exists():
-            raise WouldGuess(
-                f"{path} is gone, and so is its copy. Name the file, or go on without it:",
-                self._request.command(**{name: "FILE"}),
-                self._request.command(**{name: None}),
-            )
+            raise WouldGuess(name, f"{path} is gone, and so is its copy.", "FILE", None)
         self._show(name, f"the saved copy of {path}, which is gone")
         return value, as_typed(value.copy)
 
-    def _rubric(self, labs: list[LabId]) -> tuple[SavedFile | None, Rubric]:
-        value = self._value("rubric", labs)
-        file, path = self._file("rubric", value)
-        if isinstance(value, SavedFile) and file != value:
-            raise WouldGuess(
-                f"The rubric {path} has changed since it was last used{_effect(value, labs)}. Run "
-                "the first command to grade by it as it is now, or the second to grade as before:",
-                self._request.command(rubric=path),
-                self._request.command(rubric=as_typed(value.copy)),
-            )
-        rubric = load_rubric(path or DEFAULT_RUBRIC)
-        if not path:
+    def _table(
+        self, name: str, value: Path | SavedFile | None
+    ) -> tuple[SavedFile | None, Path | None]:
+        """Do as `_file`, for a file of which OUT needs only the newest version."""
+        if value is None:
+            return None, None
+        with reading(name, self._is_open(name)):
+            file, path = self._file(name, value)
+        self._tables.append(file)
+        return file, path
+
+    def _rubric(self) -> tuple[SavedFile | None, Rubric]:
+        value = self._value("rubric")
+        if value is None:
             self._show("rubric", "built-in", is_default=True)
-        count = sum(test.visibility != "visible" for test in rubric.tests if test.lab in labs)
+            file, path = None, DEFAULT_RUBRIC
+        elif isinstance(value, SavedFile) and self.earlier.is_edited(value):
+            file, path = value, self._version_before_edit(value)
+        else:
+            file, path = self._file("rubric", value)
+        rubric = load_rubric(path)
+        tests = [test for test in rubric.tests if test.lab in self._held]
+        count = sum(test.visibility != "visible" for test in tests)
         self.lines[-1] += f"; it hides {counted(count, 'check') if count else 'no check'}"
-        if "rubric" not in self._request.given:
-            self._compare_with_other_rubrics(file, rubric, labs)
+        if reason := rubrics.hiding_in_vain(rubric, self._held):
+            self.guesses.append(WouldGuess("rubric", reason, "CORRECTED_FILE"))
+        if self._is_open("rubric"):
+            self._compare_with_usual_rubric(file, rubric)
+            self._compare_with_last_rubric(rubric)
         return file, rubric
 
-    def _compare_with_other_rubrics(
-        self, file: SavedFile | None, rubric: Rubric, labs: list[LabId]
-    ) -> None:
-        """Do not let a remembered rubric show in silence what another of the semester hides."""
+    def _version_before_edit(self, edited: SavedFile) -> Path:
+        """Return the copy of a download's own rubric. A new download may mean either version."""
+        path = as_typed(edited.path)
+        copy = as_typed(edited.copy)
+        reason = f"The rubric {path} has changed since it was used{_effect(edited, self._held)}."
+        if not all(map(self.earlier.has_own_options, self._held)):
+            raise WouldGuess("rubric", reason, path, copy)
+        reason += " This download keeps the earlier version."
+        self.guesses.append(WouldGuess("rubric", reason, path, copy))
+        self._show("rubric", f"{path}, without your edits")
+        return copy
 
-        def version_that_hides_more(other: SavedFile | None, in_labs: list[LabId]) -> Path | None:
-            if not other or other == file or not in_labs:
-                return None
-            for version in other.path, other.copy:  # The file may have been edited since its use.
-                if version.exists() and rubric.shows_what_is_hidden_by(version, in_labs):
-                    return as_typed(version)
-            return None
+    def _compare_with_usual_rubric(self, file: SavedFile | None, rubric: Rubric) -> None:
+        """Do not let the rubric of a resit or an appeal pass to a new lab in silence."""
+        saved = self.earlier.saved
+        usual = saved.rubric_of_last_new_lab
+        if usual == file or not saved.of_labs:
+            return
+        usual_choice = _as_choice("rubric", usual)
+        for lab in self._held:
+            if lab in saved.of_labs or lab in self._term.labs:
+                continue
+            start = "Your last choice of a rubric was for an earlier lab"
+            if hidden_checks.shown(rubric.tests, lab, hidden_checks.in_file(usual, lab)):
+                reason = f"{start}, and shows checks of lab {label(lab)} that were hidden."
+                raise WouldGuess("rubric", reason, usual_choice, _as_choice("rubric", file))
+            if usual_choice != _as_choice("rubric", file):
+                self.notices.append(
+                    f"{start}, and has passed to lab {label(lab)}. To take the rubric that you "
+                    f"had before it, run:\n    {self._request.command(rubric=usual_choice)}"
+                )
 
-        new = [lab for lab in labs if lab not in self.saved.of_labs]
-        if path := version_that_hides_more(self.saved.rubric_of_last_new_lab, new):
-            raise WouldGuess(
-                "Your last choice of a rubric was for an earlier lab, and shows checks of lab "
-                f"{_labels(new)} that {path} hides. Choose the rubric:",
-                self._request.command(rubric=path),
-                self._request.command(rubric=rubric.path if file else None),
-            )
-        # A half-edited rubric of another lab must not stop this one.
-        with contextlib.suppress(Unusable):
-            if path := version_that_hides_more(self.saved.of_new_labs.rubric, labs):
+    def _compare_with_last_rubric(self, rubric: Rubric) -> None:
+        last = self.earlier.saved.of_new_labs.rubric
+        for lab in self._held:
+            if last and hidden_checks.shown(rubric.tests, lab, hidden_checks.in_file(last, lab)):
                 advice = "to use it, give it as --rubric"
-                self.lines.append(f"{path} would hide further checks: {advice}")
+                self.lines.append(f"{as_typed(last.path)} would hide further checks: {advice}")
+                return
 
     def _class_list(self) -> ClassList | None:
-        saved = self.saved
-        given = self._request.given
-        self._require_fresh_roster()
-        saved.roster, path = self._file("roster", given.get("roster", saved.roster))
-        class_list = read_class_list(path) if path else None
-        saved.roster_lms = class_list.lms if class_list else ""
+        is_open = self._is_open("roster")
+        if is_open and not self.earlier.has_saved_settings:
+            older_out.require_roster(self._term)
+        value = self.earlier.roster() if is_open else self._given.get("roster")
+        self._roster, path = self._table("roster", value)
+        with reading("roster", is_open):
+            class_list = read_class_list(path) if path else None
         if not class_list:
             self._show("roster", "none", is_default=True)
-        wishes = given.get("column", [])
-        earlier = {} if wishes is None else saved.columns
-        saved.columns = columns.choose(class_list, wishes or [], earlier)
+        elif class_list.lms and is_open:
+            reason = (
+                f"An earlier run had a roster from {class_list.lms.capitalize()}. It is not used "
+                "again, since an old one would overwrite newer grades there."
+            )
+            own = _as_choice("roster", value) if self.earlier.download else "FILE"
+            raise WouldGuess("roster", reason, own, None)
+        self._choose_columns(class_list)
+        return class_list
+
+    def _choose_columns(self, class_list: ClassList | None) -> None:
+        saved = self.earlier.saved
+        wishes = self._given.get("column", [])
+        if wishes is None:
+            others = set(self._term.labs) - set(self._held)
+            saved.columns = {lab: title for lab, title in saved.columns.items() if lab in others}
+        saved.columns = columns.choose(class_list, wishes or [], saved.columns)
         if class_list and class_list.named:
             titles = (f"{label(lab)}={title}" for lab, title in class_list.named.items())
             self._show("column", ", ".join(titles))
-        return class_list
 
-    def _require_fresh_roster(self) -> None:
-        """Raise WouldGuess if the roster is left out, and the last one came from an LMS."""
-        lms = self.saved.roster_lms
-        if "roster" in self._request.given or not lms:
-            return
-        download = self.saved.downloads.get(self._digest)
-        path = download.roster if download else None
-        raise WouldGuess(
-            f"The last roster came from {lms.capitalize()}, and an old one would overwrite newer "
-            "grades there. If grades have changed since, download it again. Then name it, or "
-            "grade without a roster:",
-            self._request.command(roster=as_typed(path) if path and path.exists() else "FILE"),
-            self._request.command(roster=None),
-        )
-
-    def _overrides(self) -> list[Path]:
-        saved = self.saved
-        value = self._request.given.get("overrides", saved.overrides)
+    def _overrides(self) -> tuple[list[Path], dict[Path, Path]]:
+        """Return the files to read, and the copies of those that are gone."""
+        _, typed = self._table("overrides", self._given.get("overrides"))
+        if typed:
+            return [typed], {}
         in_out = self._request.out / "overrides.csv"
-        paths = [in_out] if in_out.exists() and not isinstance(value, Path) else []
-        if isinstance(value, SavedFile) and not value.path.exists():
-            self._show("overrides", f"the recorded rows of {as_typed(value.path)}, which is gone")
-            return paths
-        saved.overrides, path = self._file("overrides", value)
-        return [*paths, path] if path else paths
+        paths = [in_out] if in_out.exists() else []
+        stand_ins = {}
+        for file in self.earlier.overrides() if self._is_open("overrides") else []:
+            if not file.path.exists() and not file.copy.exists():
+                continue  # The record has its rows.
+            self._table("overrides", file)
+            path = as_typed(file.path)
+            paths.append(path)
+            if not path.exists():
+                stand_ins[path] = as_typed(file.copy)
+        return paths, stand_ins
 
     def _show(self, name: str, text: str, is_default: bool = False) -> None:
-        origin = "" if is_default or name in self._request.given else " (as before)"
+        origin = "" if is_default or name in self._given else " (as before)"
         self.lines.append(f"{REMEMBERED[name]}: {text}{origin}")
+
+
+def _require_map_for_new_folders(remembered: Path | None, hand_ins: list[HandIn]) -> None:
+    """Raise WouldGuess if the map of another download may pass over a student's repair."""
+    cases = []
+    for hand_in in hand_ins:
+        for lab in hand_in.changed_elsewhere:
+            cases.append(f"{hand_in.submission.name}, lab {label(lab)}")
+    if cases:
+        reason = f"A submission has changed, but not in the folder that {remembered} names."
+        raise WouldGuess("map", reason, remembered, None, details=f"({some(cases)})")
+
+
+def _as_choice(name: str, value: object) -> object:
+    """Return a saved value as `Request.command` takes it."""
+    if isinstance(value, SavedFile):
+        return as_typed(value.path if value.path.exists() else value.copy)
+    if value == getattr(LabOptions(), name, None):
+        return None
+    return list(value) if isinstance(value, tuple) else value
 
 
 def _effect(edited: SavedFile, labs: list[LabId]) -> str:
     """Return a clause that says whether the edit of a rubric hides or shows checks of some labs."""
+    try:
+        before = {(lab, test) for lab in labs for test in rubrics.hidden_in(edited.copy, lab)}
+        now = {(lab, test) for lab in labs for test in rubrics.hidden_in(edited.path, lab)}
+    except Unusable:  # The run that uses a broken version reports its mistake.
+        return ""
     effects = []
-    with contextlib.suppress(Unusable):  # The run that uses a broken version reports its mistake.
-        if load_rubric(edited.copy).shows_what_is_hidden_by(edited.path, labs):
-            effects.append("hides checks that it showed")
-        if load_rubric(edited.path).shows_what_is_hidden_by(edited.copy, labs):
-            effects.append("shows checks that it hid")
+    if now - before:
+        effects.append("hides checks that it showed")
+    if before - now:
+        effects.append("shows checks that it hid")
     return f": it now {' and '.join(effects)}" if effects else ""
 
 
@@ -359,27 +449,7 @@ def _labs_with_checks(wanted: list[LabId], rubric: Rubric, are_named: bool) -> l
     without = [lab for lab in wanted if lab not in in_rubric]
     if without and (are_named or without == wanted):
         raise Unusable(
-            f"the rubric {rubric.path} has no check of lab {_labels(without)}: "
+            f"the rubric {rubric.path} has no check of lab {labels(without)}: "
             "give another --rubric, or --reset rubric for the built-in one"
         )
     return [lab for lab in wanted if lab in in_rubric]
-
-
-def _with_edited_map(options: LabOptions, today: SavedFile | None) -> LabOptions:
-    """Return a lab's options with the newest copy of its map."""
-    if options.map and today and options.map.path == today.path:
-        return replace(options, map=today)
-    return options
-
-
-def _is_edited_elsewhere(
-    lab: LabId, before: SavedFile | None, today: SavedFile | None, rubric: Rubric
-) -> bool:
-    """Tell whether this run's rubric is a lab's own, with edits only in the rows of other labs."""
-    if not before or not today or before == today or before.path != today.path:
-        return False
-    return before.copy.exists() and rubric.has_same_rows(lab, before.copy)
-
-
-def _labels(labs: list[LabId]) -> str:
-    return ", ".join(map(label, labs))

@@ -6,7 +6,6 @@ from pathlib import Path
 from labtools.catalog import LabId, label
 from labtools.common.words import counted, typed
 from labtools.grading import reports
-from labtools.grading.commands.request import WouldGuess
 from labtools.grading.reports.marks import labs_in_order, most_by_lab
 from labtools.grading.reports.pages import local_time
 from labtools.grading.submissions import Unusable
@@ -64,12 +63,11 @@ def _step_to_undo(journal: Journal, out: Path, number: int | None) -> Step:
     command = typed(["grade", "--undo", out, "--step", step.number])
     if number is not None:
         reason = f"The last run is now step {step.number} ({_describe(step)}). To take it back:"
-        raise WouldGuess(reason, command)
+        raise Unusable(f"nothing was changed. {reason}\n    {command}")
     if journal.has_undone:
-        raise WouldGuess(
-            "The last run is already taken back. To take back the one before it too "
-            f"({_describe(step)}), run:",
-            command,
+        raise Unusable(
+            "nothing was changed. The last run is already taken back. To take back the one before "
+            f"it too ({_describe(step)}), run:\n    {command}"
         )
     return step
 

@@ -22,6 +22,7 @@ OPTIONAL = (
 VISIBILITIES = "visible", "hidden", "after_due_date", "after_published"
 YES = ("true", "yes", "1")
 NO = ("false", "no", "0")
+_HOW_TO_HIDE = "to hide a check, set its 'visibility' to hidden"
 _ABOUT_HIDING = re.compile(r"(is.?)?(hid(e|den)|(in)?visible|secret|private|public|shown?)\??")
 
 
@@ -37,18 +38,6 @@ class Rubric:
     def has_sentences(self) -> bool:
         """Whether it has sentences of its own, and not only those of today's checks."""
         return any("sentence" in row for row in self.rows)
-
-    def shows_what_is_hidden_by(self, other: Path, labs: list[LabId]) -> bool:
-        """Tell whether it shows a check of these labs that another file hides."""
-        tests = [test for test in self.tests if test.lab in labs]
-        shown = {(test.lab, test.test) for test in tests if test.visibility == "visible"}
-        rows = [row for _, row in _all_rows(other) if _key(row) in shown]
-        return any(_choice(row, "visibility", VISIBILITIES) != "visible" for row in rows)
-
-    def has_same_rows(self, lab: LabId, other: Path) -> bool:
-        """Tell whether another file says just the same of a lab."""
-        own = [row for row in self.rows if _key(row)[0] == lab]
-        return own == [row for _, row in _all_rows(other) if _key(row)[0] == lab]
 
 
 def read_rubric(path: Path) -> list[Test]:
@@ -79,7 +68,6 @@ def _tests(
     caps: dict[tuple[LabId, str], float | None] = {}  # by lab and stated outcome
     for place, row in rows.items():
         with tables.located(place):
-            _require_known_visibility(row)
             key = _key(row)
             lab, name = key
             if key in tests:
@@ -116,15 +104,58 @@ def _unknown_fields(row: tables.Row) -> list[str]:
     return [name for name in row if name not in REQUIRED + OPTIONAL]
 
 
-def _require_known_visibility(row: tables.Row) -> None:
-    """Raise ValueError if a row tries to hide its check in a way that would have no effect."""
-    if "visibility" in row:
-        return
-    for name in _unknown_fields(row):
-        if _ABOUT_HIDING.fullmatch(name) or row[name].lower() in VISIBILITIES:
-            raise ValueError(
-                f"the field {name!r} is not known: to hide a check, set its 'visibility' to hidden"
-            )
+def _fields_about_hiding(row: tables.Row) -> Iterator[str]:
+    """Yield the fields by which a row tries to hide its check, and which have no effect."""
+    if "visibility" not in row:
+        for name in _unknown_fields(row):
+            if _ABOUT_HIDING.fullmatch(name) or row[name].lower() in VISIBILITIES:
+                yield name
+
+
+def hiding_in_vain(rubric: Rubric, labs: list[LabId]) -> str:
+    """Return a sentence if a rubric tries to hide a check of these labs in an unknown way."""
+    rows = (row for row in rubric.rows if _key(row)[0] in labs)
+    name = next((name for row in rows for name in _fields_about_hiding(row)), "")
+    return f"The field {name!r} of the rubric hides nothing: {_HOW_TO_HIDE}." if name else ""
+
+
+def rows_of(path: Path, lab: LabId) -> list[tables.Row]:
+    """Return a file's rows for a lab, which need not be loaded; raise Unusable for a mistake."""
+    with tables.located(str(path)):
+        return [row for _, row in _all_rows(path) if _key(row)[0] == lab]
+
+
+def hidden_in(path: Path, lab: LabId) -> dict[str, str]:
+    """Return the visibility of each check of a lab that a file hides."""
+    with tables.located(str(path)):
+        rows = rows_of(path, lab)
+        by_check = {row["test"]: _choice(row, "visibility", VISIBILITIES) for row in rows}
+    return {check: word for check, word in by_check.items() if word != "visible"}
+
+
+def have_same_rows(lab: LabId, one: Path, other: Path) -> bool:
+    """Tell whether two files can be read, and say just the same of a lab."""
+    try:
+        if one.is_file() and one.read_bytes() == other.read_bytes():
+            return True
+        return rows_of(one, lab) == rows_of(other, lab)
+    except (Unusable, OSError):
+        return False
+
+
+def is_source_of(tests: list[Test], path: Path, lab: LabId) -> bool:
+    """Tell whether the recorded checks of a lab may have come from a file."""
+    try:
+        rows = {row["test"]: row for row in rows_of(path, lab)}
+        if rows.keys() != {test.test for test in tests}:
+            return False
+        stated = [_parse(rows[test.test], test) for test in tests]
+    except (Unusable, ValueError):
+        return False
+    for row, test in zip(stated, tests, strict=True):
+        if row.cap is None and "outcome" not in rows[test.test]:
+            row.cap = test.cap  # It may have come from another row.
+    return stated == tests
 
 
 def ignored_fields(rubric: Rubric) -> str:
@@ -133,7 +164,9 @@ def ignored_fields(rubric: Rubric) -> str:
     if not names:
         return ""
     listed = ", ".join(map(repr, names))
-    return f"the rubric {rubric.path} has unknown fields, which have no effect: {listed}"
+    warning = f"the rubric {rubric.path} has unknown fields, which have no effect: {listed}"
+    is_about_hiding = any(any(_fields_about_hiding(row)) for row in rubric.rows)
+    return f"{warning}; {_HOW_TO_HIDE}" if is_about_hiding else warning
 
 
 def labs_left_out(rubric: Rubric, taken: list[LabId]) -> str:

@@ -5,6 +5,7 @@ basis        what a mark depends on, and so when a submission is graded again
 packed       keeps the evidence of recorded results compressed in memory
 journal      makes each change to OUT, so that it can be taken back
 copies       of the teacher's files; saved_settings has the options that name them
+guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show
 migration    takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students
@@ -14,6 +15,7 @@ downloads    looks into the submissions; intake enters them
 statuses     reads from Moodle's worksheet which submissions are late, or drafts
 starters     tells a starter from a student's own programs
 decisions    ties the overrides to submissions; override_files joins those of several files
+             replaced_rows keeps those out of force that an older release had replaced
 publishing   writes the pages, with gradebook, feedback and similarity
 cache        lets student_reports and similarity redo only what is new
 columns      finds a lab's column in the gradebook; assignments, the marks of a Moodle worksheet

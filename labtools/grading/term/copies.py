@@ -8,41 +8,60 @@ from pathlib import Path
 
 from labtools.grading.submissions import Unusable
 from labtools.grading.term.basis import hashed
-from labtools.grading.term.record import Term
+from labtools.grading.term.journal import Journal
+from labtools.grading.term.record import FOLDER
 from labtools.grading.term.saved_settings import SavedFile
+
+COPIES = Path(FOLDER, "copies")
 
 
 class Copies:
     """Holds the content of this run's files until the run may write to OUT."""
 
-    def __init__(self, term: Term, scratch: Path) -> None:
-        self._term = term
+    def __init__(self, out: Path, scratch: Path) -> None:
+        self.folder = out / COPIES
         self._scratch = scratch
-        self._unsaved: dict[Path, bytes] = {}
+        self._entries: dict[Path, SavedFile] = {}
+        self._unsaved: dict[SavedFile, dict[Path, bytes]] = {}
 
-    def add(self, path: Path) -> tuple[SavedFile, Path]:
-        """Read a file, or a rubric's folder; return its entry, and where to parse it."""
+    def entry(self, path: Path) -> SavedFile:
+        """Return the entry of a file or a rubric's folder. Read it once, since it may be a pipe."""
+        if path not in self._entries:
+            self._entries[path] = self._read(path)
+        return self._entries[path]
+
+    def to_parse(self, path: Path) -> Path:
+        """Return this path, or a temporary file with what its pipe has given."""
+        if not _is_pipe(path):
+            return path
+        [content] = self._unsaved[self.entry(path)].values()
+        self._scratch.mkdir(parents=True, exist_ok=True)
+        spooled = Path(tempfile.mkdtemp(dir=self._scratch), path.name)
+        spooled.write_bytes(content)
+        return spooled
+
+    def save(self, file: SavedFile, journal: Journal) -> None:
+        """Write the copy of a file, if this run has read that version."""
+        for path, content in self._unsaved.get(file, {}).items():
+            journal.store(path, content)
+
+    def _read(self, path: Path) -> SavedFile:
         files = sorted(path.glob("*.json")) if path.is_dir() else [path]
         try:
             contents = {file.relative_to(path): file.read_bytes() for file in files}
         except OSError as error:
             raise Unusable(f"{path} cannot be read: {error.strerror}") from error
-        is_pipe = not (path.is_file() or path.is_dir())
-        copy_name = "piped" if is_pipe else path.resolve().name
-        copy = self._term.folder / "copies" / hashed(*contents.values()) / copy_name
-        self._unsaved |= {copy / name: content for name, content in contents.items()}
-        if not is_pipe:
-            return SavedFile(path.resolve(), copy.resolve()), path
-        # A pipe cannot be read a second time.
-        self._scratch.mkdir(parents=True, exist_ok=True)
-        spooled = Path(tempfile.mkdtemp(dir=self._scratch), path.name)
-        spooled.write_bytes(self._unsaved[copy])
-        return SavedFile(copy.resolve(), copy.resolve()), spooled
-
-    def save(self) -> None:
-        for path, content in self._unsaved.items():
-            self._term.journal.store(path, content)
+        copy_name = "piped" if _is_pipe(path) else path.resolve().name
+        copy = self.folder / hashed(*contents.values()) / copy_name
+        original = copy if _is_pipe(path) else path
+        entry = SavedFile(original.resolve(), copy.resolve())
+        self._unsaved[entry] = {copy / name: content for name, content in contents.items()}
+        return entry
 
 
 def have_same_content(one: SavedFile, other: SavedFile) -> bool:
     return one.copy.parent.name == other.copy.parent.name
+
+
+def _is_pipe(path: Path) -> bool:
+    return not (path.is_file() or path.is_dir())

@@ -5,7 +5,6 @@ new was written for the submission that the teacher could see: the one that coun
 run. The column `work` names another.
 """
 
-import contextlib
 from collections import defaultdict
 from collections.abc import Container, Iterator
 from dataclasses import dataclass, replace
@@ -19,7 +18,8 @@ from labtools.grading.reports.words import number
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
-from labtools.grading.term import override_files
+from labtools.grading.term import override_files, replaced_rows
+from labtools.grading.term.override_files import normalized
 from labtools.grading.term.record import NOTHING, Account, Term, Work
 from labtools.grading.term.saved_settings import from_out
 
@@ -32,7 +32,12 @@ class _Row:
 
 
 def tie(
-    term: Term, path: Path | None, options: Options, seen: Container[Work], due: Container[Work]
+    term: Term,
+    path: Path | None,
+    options: Options,
+    seen: Container[Work],
+    due: Container[Work],
+    copy: Path | None = None,
 ) -> list[str]:
     """Give each submission a file's overrides; raise Unusable for a row that cannot be applied.
 
@@ -41,16 +46,18 @@ def tie(
     Args:
         seen: the submissions that the record had before this run.
         due: those that this run grades by its rubric.
+        copy: where to read the rows, if the file is gone.
     """
     source = _source(term, path)
     place = str(path.resolve()) if path and source else ""
     if place:
         _rename(term, place, source)
-    rows = _read(term, path, options) if path else {}
+    rows = _read(term, copy or path, options) if path else {}
     notices: list[str] = []
     for account in term:
         for lab, current in account.current.items():
             own = rows.get((account.name, lab), [])
+            own = _without_replaced(own, account, lab, source)
             works = account.works_on(lab)
             if not own and not any(source in work.rows_by_file for work in works):
                 continue
@@ -67,6 +74,39 @@ def tie(
                 if last := account.last_mark(lab):
                     last.answered = True
     return notices
+
+
+def _without_replaced(rows: list[_Row], account: Account, lab: LabId, source: str) -> list[_Row]:
+    replaced = replaced_rows.update(account, lab, source, [row.cells for row in rows])
+    counting = []
+    for row in rows:
+        if row.cells not in replaced:
+            counting.append(row)
+        elif "command" in row.cells:  # The recorded result may have come from that command.
+            columns = row.cells.keys() - override_files.POINTS
+            counting.append(replace(row, cells={key: row.cells[key] for key in sorted(columns)}))
+    return counting
+
+
+def unsettled(out: Path, account: Account, lab: LabId) -> Iterator[str]:
+    """Yield a line on each way in which a mark depends on how two files of overrides are joined."""
+    if rows := override_files.combined(account.current[lab]):
+        parts = " and ".join(f"{_name(file)} ({_quoted(row)})" for file, row in rows)
+        line = (
+            f"the mark combines your rows in {parts}. If all are meant, copy them into one of "
+            "these files; if not, delete the wrong row. Then grade with that file as --overrides"
+        )
+        if not all((out / file).exists() for file, _ in rows):
+            line += ". To cancel an adjustment whose file is gone, repeat its row with adjust 0"
+        yield line
+    for work in account.works_on(lab):
+        for file, replaced in work.replaced_rows.items():
+            yield (
+                f"your row in {_name(file)} ({'; '.join(map(_quoted, replaced))}) does not count, "
+                "since it matches one that another file had replaced before the upgrade. Delete "
+                f"it, and grade with {_name(file)} as --overrides. To let it count, move it into "
+                "the file that has this student's other rows for the lab"
+            )
 
 
 def unread_files(term: Term, read: list[Path]) -> Iterator[str]:
@@ -131,7 +171,7 @@ def _joined(
         start = f"{account.name}: Lab {label(work.lab)}: your row in {_name(file)} ({_said(cells)})"
         if (file, cells) in now:
             yield f"{start} still counts, beside those in {_name(source)}"
-        elif _normalized(cells) not in map(_normalized, work.rows):
+        elif normalized(cells) not in map(normalized, work.rows):
             yield f"{start} is overruled by one in {_name(source)}"
 
 
@@ -142,6 +182,10 @@ def _name(file: str) -> str:
 def _said(row: tables.Row) -> str:
     """Return the cells of a row that can change a mark."""
     return ", ".join(f"{key} {row[key]}" for key in override_files.DECIDING if key in row)
+
+
+def _quoted(row: tables.Row) -> str:
+    return f'{_said(row)}, "{row["comment"]}"' if "comment" in row else _said(row)
 
 
 def lapsed(account: Account, lab: LabId) -> list[str]:
@@ -253,27 +297,18 @@ def _assign(
     for work in works:
         # The file may have begun as a copy of another.
         recorded = work.rows_by_file.get(source) or work.rows
-        left.append([_normalized(cells) for cells in recorded if "work" not in cells])
+        left.append([normalized(cells) for cells in recorded if "work" not in cells])
     visible = max((i for i, work in enumerate(works) if work in seen), default=-1)
     for row in rows:
-        normalized = _normalized(row.cells)
-        known = [i for i in range(len(works)) if normalized in left[i]]
+        wanted = normalized(row.cells)
+        known = [i for i in range(len(works)) if wanted in left[i]]
         if row.back is not None:
             place = max(0, len(works) - 1 - row.back)
         elif known:
             place = known[-1]
-            left[place].remove(normalized)
+            left[place].remove(wanted)
         else:
             is_for_late_work = works[visible].content == NOTHING and "points" not in row.cells
             place = -1 if is_for_late_work else visible
         tied[place].append(row)
     return tied
-
-
-def _normalized(cells: tables.Row) -> dict[str, object]:
-    """Return a row in a form that stays equal if Excel reformats a number or a comment changes."""
-    said: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
-    for column in cells.keys() & {"points", "adjust"}:
-        with contextlib.suppress(ValueError):  # `_apply` reports it, with the place
-            said[column] = tables.parse_number(cells[column], column)
-    return said if said.keys() - {"test"} else dict(cells)

@@ -190,11 +190,11 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
         _scan(hand_in, labs)
         downloads[submission.receipt.place].append(hand_in)
     everything = [hand_in for download in downloads.values() for hand_in in download]
-    otherwise = _labs_in(everything, labs)
+    otherwise = labs_in(everything, labs)
     if not otherwise and labs != list(REQUIRED):
         otherwise = labs
     for download in downloads.values():
-        due = _labs_in(download, labs) or otherwise
+        due = labs_in(download, labs) or otherwise
         members = directory.of_download([hand_in.submission for hand_in in download], due)
         for hand_in, own in zip(download, members, strict=True):
             hand_in.members = own
@@ -244,16 +244,17 @@ def _has_changed_elsewhere(hand_in: HandIn, mapped: Files, account: Account, lab
     return mapped.digest == last.digest and hand_in.of(lab).digest not in ("", last.digest)
 
 
-def labs_found(roster: Roster) -> list[LabId]:
-    """Return those of all known labs that some submission has."""
-    labs = known.ids()
-    hand_ins = [HandIn(submission) for submission in roster.submissions.values()]
-    for hand_in in hand_ins:
-        _scan(hand_in, labs)
-    return _labs_in(hand_ins, labs)
+def scan_all(roster: Roster) -> list[HandIn]:
+    """Return the submissions with all known labs that they have, but without their students."""
+    hand_ins = []
+    for submission in roster.submissions.values():
+        hand_in = HandIn(submission, submissions.digest(submission.path))
+        _scan(hand_in, known.ids())
+        hand_ins.append(hand_in)
+    return hand_ins
 
 
-def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
+def labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
     """Return the labs that some submission has. A kit's untouched starters count last."""
 
     def content(files: Files) -> int:

@@ -53,7 +53,8 @@ def export(term: Term, run: Run, overview: Overview) -> dict[LabId, str]:
         overview.gradebook = overview.gradebook.removeprefix("\ufeff")
     overview.facts += [f"gradebook.csv: {fact}" for fact in filled.facts]
     overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
-    overview.is_complete &= filled.is_complete
+    if "roster" not in run.remembered:  # A script must not fail over a list that it did not name.
+        overview.is_complete &= filled.is_complete
     return {}
 
 

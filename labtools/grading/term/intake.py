@@ -14,6 +14,7 @@ from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import assignments, decisions, downloads, groups, statuses, students
 from labtools.grading.term.classroom import ClassroomDirectory
 from labtools.grading.term.downloads import Files, HandIn
+from labtools.grading.term.guesses import reading
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
 
@@ -45,17 +46,22 @@ def take_in(
     for hand_in in hand_ins:
         groups.keep_members(term, run, hand_in)
     if map_file:
-        downloads.follow_map(term, hand_ins, map_file, run.labs, run.is_map_remembered)
+        is_remembered = "map" in run.remembered
+        with reading("map", is_remembered):
+            downloads.follow_map(term, hand_ins, map_file, run.labs, is_remembered)
     _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     for path in *run.more_overrides, run.overrides:
-        run.notices += decisions.tie(term, path, options, seen, due)
+        is_remembered = "overrides" in run.remembered and path != term.out / "overrides.csv"
+        copy = run.stand_ins.get(path) if path else None
+        with reading("overrides", is_remembered):
+            run.notices += decisions.tie(term, path, options, seen, due, copy)
     statuses.enter(term, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
     _require_a_lab(run, hand_ins, subs)
     _add_notices(term, run, hand_ins, options)
-    paths = run.overrides, map_file, run.class_list and run.class_list.path
+    paths = *run.more_overrides, run.overrides, map_file, run.class_list and run.class_list.path
     own = [path.name for path in paths if path]
     if has_logins:
         own.append("scores.csv")  # Classroom 50 puts it beside the repositories.

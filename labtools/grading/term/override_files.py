@@ -8,11 +8,12 @@ last week's doubles no penalty.
 import contextlib
 
 from labtools.grading.submissions.overrides import Override, apply_row
-from labtools.grading.submissions.tables import Row
+from labtools.grading.submissions.tables import Row, parse_number
 from labtools.grading.submissions.titles import checks_called
 from labtools.grading.term.record import Work
 
-DECIDING = "points", "adjust", "command"  # the columns that can change a mark
+POINTS = "points", "adjust"
+DECIDING = *POINTS, "command"  # the columns that can change a mark
 _Subject = tuple[str, ...]
 
 
@@ -42,6 +43,24 @@ def in_force(work: Work) -> list[tuple[str, Row]]:
         counting = own + counting
         decided |= _subjects(work, rows)
     return counting
+
+
+def combined(work: Work) -> list[tuple[str, Row]]:
+    """Return the rows in force that give points, unless one file has all of them."""
+    counting = [(file, row) for file, row in in_force(work) if has_points(row)]
+    needed = _points(work, [row for _, row in counting])
+    is_in_one_file = any(needed <= _points(work, rows) for rows in work.rows_by_file.values())
+    return [] if is_in_one_file else counting
+
+
+def has_points(row: Row) -> bool:
+    return any(column in row for column in POINTS)
+
+
+def _points(work: Work, rows: list[Row]) -> set[tuple[_Subject, object]]:
+    """Return the numbers in some rows, each with what it decides."""
+    cells = ((row, column) for row in rows for column in POINTS if column in row)
+    return {(_subject(work, row, column), normalized(row)[column]) for row, column in cells}
 
 
 def _without(work: Work, rows: list[Row], decided: set[_Subject]) -> list[Row]:
@@ -82,3 +101,12 @@ def _roles(work: Work, row: Row) -> list[str]:
     with contextlib.suppress(ValueError):  # It is reported when the row is applied.
         apply_row(cells, override, work.lab, [])
     return list(override.commands)
+
+
+def normalized(cells: Row) -> dict[str, object]:
+    """Return a row in a form that stays equal if Excel reformats a number or a comment changes."""
+    said: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
+    for column in cells.keys() & POINTS:
+        with contextlib.suppress(ValueError):  # It is reported when the row is applied.
+            said[column] = parse_number(cells[column], column)
+    return said if said.keys() - {"test"} else dict(cells)

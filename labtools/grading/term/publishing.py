@@ -25,11 +25,12 @@ def publish(term: Term, run: Run) -> Overview:
     """Write the files of the class; return what its page says."""
     roster = term.roster()
     graded = term.graded()
-    overrides = term.overrides(run.overrides)
+    # The page sends the teacher to this file, which is made anew if it is missing.
+    overrides = term.overrides(None if run.overrides in run.stand_ins else run.overrides)
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     facts = [*run.facts, *decisions.split_groups(term, run.due), *_remaining_caps(sheets, run.due)]
-    overview = Overview(facts, notices=[*run.notices, *_notices(term, run)])
+    overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(term, run)])
     overview.settings = run.settings
     overview.is_complete = not run.doubts
     _export(term, run, overview)
@@ -39,7 +40,7 @@ def publish(term: Term, run: Run) -> Overview:
     for account in term:
         overview.reasons[account.name] = [
             *(Reason(doubt) for name, doubt in run.doubts if name == account.name),
-            *map(Reason, _reasons(account)),
+            *map(Reason, _reasons(term, account)),
         ]
         overview.history[account.name] = copy.deepcopy(account.history)
     _compare(term, run, overview)
@@ -107,8 +108,8 @@ def _described(account: Account) -> str:
     return f"{account.name} ({about})" if about else account.name
 
 
-def _reasons(account: Account) -> list[str]:
-    """Return the changes of a student's marks that the teacher should see, and lapsed overrides."""
+def _reasons(term: Term, account: Account) -> list[str]:
+    """Return the changes of a student's marks that the teacher should see, and doubtful rows."""
     reasons = []
     for entry in account.history:
         if entry.is_change and entry.reasons != [OVERRIDE]:
@@ -120,7 +121,8 @@ def _reasons(account: Account) -> list[str]:
     for lab, work in account.current.items():
         if KEPT in work.basis and WHOLE_LAB not in work.override.points:
             reasons.append(f"Lab {label(lab)}: {work.basis[KEPT]}")
-        reasons += [f"Lab {label(lab)}: {line}" for line in decisions.lapsed(account, lab)]
+        lines = *decisions.lapsed(account, lab), *decisions.unsettled(term.out, account, lab)
+        reasons += [f"Lab {label(lab)}: {line}" for line in lines]
     return reasons
 
 

@@ -67,6 +67,9 @@ class Work:
     checks: str = ""  # that gave the result; see basis.checks
     # Its rows as each file has them, the file that was edited last at the end.
     rows_by_file: dict[str, list[dict[str, str]]] = field(default_factory=dict)
+    # By file: the rows that an older release had replaced; see replaced_rows.py.
+    replaced_rows: dict[str, list[dict[str, str]]] = field(default_factory=dict)
+    download: str = ""  # the digest of the saved download whose options it has
 
     @property
     def lab(self) -> LabId:
@@ -83,6 +86,10 @@ class Work:
     def tests(self) -> list[Test]:
         """The rubric of its result."""
         return [result.test for result in self.result.results]
+
+    def hash_of(self, override: Override) -> str:
+        """Return how the history identifies an override of this submission."""
+        return hashed(self.basis.get(OVERRIDE, ""), override)
 
 
 @dataclass(eq=False)
@@ -118,7 +125,7 @@ class Account:
             mark = self.mark(lab)
             count = len(self.works_on(lab))
             if mark.judged:
-                decided = hashed(work.basis.get(OVERRIDE, ""), work.override)
+                decided = work.hash_of(work.override)
                 basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
                 date = time.time()
                 release = work.result.release
@@ -174,8 +181,10 @@ class Run:
     # It returns the commands that give today's marks to these submissions of one lab.
     to_regrade: Callable[[list[Work]], list[str]] = lambda works: []
     more_overrides: list[Path] = field(default_factory=list)  # that are read before `overrides`
-    is_map_remembered: bool = False
+    stand_ins: dict[Path, Path] = field(default_factory=dict)  # copies of overrides that are gone
+    remembered: set[str] = field(default_factory=set)  # the options that were not typed
     settings: list[str] = field(default_factory=list)  # lines on what is in force
+    warnings: list[str] = field(default_factory=list)  # notices that also end the run's output
 
 
 class Term(contextlib.ExitStack):
@@ -214,6 +223,14 @@ class Term(contextlib.ExitStack):
     @property
     def labs(self) -> list[LabId]:
         return labs_in_order({work.lab for account in self for work in account.works})
+
+    def last_graded(self, lab: LabId) -> list[Work]:
+        """Return each student's last submission of a lab that has been graded."""
+        works = []
+        for account in self:
+            graded = [work for work in account.works_on(lab) if work.basis]
+            works += graded[-1:]
+        return works
 
     def file_of(self, name: str) -> Path:
         return self.folder / f"{name}.json"

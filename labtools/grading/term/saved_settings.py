@@ -5,17 +5,19 @@ Its paths are relative to OUT, so that a course's folder can be moved as a whole
 
 import json
 import os
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
 from labtools.catalog import LabId, label
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.reports.marks import labs_in_order
-from labtools.grading.submissions import Unusable, tables
-from labtools.grading.term.record import FORMAT
+from labtools.grading.submissions import Unusable, rubrics, tables
+from labtools.grading.term.record import FORMAT, Work
 
 FILE = "settings.json"
+FIRST_FORMAT = 10
 _T = TypeVar("_T")
 
 
@@ -29,7 +31,7 @@ class SavedFile:
 
 @dataclass(frozen=True)
 class LabOptions:
-    """The options that each lab keeps for itself, so that a later week cannot move its marks."""
+    """The options that decide the marks and reports of a lab."""
 
     rubric: SavedFile | None = None
     map: SavedFile | None = None
@@ -39,15 +41,17 @@ class LabOptions:
     simulate: bool = False
 
 
-@dataclass(frozen=True)
+@dataclass
 class Download:
     """How a download was last graded."""
 
     path: Path
     labs: tuple[LabId, ...]  # empty if --labs did not name them
-    roster: Path | None
-    map: SavedFile | None
-    packages: tuple[str, ...]
+    of_labs: dict[LabId, LabOptions]
+    roster: SavedFile | None
+    overrides: SavedFile | None = None
+    dropped: tuple[str, ...] = ()  # the options that it lacks because they would have been a guess
+    why_dropped: str = ""
 
 
 @dataclass
@@ -55,37 +59,69 @@ class SavedSettings:
     """All that OUT remembers of the command lines."""
 
     of_new_labs: LabOptions = LabOptions()  # the value that was last given for each option
-    of_labs: dict[LabId, LabOptions] = field(default_factory=dict)
+    of_labs: dict[LabId, LabOptions] = field(default_factory=dict)  # for their new downloads
     roster: SavedFile | None = None
-    roster_lms: str = ""
     columns: dict[LabId, str] = field(default_factory=dict)
     overrides: SavedFile | None = None  # unless that is OUT/overrides.csv
     needs_labs: bool = False  # A run has named its labs, so a new download needs --labs too.
     lab_folders: dict[LabId, Path] = field(default_factory=dict)  # of a teacher's own labs
     downloads: dict[str, Download] = field(default_factory=dict)  # by the digest of their content
     rubric_of_last_new_lab: SavedFile | None = None
+    format: int = FORMAT  # in which they were read
+
+    def tables(self) -> Iterator[SavedFile]:
+        """Yield the rosters, maps and overrides that are in force for some download."""
+        files = [self.of_new_labs.map]
+        for owner in self._owners():
+            files += [owner.roster, owner.overrides]
+            files += [options.map for options in owner.of_labs.values()]
+        return filter(None, files)
+
+    def renew(self, table: SavedFile) -> None:
+        """Give every entry of a roster, map or overrides file this newer copy."""
+
+        def newest(file: SavedFile | None) -> SavedFile | None:
+            return table if file and file.path == table.path else file
+
+        self.of_new_labs = replace(self.of_new_labs, map=newest(self.of_new_labs.map))
+        for owner in self._owners():
+            owner.roster = newest(owner.roster)
+            owner.overrides = newest(owner.overrides)
+            for lab, options in owner.of_labs.items():
+                owner.of_labs[lab] = replace(options, map=newest(options.map))
+
+    def _owners(self) -> list["SavedSettings | Download"]:
+        return [self, *self.downloads.values()]
 
     def as_text(self, out: Path) -> str:
         """Return the content of the file."""
 
         def as_plain_data(value: object) -> object:
+            if isinstance(value, Download):
+                labs = list(map(label, value.labs))
+                return vars(value) | {"labs": labs, "of_labs": _by_label(value.of_labs)}
             return from_out(value, out) if isinstance(value, Path) else vars(value)
 
-        fields = {"format": FORMAT, **vars(self)}
+        fields = vars(self) | {"format": FORMAT}
         for name in "of_labs", "columns", "lab_folders":
-            by_lab = getattr(self, name)
-            fields[name] = {label(lab): by_lab[lab] for lab in labs_in_order(by_lab)}
-        fields["downloads"] = {
-            digest: vars(download) | {"labs": list(map(label, download.labs))}
-            for digest, download in self.downloads.items()
-        }
+            fields[name] = _by_label(getattr(self, name))
         return json.dumps(fields, default=as_plain_data, indent=2, ensure_ascii=False) + "\n"
 
-    def describe(self, out: Path) -> list[str]:
-        """Return a line for the labs that share their options, and one for each other setting."""
+    def describe(self, out: Path, works: Iterable[Work] = ()) -> list[str]:
+        """Return a line for the labs that share their options, and one for each other setting.
+
+        Args:
+            works: the submissions that count. Their downloads tell how each lab was graded.
+        """
+        digests: dict[LabId, set[str]] = {lab: set() for lab in self.of_labs}
+        for work in works:
+            digests.setdefault(work.lab, set()).add(work.download)
         labs_by_options: dict[str, list[str]] = {}
-        for lab in labs_in_order(self.of_labs):
-            labs_by_options.setdefault(_describe(self.of_labs[lab], out), []).append(label(lab))
+        for lab in labs_in_order(digests):
+            ways = self._ways_graded(lab, digests[lab], out)
+            for text, places in ways.items():
+                where = f" (in {' and '.join(sorted(places))})" if len(ways) > 1 else ""
+                labs_by_options.setdefault(text, []).append(f"{label(lab)}{where}")
         lines = [f"Lab {', '.join(labs)}: {text}" for text, labs in labs_by_options.items()]
         lines.append(f"A new lab: {_describe(self.of_new_labs, out)}")
         lines.append(f"Roster: {from_out(self.roster.path, out) if self.roster else 'none'}")
@@ -93,6 +129,19 @@ class SavedSettings:
         if self.overrides:
             lines.append(f"Overrides: {from_out(self.overrides.path, out)}")
         return lines
+
+    def _ways_graded(self, lab: LabId, digests: set[str], out: Path) -> dict[str, set[str]]:
+        """Return the options of a lab in these downloads, each with the downloads' paths."""
+        if not digests:
+            return {_with_version(self.of_labs[lab], lab, out): set()}
+        ways: dict[str, set[str]] = {}
+        for digest, download in self.downloads.items():
+            if digest in digests and lab in download.of_labs:
+                text = _with_version(download.of_labs[lab], lab, out)
+                ways.setdefault(text, set()).add(from_out(download.path, out))
+        if digests - self.downloads.keys():
+            ways["the options were not saved"] = {"earlier downloads"}
+        return ways
 
 
 def read(out: Path) -> SavedSettings | None:
@@ -102,12 +151,13 @@ def read(out: Path) -> SavedSettings | None:
         return None
     try:
         fields = json.loads(tables.read_text(path))
-        if _checked(fields.pop("format"), int) > FORMAT:
+        if _checked(fields["format"], int) > FORMAT:
             raise Unusable(f"{path} is from a newer grader: update, or give another folder")
         return _Parser(out).settings(fields)
     except (ValueError, LookupError, TypeError, AttributeError) as error:
         raise Unusable(
-            f"{path} is damaged ({error}): move it away, and give all your options again"
+            f"{path} is damaged ({error}): correct it, or move it away and give all your options "
+            "again"
         ) from None
 
 
@@ -118,57 +168,94 @@ class _Parser:
     out: Path
 
     def settings(self, fields: dict[str, Any]) -> SavedSettings:
-        _require_fields(fields, SavedSettings())
-        return SavedSettings(
-            self._options(fields["of_new_labs"]),
-            {self._lab(lab): self._options(own) for lab, own in fields["of_labs"].items()},
-            self._file(fields["roster"]),
-            _checked(fields["roster_lms"], str),
-            {self._lab(lab): _checked(title, str) for lab, title in fields["columns"].items()},
-            self._file(fields["overrides"]),
-            _checked(fields["needs_labs"], bool),
-            {self._lab(lab): self._path(path) for lab, path in fields["lab_folders"].items()},
-            {digest: self._download(own) for digest, own in fields["downloads"].items()},
-            self._file(fields["rubric_of_last_new_lab"]),
+        if fields["format"] == FIRST_FORMAT:
+            self._from_first_format(fields)
+        values = _object(
+            fields,
+            of_new_labs=self._options,
+            of_labs=self._by_lab(self._options),
+            roster=self._file,
+            columns=self._by_lab(_text),
+            overrides=self._file,
+            needs_labs=_flag,
+            lab_folders=self._by_lab(self._path),
+            downloads=lambda value: _each(value, self._download),
+            rubric_of_last_new_lab=self._file,
+            format=int,
         )
+        return SavedSettings(**values)
 
-    def _options(self, fields: dict[str, Any]) -> LabOptions:
-        _require_fields(fields, LabOptions())
-        return LabOptions(
-            self._file(fields["rubric"]),
-            self._file(fields["map"]),
-            None if fields["seed"] is None else _checked(fields["seed"], int),
-            _words(fields["packages"]),
-            parse_edition(fields["task_edition"]) if fields["task_edition"] else "",
-            _checked(fields["simulate"], bool),
+    def _from_first_format(self, fields: dict[str, Any]) -> None:
+        """Give each download the options of its labs; older_out.py corrects them by the record."""
+        del fields["roster_lms"]
+        last_roster = fields["roster"]
+        for download in fields["downloads"].values():
+            own = {name: download.pop(name) for name in ("map", "packages")}
+            labs = [lab for lab in fields["of_labs"] if lab in (download["labs"] or [lab])]
+            download["of_labs"] = {lab: fields["of_labs"][lab] | own for lab in labs}
+            if path := download["roster"]:  # Only the last roster has a known copy.
+                is_last = last_roster and last_roster["path"] == path
+                download["roster"] = last_roster if is_last else {"path": path, "copy": path}
+            download |= {"overrides": None, "dropped": [], "why_dropped": ""}
+
+    def _options(self, fields: object) -> LabOptions:
+        values = _object(
+            fields,
+            rubric=self._file,
+            map=self._file,
+            seed=lambda value: None if value is None else _checked(value, int),
+            packages=_words,
+            task_edition=lambda value: parse_edition(_text(value)) if value else "",
+            simulate=_flag,
         )
+        return LabOptions(**values)
 
-    def _download(self, fields: dict[str, Any]) -> Download:
-        roster = self._path(fields["roster"]) if fields["roster"] else None
-        return Download(
-            self._path(fields["path"]),
-            tuple(map(self._lab, fields["labs"])),
-            roster,
-            self._file(fields["map"]),
-            _words(fields["packages"]),
+    def _download(self, fields: object) -> Download:
+        values = _object(
+            fields,
+            path=self._path,
+            labs=lambda value: tuple(map(self._lab, _words(value))),
+            of_labs=self._by_lab(self._options),
+            roster=self._file,
+            overrides=self._file,
+            dropped=_option_names,
+            why_dropped=_text,
         )
+        return Download(**values)
 
-    def _file(self, fields: dict[str, str] | None) -> SavedFile | None:
+    def _file(self, fields: object) -> SavedFile | None:
         if fields is None:
             return None
-        return SavedFile(self._path(fields["path"]), self._path(fields["copy"]))
+        return SavedFile(**_object(fields, path=self._path, copy=self._path))
 
-    def _path(self, text: str) -> Path:
-        return Path(os.path.normpath(self.out.resolve() / text))
+    def _by_lab(self, parse: Callable[[Any], _T]) -> Callable[[object], dict[LabId, _T]]:
+        return lambda fields: {self._lab(lab): own for lab, own in _each(fields, parse).items()}
+
+    def _path(self, value: object) -> Path:
+        return Path(os.path.normpath(self.out.resolve() / _text(value)))
 
     def _lab(self, name: str) -> LabId:
         with tables.located(str(self.out / FILE)):
             return tables.parse_lab(name)
 
 
-def _require_fields(fields: dict[str, Any], example: object) -> None:
-    if wrong := fields.keys() ^ vars(example).keys():
+def _object(fields: object, /, **parsers: Callable[[Any], Any]) -> dict[str, Any]:
+    """Parse a JSON object with just these fields. An error names the field that has it."""
+    if not isinstance(fields, dict):
+        raise TypeError(f"expected an object with {', '.join(parsers)}, not {json.dumps(fields)}")
+    if wrong := fields.keys() ^ parsers.keys():
         raise ValueError(f"missing or unknown: {', '.join(sorted(wrong))}")
+    values = {}
+    for name, parse in parsers.items():
+        try:
+            values[name] = parse(fields[name])
+        except (ValueError, TypeError) as error:
+            raise ValueError(f"{name}: {error}") from None
+    return values
+
+
+def _each(fields: object, parse: Callable[[Any], _T]) -> dict[str, _T]:
+    return _object(fields, **dict.fromkeys(_checked(fields, dict), parse))
 
 
 def _checked(value: object, kind: type[_T]) -> _T:
@@ -177,8 +264,39 @@ def _checked(value: object, kind: type[_T]) -> _T:
     return value
 
 
+def _text(value: object) -> str:
+    return _checked(value, str)
+
+
+def _flag(value: object) -> bool:
+    return _checked(value, bool)
+
+
 def _words(value: object) -> tuple[str, ...]:
-    return tuple(_checked(word, str) for word in _checked(value, list))
+    return tuple(map(_text, _checked(value, list)))
+
+
+def _option_names(value: object) -> tuple[str, ...]:
+    names = _words(value)
+    if unknown := set(names) - {"labs", "roster", "overrides", *vars(LabOptions())}:
+        raise ValueError(f"unknown: {', '.join(sorted(unknown))}")
+    return names
+
+
+def _by_label(by_lab: dict[LabId, _T]) -> dict[str, _T]:
+    return {label(lab): by_lab[lab] for lab in labs_in_order(by_lab)}
+
+
+def _with_version(options: LabOptions, lab: LabId, out: Path) -> str:
+    """Describe the options of a lab, with the version of its rubric."""
+    text = _describe(options, out)
+    rubric = options.rubric
+    if not rubric:
+        return text
+    text += f"; the rubric's version is {from_out(rubric.copy, out)}"
+    if rubric.path.exists() and not rubrics.have_same_rows(lab, rubric.copy, rubric.path):
+        text += ", and your file has other rows now"
+    return text
 
 
 def _describe(options: LabOptions, out: Path) -> str:

@@ -91,6 +91,21 @@ class Teacher:
         assert ended == status, said
         return said
 
+    def answer(self, arguments, reply, status=0):
+        """Do as `run`, at a terminal at which the teacher types this if asked."""
+        with (
+            mock.patch("labtools.grading.commands.guessing._is_at_terminal", return_value=True),
+            mock.patch("sys.stdin", io.StringIO(reply)),
+        ):
+            return self.run(arguments, status)
+
+    def declined(self, arguments):
+        """Say no to a command's question; return the arguments of the commands that it offers."""
+        before = contents(self.out)
+        said = self.answer(arguments, "n\n", status=2)
+        assert "[y/N]" in said and contents(self.out) == before
+        return offered(said)
+
     def stopped(self, arguments):
         """Run a command that must change nothing; return the arguments of those that it offers."""
         before = contents(self.out)

@@ -1,4 +1,4 @@
-"""OUT remembers the options, and a run stops where "as before" would be a guess."""
+"""OUT remembers the options, and a run at a terminal asks where "as before" would be a guess."""
 
 import json
 import os
@@ -94,7 +94,7 @@ def test_each_option_has_a_way_back_to_its_default(teacher):
 
 
 def test_a_new_download_needs_its_labs_and_a_known_one_keeps_them(week1):
-    assert week1.stopped("week2.zip out") == ["week2.zip out --labs 2"]
+    assert week1.declined("week2.zip out") == ["week2.zip out --labs 2"]
     week1.run("week2.zip out --labs 2")
     os.replace("week2.zip", "week1.zip")
     assert "labs: 2 (as before)" in week1.run("week1.zip out")
@@ -102,7 +102,7 @@ def test_a_new_download_needs_its_labs_and_a_known_one_keeps_them(week1):
 
 
 def test_a_lab_that_has_marks_is_never_proposed_for_a_new_download(week1):
-    week1.download("own.zip", work("ann/lab1/"), {"ann/own/own.py": "", "bob/own/own.py": ""})
+    week1.download("own.zip", {"ann/own/own.py": "", "bob/own/own.py": ""})
     assert week1.stopped("own.zip out") == ["own.zip out --labs LAB"]
 
 
@@ -115,7 +115,7 @@ def test_a_lab_in_which_some_only_work_ahead_is_not_graded_unasked(teacher):
     gap = '\nraise NotImplementedError("milestone 1")'
     starter = {name: text + gap for name, text in work("bob/lab2/", 2).items()}
     teacher.download("in.zip", work("ann/lab1/"), work("ann/lab2/", 2), work("bob/lab1/"), starter)
-    assert teacher.stopped("in.zip out") == ["in.zip out --labs 1", "in.zip out --labs 1,2"]
+    assert teacher.declined("in.zip out") == ["in.zip out --labs 1", "in.zip out --labs 1,2"]
     assert not teacher.out.exists()
 
 
@@ -124,13 +124,13 @@ def test_each_lab_keeps_its_own_rubric(week1):
     week1.run("week2.zip out --labs 2 --rubric open.csv")
     week1.run("week1.zip out")
     assert week1.graded == 0 and shows_hidden_check(2) and not shows_hidden_check(1)
-    apart = ["week2.zip out --labs 1", "week2.zip out --labs 2"]
-    assert week1.stopped("week2.zip out --labs 1,2") == apart
+    both = "week2.zip out --labs 1,2"
+    assert week1.declined(both) == [f"{both} --rubric rubric.csv", f"{both} --rubric open.csv"]
 
 
 def test_an_edited_rubric_is_a_choice_between_two_commands(week1):
     week1.write("rubric.csv", RUBRIC)
-    edited, as_before = week1.stopped("week1.zip out")
+    edited, as_before = week1.declined("week1.zip out")
     week1.run(as_before)
     assert not shows_hidden_check(1)
     week1.run(edited)
@@ -146,11 +146,11 @@ def test_an_edited_rubric_is_a_choice_between_two_commands(week1):
     ],
     ids=["hides", "shows", "broken"],
 )
-def test_the_stop_tells_what_an_edit_of_the_rubric_does(teacher, before, now, effect):
+def test_the_warning_tells_what_an_edit_of_the_rubric_does(teacher, before, now, effect):
     teacher.write("rubric.csv", before)
     teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
     teacher.write("rubric.csv", now)
-    assert effect in teacher.run("week2.zip out --labs 2", status=2)
+    assert effect in teacher.run("week2.zip out --labs 2")
 
 
 @pytest.mark.parametrize("edited", [HIDING, RUBRIC.replace("60", "70")], ids=["hides", "points"])
@@ -158,10 +158,10 @@ def test_a_saved_copy_that_served_an_appeal_is_no_rubric_for_a_new_lab(teacher, 
     teacher.write("rubric.csv", RUBRIC)
     teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
     teacher.write("rubric.csv", edited)
-    _, as_before = teacher.stopped("week1.zip out")
+    _, as_before = teacher.declined("week1.zip out")
     teacher.run(as_before)
     teacher.run("week1.zip out")
-    assert teacher.stopped("week2.zip out --labs 2")[0].endswith("--rubric rubric.csv")
+    assert teacher.declined("week2.zip out --labs 2")[0].endswith("--rubric rubric.csv")
 
 
 def test_a_check_that_was_hidden_in_the_usual_rubric_since_its_last_use_stays_hidden(teacher):
@@ -170,7 +170,7 @@ def test_a_check_that_was_hidden_in_the_usual_rubric_since_its_last_use_stays_hi
     teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
     teacher.write("rubric.csv", HIDING)
     teacher.run("week1.zip out --rubric appeal.csv")
-    hiding, _ = teacher.stopped("week2.zip out --labs 2")
+    hiding, _ = teacher.declined("week2.zip out --labs 2")
     teacher.run(hiding)
     assert not shows_hidden_check(2)
 
@@ -187,7 +187,7 @@ def test_an_edit_for_another_lab_is_confirmed_only_once(week1):
 def test_showing_an_earlier_lab_s_checks_shows_none_of_a_new_lab(week1, choice):
     week1.write("open.csv", RUBRIC)
     week1.run(f"week1.zip out {choice}")
-    hiding, showing = week1.stopped("week2.zip out --labs 2")
+    hiding, showing = week1.declined("week2.zip out --labs 2")
     assert showing.endswith(choice)
     week1.run(hiding)
     assert shows_hidden_check(1) and not shows_hidden_check(2)
@@ -208,7 +208,7 @@ def test_the_copy_stands_in_for_a_file_that_is_gone(week1):
     assert "the saved copy of rubric.csv" in week1.run("week2.zip out --labs 2")
     assert not shows_hidden_check(2)
     shutil.rmtree("out/record/copies")
-    assert week1.stopped("week2.zip out")[0].endswith("--rubric FILE")
+    assert week1.declined("week2.zip out")[0].endswith("--rubric FILE")
 
 
 @next_stage
@@ -236,8 +236,8 @@ def test_the_roster_of_an_lms_is_never_taken_unasked(teacher):
     teacher.download("second.zip", moodle("Ann Lee_21", 2))
     teacher.write("sheet.csv", worksheet(11))
     teacher.run("first.zip out --rubric rubric.csv --roster sheet.csv")
-    assert teacher.stopped("first.zip out")[0] == "first.zip out --roster sheet.csv"
-    assert teacher.stopped("second.zip out")[0] == "second.zip out --roster FILE"
+    assert teacher.declined("first.zip out")[0] == "first.zip out --roster sheet.csv"
+    assert teacher.declined("second.zip out")[0] == "second.zip out --roster FILE"
 
 
 @next_stage
@@ -255,7 +255,7 @@ def test_a_remembered_map_passes_over_no_repair_in_another_folder(teacher, choic
     teacher.download("appeal.zip", *first, work("ann/lab2/", 2))
     teacher.run("first.zip out --labs 2 --rubric rubric.csv --map map.csv")
     teacher.run("late.zip out --labs 2")
-    commands = teacher.stopped("appeal.zip out --labs 2")
+    commands = teacher.declined("appeal.zip out --labs 2")
     teacher.run(commands[choice])
     teacher.run("appeal.zip out")
     teacher.run("first.zip out")
@@ -272,9 +272,11 @@ def test_a_mistake_in_the_settings_stops_the_run(week1, edit):
     settings = json.loads(Path("out/settings.json").read_text())
     settings["of_labs"]["1"] |= edit
     Path("out/settings.json").write_text(json.dumps(settings))
-    assert "settings.json is damaged" in week1.run("week1.zip out", status=2)
+    [field] = edit
+    said = week1.run("week1.zip out", status=2)
+    assert "settings.json is damaged (of_labs: 1: " in said and field in said
     os.remove("out/settings.json")
-    assert week1.stopped("week1.zip out")[0].endswith("--rubric FILE")
+    assert week1.declined("week1.zip out")[0].endswith("--rubric FILE")
 
 
 def test_a_run_parses_its_rubric_once(teacher, monkeypatch):
@@ -286,9 +288,11 @@ def test_a_run_parses_its_rubric_once(teacher, monkeypatch):
 
 
 @pytest.mark.parametrize("field, cell", [("hidden", "true"), ("Public", "0"), ("mode", "hidden")])
-def test_an_unknown_way_to_hide_a_check_stops_the_run(teacher, field, cell):
+def test_an_unknown_way_to_hide_a_check_is_questioned(teacher, field, cell):
     teacher.write("rubric.csv", f"lab,test,points,{field}\n1,start_is_acked,5,{cell}\n")
-    assert "set its 'visibility'" in teacher.grade("week1.zip", status=2)
+    assert teacher.declined("week1.zip out --rubric rubric.csv")
+    assert "set its 'visibility'" in teacher.grade("week1.zip")
+    assert "hides nothing" in teacher.section("review")
 
 
 def test_any_other_unknown_field_is_named(teacher):
@@ -300,8 +304,8 @@ def test_any_other_unknown_field_is_named(teacher):
 def test_an_older_out_asks_once_for_what_its_record_shows(teacher):
     files = "--roster", teacher.folder / "class.csv", "--column", "2=Sockets"
     teacher.grade_with(V1_10, "week1.zip", "--labs", 1, "--task-edition", "1.3", *files)
-    command = teacher.stopped("week2.zip out")[0].replace("FILE", "class.csv")
-    command = teacher.stopped(command)[0].replace("FILE", "rubric.csv")
+    command = teacher.declined("week2.zip out")[0]
+    command = command.replace("roster FILE", "roster class.csv").replace("FILE", "rubric.csv")
     said = teacher.run(command)
     assert "changed from 60 to 100" in said
     undo, command = offered(said)
@@ -330,7 +334,7 @@ def test_an_older_out_names_the_options_that_its_record_may_not_show(teacher):
 @next_stage
 def test_an_older_out_asks_for_its_map(teacher):
     teacher.grade_with(V1_10, "week2.zip", "--labs", 2, "--map", teacher.folder / "map.csv")
-    assert teacher.stopped("week2.zip out --labs 2 --rubric rubric.csv")[0].endswith("--map FILE")
+    assert teacher.declined("week2.zip out --labs 2 --rubric rubric.csv")[0].endswith("--map FILE")
 
 
 @next_stage

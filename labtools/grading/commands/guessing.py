@@ -1,0 +1,112 @@
+"""What `labs grade` does where a remembered option would be a guess.
+
+A person may have forgotten the option, and is asked. A script has left it out on purpose, so its
+run goes on, and ends with a warning.
+"""
+
+import contextlib
+import os
+import sys
+from collections.abc import Callable, Iterable
+
+from labtools.common.words import plain, typed
+from labtools.grading.commands.request import REMEMBERED, Request, as_typed
+from labtools.grading.reports.console import wrap
+from labtools.grading.submissions import Unusable
+from labtools.grading.term.guesses import WouldGuess
+from labtools.grading.term.saved_settings import Download
+
+
+def repeat_without_guesses(request: Request, attempt: Callable[[list[WouldGuess]], int]) -> int:
+    """Begin a run again after each guess, which it must then avoid; return its exit status."""
+    guesses: list[WouldGuess] = []
+    while True:
+        try:
+            return attempt(guesses)
+        except WouldGuess as guess:
+            assert all(guess.option != earlier.option for earlier in guesses)
+            guesses.append(guess)
+        except _Declined:
+            raise
+        except Unusable as error:
+            if not guesses:
+                raise
+            text = f"{error}\n{_reasons(guesses)} Perhaps you meant:"
+            raise Unusable(_with_commands(text, _choices(request, guesses))) from error
+
+
+class _Declined(Unusable):
+    """The teacher does not want the run to go on."""
+
+
+def confirm(request: Request, guesses: list[WouldGuess], dropped: Iterable[str]) -> None:
+    """At a terminal, ask whether to go on without some options; raise Unusable if not."""
+    if not guesses or not _is_at_terminal():
+        return
+    text = f"{_reasons(guesses)} To choose, answer no, and run a command such as:"
+    print(f"\n{wrap(plain(text))}", file=sys.stderr)
+    for command in _choices(request, guesses):
+        print(f"    {plain(command)}", file=sys.stderr)
+    flags = _flags(dropped)
+    question = f"Go on as shown at the top{f', without {flags}' if flags else ''}? [y/N]"
+    print(wrap(question), end=" ", file=sys.stderr, flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise _Declined("nothing was changed")
+
+
+def warning(request: Request, guesses: list[WouldGuess], download: Download, can_undo: bool) -> str:
+    """Return why this run, or the last on its download, went on in doubt; "" if neither did."""
+    if not guesses and not download.dropped:
+        return ""
+    text = _reasons(guesses) or download.why_dropped
+    if download.dropped:
+        text += f" {_what_was_dropped(download)}."
+    commands = _choices(request, guesses)
+    if can_undo:
+        then = ", and choose" if commands else ""
+        undo = typed(["grade", "--undo", request.out])
+        text += f" If the result is wrong, take the run back{then}:"
+        return _with_commands(text, [undo, *commands])
+    return _with_commands(f"{text} To choose, run:", commands) if commands else text.rstrip(".")
+
+
+def reminder(download: Download) -> str:
+    """Return a notice on another download, whose marks come from a run that went on in doubt."""
+    return f"{download.why_dropped} {_what_was_dropped(download)}"
+
+
+def _what_was_dropped(download: Download) -> str:
+    options = "these options" if len(download.dropped) > 1 else "that option"
+    return (
+        f"{as_typed(download.path)} was graded without {_flags(download.dropped)}. This notice "
+        f"stays until a run on that download gives or resets {options}"
+    )
+
+
+def _is_at_terminal() -> bool:
+    if not all(stream and stream.isatty() for stream in (sys.stdin, sys.stderr)):
+        return False
+    if sys.platform != "win32":
+        with contextlib.suppress(OSError):  # It is not the controlling terminal, so any may read.
+            # The system would stop a job that reads in the background.
+            return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()
+    return True
+
+
+def _reasons(guesses: list[WouldGuess]) -> str:
+    return " ".join(map(str, guesses))
+
+
+def _choices(request: Request, guesses: list[WouldGuess]) -> list[str]:
+    """Return a command for each choice. It has the first choice for the other options in doubt."""
+    first = {guess.option: guess.choices[0] for guess in guesses}
+    changes = (first | {guess.option: choice} for guess in guesses for choice in guess.choices)
+    return list(dict.fromkeys(request.command(**change) for change in changes))
+
+
+def _flags(options: Iterable[str]) -> str:
+    return ", ".join(f"--{REMEMBERED[option]}" for option in options)
+
+
+def _with_commands(text: str, commands: list[str]) -> str:
+    return "\n    ".join([text, *commands])
