@@ -18,6 +18,7 @@ from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.copies import Copies, have_same_content
 from labtools.grading.term.record import Term, Work
 from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile
+from labtools.grading.term.students import Directory
 
 
 class EarlierRuns:
@@ -63,9 +64,9 @@ class EarlierRuns:
         return getattr(options, name)
 
     def roster(self) -> SavedFile | None:
-        """Return the download's own roster, unless a later class list has all its students."""
+        """Return the download's own roster, unless a later class list has its students."""
         last = self.saved.roster
-        if self.download and not (last and self._lists_all(last, self.download)):
+        if self.download and not (last and self._lists_most(last, self.download)):
             return self.download.roster
         return last
 
@@ -126,14 +127,16 @@ class EarlierRuns:
         today = self._copies.entry(file.path)
         return file if have_same_content(today, file) else today
 
-    def _lists_all(self, roster: SavedFile, download: Download) -> bool:
-        """Tell whether a roster is a class list with all the students of a download."""
+    def _lists_most(self, roster: SavedFile, download: Download) -> bool:
+        """Tell whether a roster is a class list with most who have handed in a download's labs."""
         try:
             class_list = read_class_list(roster.path if roster.path.exists() else roster.copy)
         except Unusable:
             return False
-        listed = {line.student.name for line in class_list.lines}
-        unlisted = (account for account in self._term if account.student.name not in listed)
-        digests = {work.download for account in unlisted for work in account.works}
-        lacks_some = any(self.saved.downloads.get(digest) == download for digest in digests)
-        return not class_list.lms and not lacks_some
+        directory = Directory(self._term, class_list)
+        are_listed = [
+            directory.is_listed(account)
+            for account in self._term
+            if any(work.lab in download.of_labs for work in account.works)
+        ]
+        return not class_list.lms and are_listed.count(True) > are_listed.count(False)

@@ -89,3 +89,71 @@ def test_a_penalty_in_a_record_of_format_9_stays(teacher):
     teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, "1.csv", LATE))
     assert mark_with(teacher, "2.csv", ",,,The mark stands") == 97
     assert mark_with(teacher, "1.csv") == 100
+
+
+@pytest.mark.parametrize(
+    "file, rows, mark",
+    [
+        ("1.csv", [], 97),
+        ("2.csv", [LATE, ",,-3,Lat"], 94),
+        ("2.csv", [LATE, ",,0,Lat"], 97),
+    ],
+    ids=["deleted", "both are meant", "cancelled"],
+)
+def test_a_mark_from_two_files_needs_review_until_it_is_settled(teacher, file, rows, mark):
+    mark_with(teacher, "1.csv", ",,-3,Lat")
+    for _ in range(2):
+        assert mark_with(teacher, "2.csv", LATE) == 94
+        assert "combines your rows in 1.csv" in teacher.section("review")
+    assert mark_with(teacher, file, *rows) == mark
+    assert "combines" not in teacher.section("review")
+
+
+def test_a_file_that_extends_another_or_only_comments_combines_nothing(teacher):
+    mark_with(teacher, "2.csv", LATE, ",,-1,Style")
+    mark_with(teacher, "1.csv", LATE)
+    assert mark_with(teacher, "3.csv", ",,,The mark stands") == 96
+    assert "combines" not in teacher.section("review")
+
+
+def test_the_copy_of_a_file_that_is_gone_has_the_row_for_late_work(teacher):
+    path = teacher.write("1.csv", "submission,lab,adjust\nann,1,-1\nann,2,-3\n")
+    teacher.grade("week1.zip", "--overrides", path)
+    path.unlink()
+    teacher.grade(teacher.download("late.zip", work("ann/", 2)))
+    assert teacher.marks() == {"ann": ["99", "97"]}
+    assert mark_with(teacher, "1.csv") == 100
+
+
+@next_stage
+@pytest.mark.parametrize(
+    "first, second, mark",
+    [
+        (LATE, ",,-1,One day", 99),
+        (LATE, ",,-1,Late", 99),
+        (",,-3,Lat", LATE, 97),
+        (LATE, ",100,,Excused", 100),
+        (LATE, ",,,Excused", 100),
+        ("file_is_saved,10,,", LATE, 97),
+    ],
+)
+def test_a_row_that_an_older_release_has_replaced_stays_replaced(teacher, first, second, mark):
+    files = ("1.csv", first), ("2.csv", second)
+    for name, row in files:
+        teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, name, row))
+    for name, row in files * 2:
+        assert mark_with(teacher, name, row) == mark
+        assert "your row in 1.csv" in teacher.section("review")
+    assert mark_with(teacher, "1.csv") == mark
+    assert "your row in 1.csv" not in teacher.section("review")
+    assert mark_with(teacher, "3.csv", ",,-10,Style") == mark - 10
+
+
+@next_stage
+def test_a_mark_that_the_last_release_has_added_up_needs_review(teacher):
+    first = "--overrides", table(teacher, "1.csv", LATE)
+    teacher.grade_with("9ee315ae", "week1.zip", *first)
+    teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, "2.csv", ",,-1,Day"))
+    teacher.grade_with("eb4ea1c9", "week1.zip", *first)
+    assert mark_with(teacher, "1.csv", LATE) == 96
+    assert "combines your rows" in teacher.section("review")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -58,7 +59,8 @@ def week1(teacher):
 
 
 def shows_hidden_check(lab):
-    return CHECKS[lab][1] in Path("out/ann/report.html").read_text("utf-8")
+    report = Path("out/ann/report.html").read_text("utf-8")
+    return bool(re.search(rf"\b{CHECKS[lab][1]}\b", report))
 
 
 def outcome(out):

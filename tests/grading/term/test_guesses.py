@@ -1,0 +1,159 @@
+"""Where a remembered option would be a guess, a person is asked, and a script goes on."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from labtools.catalog import ROOT
+from tests.grading.samples import contents
+from tests.grading.term.conftest import READING, offered
+from tests.grading.term.test_gradebooks import worksheet
+from tests.grading.term.test_settings import HIDING, V1_10, shows_hidden_check
+from tests.grading.term.works import RUBRIC, moodle, work
+from tests.support.marks import next_stage
+
+SMALL = HIDING.replace("60", "6").replace("40", "4")
+
+
+@pytest.fixture
+def teacher(teacher, monkeypatch):
+    """Right work gets 10 points by the teacher's rubric, and 100 by the built-in one."""
+    monkeypatch.chdir(teacher.folder)
+    teacher.write("rubric.csv", SMALL)
+    teacher.download("week1.zip", work("ann/lab1/"))
+    teacher.download("week2.zip", work("ann/lab2/", 2))
+    teacher.download("both.zip", work("ann/lab1/"), work("ann/lab2/", 2))
+    return teacher
+
+
+@pytest.fixture
+def week1(teacher):
+    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
+    return teacher
+
+
+def test_a_script_gets_just_its_own_options_and_the_way_back(week1):
+    said = week1.run("both.zip out")
+    assert week1.marks() == {"ann": ["100", "100"]}
+    last_lines = "\n".join(said.splitlines()[-3:])
+    for text in last_lines, week1.section("review"):
+        assert "Earlier runs had --labs" in text and "without --labs, --rubric" in text
+        assert "labs grade --undo out" in text
+    for command in offered(said):
+        week1.run(command)
+    assert week1.marks() == {"ann": ["10", "10"]}
+
+
+def test_yes_gives_a_script_s_result_and_is_not_asked_for_twice(week1):
+    assert "[y/N]" in week1.answer("both.zip out", "Y\n")
+    assert "[y/N]" not in week1.answer("both.zip out", "")
+    assert week1.graded == 0 and week1.marks() == {"ann": ["100", "100"]}
+
+
+def test_the_notice_stays_until_each_dropped_option_is_given(week1):
+    week1.run("both.zip out")
+    week1.download("late.zip", work("bob/"))
+    week1.run("late.zip out")
+    assert week1.marks()["bob"] == ["10", ""]
+    assert "both.zip was graded without --labs, --rubric." in week1.section("review")
+    assert "--undo" not in week1.run("both.zip out")  # That would take back the late work.
+    week1.run("both.zip out --labs 1,2")
+    assert "without --rubric." in week1.section("review")
+    week1.run("both.zip out --rubric rubric.csv")
+    assert "was graded without" not in week1.section("review")
+
+
+def test_hidden_checks_stay_hidden_until_a_run_names_a_rubric(week1):
+    week1.download("both.zip", work("ann/lab1/", 1, 60), work("ann/lab2/", 2, 60))
+    for _ in range(2):
+        week1.run("both.zip out")
+        assert not shows_hidden_check(1) and not shows_hidden_check(2)
+    assert week1.graded == 0
+    week1.run("both.zip out --reset rubric")
+    assert shows_hidden_check(1) and shows_hidden_check(2)
+
+
+def test_nobody_is_asked_about_the_options_of_a_lab_that_the_download_lacks(week1):
+    week1.write("map.csv", "ann,2,lab2\n")
+    week1.write("rubric.csv", SMALL.replace("results,6", "results,7"))
+    week1.run("week2.zip out --labs 2 --rubric rubric.csv --map map.csv --seed 3")
+    week1.download("late.zip", work("bob/"))
+    assert "--undo" not in week1.answer("late.zip out", "n\n")
+    assert week1.marks()["bob"] == ["10", ""]
+
+
+@pytest.mark.parametrize("labs", ["", "--labs 2"])
+def test_one_week_s_rubric_does_not_stop_the_next_week(teacher, labs):
+    teacher.write("first.csv", "lab,test,points\n1,start_is_acked,5\n")
+    teacher.run("week1.zip out --rubric first.csv")
+    assert "has no check of lab 2" in teacher.run(f"week2.zip out {labs}")
+    assert teacher.marks() == {"ann": ["5", "100"]}
+
+
+@pytest.mark.parametrize(
+    "option, content",
+    [("map", "ann,1,lab1"), ("overrides", "submission,lab,adjust"), ("roster", "Name\nann")],
+)
+def test_a_broken_file_stops_only_a_run_that_names_it(teacher, option, content):
+    teacher.write("table.csv", content)
+    teacher.run(f"week1.zip out --{option} table.csv")
+    teacher.write("table.csv", "submission,lab,path,adjust\nnobody,2,x,1\n")
+    assert teacher.stopped(f"week2.zip out --{option} table.csv") == []
+    assert f"graded without --{option}" in teacher.run("week2.zip out")
+    assert "nobody" not in (teacher.out / "settings.json").read_text()
+
+
+def test_a_class_list_that_lacks_a_student_fails_only_a_run_that_names_it(week1):
+    week1.write("class.csv", "Name\nann\n")
+    week1.run("week1.zip out --roster class.csv")
+    week1.download("late.zip", work("bob/"))
+    assert "no row for the marks of: bob" in week1.run("late.zip out")
+    week1.run("late.zip out --roster class.csv", status=2)
+
+
+def test_a_download_that_loses_its_worksheet_keeps_its_rubric(teacher):
+    teacher.download("first.zip", moodle("Ann Lee_11"))
+    teacher.write("sheet.csv", worksheet(11))
+    teacher.run("first.zip out --rubric rubric.csv --roster sheet.csv")
+    assert "graded without --roster." in teacher.run("first.zip out")
+    assert teacher.graded == 0
+
+
+def test_a_pipe_is_read_once_although_the_run_begins_again(week1):
+    week1.write("map.csv", "ann,1,lab1\n")
+    week1.run("week1.zip out --map map.csv")
+    week1.write("map.csv", "nobody,1,lab1\n")
+    reader, writer = os.pipe()
+    with open(writer, "w") as pipe:
+        pipe.write(RUBRIC.replace("60", "1"))
+    with open(reader):
+        week1.run(f"week2.zip out --rubric /dev/fd/{reader}")
+    assert week1.marks() == {"ann": ["10", "41"]}
+
+
+@next_stage
+def test_a_script_goes_on_with_an_older_out_and_shows_no_hidden_check(teacher):
+    teacher.grade_with(V1_10, "week1.zip", "--roster", teacher.write("class.csv", "Name,ID\nAnn,1"))
+    teacher.download("appeal.zip", work("ann/", 1, 60))
+    assert "without --rubric, --roster" in teacher.run("appeal.zip out")
+    assert not shows_hidden_check(1)
+
+
+@next_stage
+@pytest.mark.parametrize(
+    "typed, is_logged, status",
+    [(b"y\n", False, 0), (b"\n", False, 2), (b"\x04", False, 2), (b"n\n", True, 0)],
+    ids=["yes", "Enter", "Ctrl-D", "the question would go into a log"],
+)
+def test_the_question_is_asked_at_a_real_terminal(week1, typed, is_logged, status):
+    keyboard, terminal = pytest.importorskip("pty").openpty()
+    before = contents(week1.out)
+    command = [sys.executable, "-c", READING, week1.folder / "both.zip", week1.out]
+    with open(keyboard, "wb", buffering=0) as keys, open(terminal, "wb") as screen:
+        keys.write(typed)
+        output = subprocess.DEVNULL if is_logged else screen
+        done = subprocess.run(command, cwd=ROOT, stdin=screen, stderr=output, timeout=120)
+    assert done.returncode == status
+    assert (contents(week1.out) == before) == (status == 2)
