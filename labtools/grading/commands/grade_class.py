@@ -117,10 +117,14 @@ def _describe_settings(
     run.settings = saved.describe(term.out, works)
     own = saved.downloads[survey.digest]
     in_use = {work.download for work in works}
-    for digest, download in saved.downloads.items():
-        is_told = (download.path, download.dropped) == (own.path, own.dropped)
-        if digest in in_use and download.dropped and not is_told:
-            run.notices.append(guessing.reminder(download))
+    by_path = {
+        download.path: download
+        for digest, download in saved.downloads.items()
+        if digest in in_use and download.dropped
+    }
+    if own.dropped:
+        by_path.pop(own.path, None)
+    run.notices += map(guessing.reminder, by_path.values())
     step = term.journal.last_step()
     can_undo = step is not None and step.command == request.command()
     if warning := guessing.warning(request, resolver.guesses, own, can_undo):

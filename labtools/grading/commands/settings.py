@@ -16,6 +16,8 @@ from labtools.grading.commands.due_labs import labels
 from labtools.grading.commands.earlier_runs import EarlierRuns
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
 from labtools.grading.commands.survey import Survey
+from labtools.grading.common.editions import LATER_RULES
+from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.engine.options import Options
 from labtools.grading.reports.review import some
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, rubrics
@@ -94,7 +96,7 @@ class Resolver:
                 _labs_with_checks(self._held, rubric, are_named=False)
         self._held = [lab for lab in self._held if lab in labs] or labs
         class_list = self._class_list()
-        map_file, map_path = self._table("map", self._value("map"))
+        map_file, map_path = self._table("map", self._map())
         overrides, stand_ins = self._overrides()
         own = LabOptions(
             rubric_file,
@@ -145,6 +147,10 @@ class Resolver:
             older_out.require_map(hand_ins, [lab for lab in due if lab not in saved.of_labs])
             if not self.earlier.is_repeat:
                 _require_map_for_new_folders(settings.map, hand_ins)
+            if any(hand_in.mapped for hand_in in hand_ins):
+                self._value("map")  # Since it has an effect, the labs must agree on it.
+        if self._is_open("roster") and settings.class_list and not self.earlier.download:
+            _require_list_of_these_students(settings.class_list, hand_ins)
         if self._is_open("labs") and not settings.are_labs_named:
             due_labs.require_begun(self._term, hand_ins, due)
 
@@ -219,8 +225,11 @@ class Resolver:
         earlier = self.earlier
         names = set(self.dropped)
         if earlier.download:
-            names |= set(earlier.download.dropped)
-        elif self._raised:
+            # With other files, the download may be for other labs.
+            names |= {
+                name for name in earlier.download.dropped if earlier.is_repeat or name != "labs"
+            }
+        elif any(guess.drops_all for guess in self._raised):
             for name, default in vars(LabOptions()).items():
                 if any(earlier.value(name, lab) != default for lab in self._held):
                     names.add(name)
@@ -239,15 +248,20 @@ class Resolver:
         if not self._is_open(name):
             typed = self._given.get(name)
             return getattr(LabOptions(), name) if typed is None else typed
-        values = {self.earlier.value(name, lab) for lab in self._held}
-        if len(values) > 1:
+        labs = [lab for lab in self._held if _can_affect(name, lab)] or self._held[:1]
+        values = [self.earlier.value(name, lab) for lab in labs]
+        if len(set(values)) > 1:
             reason = (
-                f"The labs {labels(self._held)} do not all have the same --{REMEMBERED[name]}; "
-                "with --labs you can grade them apart."
+                f"The labs {labels(labs)} do not all have the same --{REMEMBERED[name]}; with "
+                "--labs you can grade them apart."
             )
-            choices = (_as_choice(name, self.earlier.value(name, lab)) for lab in self._held)
-            raise WouldGuess(name, reason, *choices)
-        return values.pop()
+            raise WouldGuess(name, reason, *(_as_choice(name, value) for value in values))
+        return values[0]
+
+    def _map(self) -> Any:
+        """Return the map. That of only some labs is tried, since it may name nobody in SUBS."""
+        maps = {self.earlier.value("map", lab) for lab in self._held} - {None}
+        return maps.pop() if self._is_open("map") and len(maps) == 1 else self._value("map")
 
     def _shown_value(self, name: str) -> Any:
         value = self._value(name)
@@ -410,6 +424,27 @@ def _require_map_for_new_folders(remembered: Path | None, hand_ins: list[HandIn]
     if cases:
         reason = f"A submission has changed, but not in the folder that {remembered} names."
         raise WouldGuess("map", reason, remembered, None, details=f"({some(cases)})")
+
+
+def _require_list_of_these_students(remembered: ClassList, hand_ins: list[HandIn]) -> None:
+    """Raise WouldGuess if the last class list lacks most students, as that of a resit does."""
+    listed = {line.account for line in remembered.lines}
+    names = {account.name for hand_in in hand_ins for account, _ in hand_in.members}
+    unlisted = sorted(names - listed)
+    if len(unlisted) > len(names) / 2:
+        reason = f"{remembered.path} lacks most students of the download."
+        # Release 1.11.0 has graded this by the other remembered options, and its marks must stay.
+        raise WouldGuess(
+            "roster", reason, "FILE", None, details=f"({some(unlisted)})", drops_all=False
+        )
+
+
+def _can_affect(name: str, lab: LabId) -> bool:
+    if name == "simulate":
+        return lab in SIMULATED_LABS
+    if name == "task_edition":
+        return lab in LATER_RULES or isinstance(lab, str)  # A teacher's lab may vary one of ours.
+    return True
 
 
 def _as_choice(name: str, value: object) -> object:

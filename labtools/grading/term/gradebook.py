@@ -53,8 +53,7 @@ def export(term: Term, run: Run, overview: Overview) -> dict[LabId, str]:
         overview.gradebook = overview.gradebook.removeprefix("\ufeff")
     overview.facts += [f"gradebook.csv: {fact}" for fact in filled.facts]
     overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
-    if "roster" not in run.remembered:  # A script must not fail over a list that it did not name.
-        overview.is_complete &= filled.is_complete
+    overview.is_complete &= filled.is_complete
     return {}
 
 

@@ -12,13 +12,17 @@ class WouldGuess(Exception):
     Args:
         reason: a sentence. OUT saves it, so only `details` may name a student.
         choices: values of the option that leave no doubt; None stands for its default.
+        drops_all: a new download then inherits no other option either.
     """
 
-    def __init__(self, option: str, reason: str, *choices: object, details: str = "") -> None:
+    def __init__(
+        self, option: str, reason: str, *choices: object, details: str = "", drops_all: bool = True
+    ) -> None:
         super().__init__(f"{reason} {details}".strip())
         self.option = option
         self.reason = reason
         self.choices = choices
+        self.drops_all = drops_all
 
 
 @contextlib.contextmanager

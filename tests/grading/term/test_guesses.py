@@ -105,12 +105,21 @@ def test_a_broken_file_stops_only_a_run_that_names_it(teacher, option, content):
     assert "nobody" not in (teacher.out / "settings.json").read_text()
 
 
-def test_a_class_list_that_lacks_a_student_fails_only_a_run_that_names_it(week1):
+def test_the_list_of_other_students_keeps_no_mark_out_of_the_gradebook(week1):
     week1.write("class.csv", "Name\nann\n")
     week1.run("week1.zip out --roster class.csv")
     week1.download("late.zip", work("bob/"))
-    assert "no row for the marks of: bob" in week1.run("late.zip out")
-    week1.run("late.zip out --roster class.csv", status=2)
+    assert "graded without --roster." in week1.run("late.zip out")
+    assert week1.table()[2] == ["bob", "", "", "10", "10"]
+
+
+def test_labs_may_differ_in_options_that_have_no_effect_on_the_download(week1):
+    week1.write("map.csv", "ann,2,lab2\n")
+    week1.run("week2.zip out --map map.csv --simulate --task-edition 1.3")
+    assert week1.declined("both.zip out --labs 1,2")[1].endswith("--map map.csv")
+    week1.download("late.zip", work("bob/lab1/"), work("bob/lab2/", 2))
+    week1.answer("late.zip out --labs 1,2", "n\n")
+    assert week1.marks()["bob"] == ["10", "10"]
 
 
 def test_a_download_that_loses_its_worksheet_keeps_its_rubric(teacher):
