@@ -6,8 +6,8 @@ lab_folders    lets `labs check` find a teacher's lab by the name that a report 
 grade_class    `labs grade`; batch runs its checks, and dask_workers does so on several machines
 request        what was typed after `labs grade`; settings joins it with what OUT remembers
 earlier_runs   the options that a download keeps or inherits; survey tells which download it is
+               remembered_rubric keeps hidden checks hidden in a run that names no rubric
 guessing       asks, or warns, where a remembered option would be a guess
-hidden_checks  keeps them hidden in a run that names no rubric
 due_labs       which labs a download is for; older_out, which options an older release had
 undo           `labs grade --undo`
 regrading      the command lines that regrade a lab with today's checks

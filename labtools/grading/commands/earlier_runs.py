@@ -10,6 +10,7 @@ from typing import Any
 
 from labtools.catalog import PACKAGE, LabId
 from labtools.grading.commands import older_out
+from labtools.grading.commands.request import as_typed
 from labtools.grading.commands.survey import Survey
 from labtools.grading.loader import known
 from labtools.grading.submissions import Unusable, rubrics
@@ -18,14 +19,13 @@ from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.copies import Copies, have_same_content
 from labtools.grading.term.record import Term, Work
 from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile
-from labtools.grading.term.students import Directory
 
 
 class EarlierRuns:
     """The saved settings, as one download sees them."""
 
     def __init__(self, term: Term, survey: Survey, copies: Copies) -> None:
-        self._term = term
+        self.term = term
         self._survey = survey
         self._copies = copies
         stored = saved_settings.read(term.out)
@@ -38,7 +38,7 @@ class EarlierRuns:
 
     def labs_held(self, wanted: list[LabId]) -> list[LabId]:
         """Return the labs whose options matter: those of `wanted` that the download has."""
-        if len(wanted) == 1 or not self._term.labs:
+        if len(wanted) == 1 or not self.term.labs:
             return wanted
         return self._survey.labs_among(wanted) or wanted
 
@@ -47,7 +47,7 @@ class EarlierRuns:
         downloads = self.saved.downloads
         fitting = [digest for digest in downloads if downloads[digest].of_labs.keys() >= set(labs)]
         if fitting and not self.download:
-            origins = self._survey.origins(self._term, labs)
+            origins = self._survey.origins(self.term, labs)
             self.download = next((downloads[key] for key in origins if key in fitting), None)
 
     def has_own_options(self, lab: LabId) -> bool:
@@ -57,7 +57,7 @@ class EarlierRuns:
         """Return one of the LabOptions that the download gets for a lab."""
         own = self.download.of_labs if self.download else {}
         options = own.get(lab) or self.saved.of_labs.get(lab)
-        options = options or older_out.options_of(self._term, lab, self.saved.of_new_labs)
+        options = options or older_out.options_of(self.term, lab, self.saved.of_new_labs)
         rubric = options.rubric
         if name == "rubric" and rubric and rubrics.have_same_rows(lab, rubric.copy, rubric.path):
             return self._today(rubric)  # An edit for another lab makes no other rubric.
@@ -66,7 +66,7 @@ class EarlierRuns:
     def roster(self) -> SavedFile | None:
         """Return the download's own roster, unless a later class list has its students."""
         last = self.saved.roster
-        if self.download and not (last and self._lists_most(last, self.download)):
+        if self.download and not (last and self._lists_all(last, self.download)):
             return self.download.roster
         return last
 
@@ -127,16 +127,22 @@ class EarlierRuns:
         today = self._copies.entry(file.path)
         return file if have_same_content(today, file) else today
 
-    def _lists_most(self, roster: SavedFile, download: Download) -> bool:
-        """Tell whether a roster is a class list with most who have handed in a download's labs."""
+    def _lists_all(self, roster: SavedFile, download: Download) -> bool:
+        """Tell whether a roster is a class list with all who have handed in a download's labs."""
         try:
             class_list = read_class_list(roster.path if roster.path.exists() else roster.copy)
         except Unusable:
             return False
-        directory = Directory(self._term, class_list)
-        are_listed = [
-            directory.is_listed(account)
-            for account in self._term
-            if any(work.lab in download.of_labs for work in account.works)
-        ]
-        return not class_list.lms and are_listed.count(True) > are_listed.count(False)
+        listed = {line.student.name for line in class_list.lines}
+        unlisted = (account for account in self.term if account.student.name not in listed)
+        labs_of_unlisted = {work.lab for account in unlisted for work in account.works}
+        return not class_list.lms and labs_of_unlisted.isdisjoint(download.of_labs)
+
+
+def as_choice(name: str, value: object) -> object:
+    """Return a saved value as `Request.command` takes it."""
+    if isinstance(value, SavedFile):
+        return as_typed(value.path if value.path.exists() else value.copy)
+    if value == getattr(LabOptions(), name, None):
+        return None
+    return list(value) if isinstance(value, tuple) else value

@@ -11,9 +11,9 @@ from typing import Any
 
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.common.words import counted
-from labtools.grading.commands import cli, due_labs, hidden_checks, older_out
+from labtools.grading.commands import cli, due_labs, older_out, remembered_rubric
 from labtools.grading.commands.due_labs import labels
-from labtools.grading.commands.earlier_runs import EarlierRuns
+from labtools.grading.commands.earlier_runs import EarlierRuns, as_choice
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
 from labtools.grading.commands.survey import Survey
 from labtools.grading.common.editions import LATER_RULES
@@ -158,18 +158,7 @@ class Resolver:
         """Hide the rows of a rubric that were hidden before, unless this run has named it."""
         if "rubric" in self._given:
             return
-        saved = self.earlier.saved
-        count = 0
-        for lab in due:
-            hidden = hidden_checks.in_record(self._term, hand_ins, lab)
-            if not self.earlier.has_own_options(lab):
-                hidden |= hidden_checks.in_file(self.earlier.value("rubric", lab), lab)
-            if not self._term.last_graded(lab) and lab not in saved.of_labs:
-                hidden |= hidden_checks.in_file(saved.rubric_of_last_new_lab, lab)
-            for test in hidden_checks.shown(rubric.tests, lab, hidden):
-                test.visibility = hidden[test.test]
-                count += 1
-        if count:
+        if count := remembered_rubric.keep_hidden(rubric, self.earlier, hand_ins, due):
             checks = counted(count, "check")
             self.lines.append(f"hidden as before, until you give or reset --rubric: {checks}")
 
@@ -255,7 +244,7 @@ class Resolver:
                 f"The labs {labels(labs)} do not all have the same --{REMEMBERED[name]}; with "
                 "--labs you can grade them apart."
             )
-            raise WouldGuess(name, reason, *(_as_choice(name, value) for value in values))
+            raise WouldGuess(name, reason, *(as_choice(name, value) for value in values))
         return values[0]
 
     def _map(self) -> Any:
@@ -317,49 +306,24 @@ class Resolver:
         if reason := rubrics.hiding_in_vain(rubric, self._held):
             self.guesses.append(WouldGuess("rubric", reason, "CORRECTED_FILE"))
         if self._is_open("rubric"):
-            self._compare_with_usual_rubric(file, rubric)
-            self._compare_with_last_rubric(rubric)
+            self.notices += remembered_rubric.compare_with_usual(
+                rubric, file, self.earlier, self._held, self._request
+            )
+            self.lines += remembered_rubric.compare_with_last(rubric, self.earlier, self._held)
         return file, rubric
 
     def _version_before_edit(self, edited: SavedFile) -> Path:
         """Return the copy of a download's own rubric. A new download may mean either version."""
         path = as_typed(edited.path)
         copy = as_typed(edited.copy)
-        reason = f"The rubric {path} has changed since it was used{_effect(edited, self._held)}."
+        effect = remembered_rubric.effect_of_edit(edited, self._held)
+        reason = f"The rubric {path} has changed since it was used{effect}."
         if not all(map(self.earlier.has_own_options, self._held)):
             raise WouldGuess("rubric", reason, path, copy)
         reason += " This download keeps the earlier version."
         self.guesses.append(WouldGuess("rubric", reason, path, copy))
         self._show("rubric", f"{path}, without your edits")
         return copy
-
-    def _compare_with_usual_rubric(self, file: SavedFile | None, rubric: Rubric) -> None:
-        """Do not let the rubric of a resit or an appeal pass to a new lab in silence."""
-        saved = self.earlier.saved
-        usual = saved.rubric_of_last_new_lab
-        if usual == file or not saved.of_labs:
-            return
-        usual_choice = _as_choice("rubric", usual)
-        for lab in self._held:
-            if lab in saved.of_labs or lab in self._term.labs:
-                continue
-            start = "Your last choice of a rubric was for an earlier lab"
-            if hidden_checks.shown(rubric.tests, lab, hidden_checks.in_file(usual, lab)):
-                reason = f"{start}, and shows checks of lab {label(lab)} that were hidden."
-                raise WouldGuess("rubric", reason, usual_choice, _as_choice("rubric", file))
-            if usual_choice != _as_choice("rubric", file):
-                self.notices.append(
-                    f"{start}, and has passed to lab {label(lab)}. To take the rubric that you "
-                    f"had before it, run:\n    {self._request.command(rubric=usual_choice)}"
-                )
-
-    def _compare_with_last_rubric(self, rubric: Rubric) -> None:
-        last = self.earlier.saved.of_new_labs.rubric
-        for lab in self._held:
-            if last and hidden_checks.shown(rubric.tests, lab, hidden_checks.in_file(last, lab)):
-                advice = "to use it, give it as --rubric"
-                self.lines.append(f"{as_typed(last.path)} would hide further checks: {advice}")
-                return
 
     def _class_list(self) -> ClassList | None:
         is_open = self._is_open("roster")
@@ -376,7 +340,7 @@ class Resolver:
                 f"An earlier run had a roster from {class_list.lms.capitalize()}. It is not used "
                 "again, since an old one would overwrite newer grades there."
             )
-            own = _as_choice("roster", value) if self.earlier.download else "FILE"
+            own = as_choice("roster", value) if self.earlier.download else "FILE"
             raise WouldGuess("roster", reason, own, None)
         self._choose_columns(class_list)
         return class_list
@@ -445,30 +409,6 @@ def _can_affect(name: str, lab: LabId) -> bool:
     if name == "task_edition":
         return lab in LATER_RULES or isinstance(lab, str)  # A teacher's lab may vary one of ours.
     return True
-
-
-def _as_choice(name: str, value: object) -> object:
-    """Return a saved value as `Request.command` takes it."""
-    if isinstance(value, SavedFile):
-        return as_typed(value.path if value.path.exists() else value.copy)
-    if value == getattr(LabOptions(), name, None):
-        return None
-    return list(value) if isinstance(value, tuple) else value
-
-
-def _effect(edited: SavedFile, labs: list[LabId]) -> str:
-    """Return a clause that says whether the edit of a rubric hides or shows checks of some labs."""
-    try:
-        before = {(lab, test) for lab in labs for test in rubrics.hidden_in(edited.copy, lab)}
-        now = {(lab, test) for lab in labs for test in rubrics.hidden_in(edited.path, lab)}
-    except Unusable:  # The run that uses a broken version reports its mistake.
-        return ""
-    effects = []
-    if now - before:
-        effects.append("hides checks that it showed")
-    if before - now:
-        effects.append("shows checks that it hid")
-    return f": it now {' and '.join(effects)}" if effects else ""
 
 
 def _why_nothing_is_remembered(out: Path) -> str:

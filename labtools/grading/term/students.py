@@ -52,9 +52,6 @@ class Directory:
         self._shared |= identity.shared_values(_students_from(GRADESCOPE, download))
         return [self._members(submission, labs, namesakes, has_groups) for submission in download]
 
-    def is_listed(self, account: Account) -> bool:
-        return self._line_of(account.student, account.lms) is not None
-
     def of_line(self, line: Line) -> Account:
         """Return the account of a row in the class list."""
         assert self._list

@@ -79,8 +79,11 @@ def test_a_resit_s_rubric_does_not_pass_to_a_new_lab_in_silence(teacher):
 
 
 def test_a_later_list_of_the_whole_class_also_serves_an_earlier_download(week1):
-    week1.write("class.csv", "Name,ID\nAnn,1\nBob,2\n")
+    week1.write("class.csv", "Name,ID\nann,1\nbob,2\n")
     week1.run("week2.zip out --roster class.csv")
+    assert "roster: class.csv (as before)" in week1.run("week1.zip out")
+    week1.write("without_bob.csv", "Name,ID\nann,1\n")
+    week1.run("week2.zip out --roster without_bob.csv")
     assert "roster: class.csv (as before)" in week1.run("week1.zip out")
 
 
