@@ -48,7 +48,7 @@ def confirm(request: Request, guesses: list[WouldGuess], dropped: Iterable[str])
     for command in _choices(request, guesses):
         print(f"    {plain(command)}", file=sys.stderr)
     flags = _flags(dropped)
-    question = f"Go on as shown at the top{f', without {flags}' if flags else ''}? [y/N]"
+    question = f"Go on, and grade without {flags}? [y/N]" if flags else "Go on? [y/N]"
     print(wrap(question), end=" ", file=sys.stderr, flush=True)
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):
         raise _Declined("nothing was changed")
