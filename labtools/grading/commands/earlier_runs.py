@@ -92,7 +92,7 @@ class EarlierRuns:
         for work in works:
             before = saved.downloads.get(work.download)
             # A late student in the class's download must not change every record.
-            is_alike = before and before.of_labs.get(work.lab) == options
+            is_alike = before and before.of_labs.get(work.lab) == download.of_labs[work.lab]
             if not (before and is_alike and before.dropped == download.dropped):
                 work.download = self._survey.digest
         if "labs" in given:

@@ -58,7 +58,7 @@ def warning(request: Request, guesses: list[WouldGuess], download: Download, can
     """Return why this run, or the last on its download, went on in doubt; "" if neither did."""
     if not guesses and not download.dropped:
         return ""
-    text = _reasons(guesses) or download.why_dropped
+    text = _reasons(guesses) or _saved_reasons(download)
     if download.dropped:
         text += f" {_what_was_dropped(download)}."
     commands = _choices(request, guesses)
@@ -72,14 +72,13 @@ def warning(request: Request, guesses: list[WouldGuess], download: Download, can
 
 def reminder(download: Download) -> str:
     """Return a notice on another download, whose marks come from a run that went on in doubt."""
-    return f"{download.why_dropped} {_what_was_dropped(download)}"
+    return f"{_saved_reasons(download)} {_what_was_dropped(download)}"
 
 
 def _what_was_dropped(download: Download) -> str:
-    options = "these options" if len(download.dropped) > 1 else "that option"
     return (
         f"{as_typed(download.path)} was graded without {_flags(download.dropped)}. This notice "
-        f"stays until a run on that download gives or resets {options}"
+        f"stays until a run on that download gives or resets {_flags(download.guesses)}"
     )
 
 
@@ -95,6 +94,10 @@ def _is_at_terminal() -> bool:
 
 def _reasons(guesses: list[WouldGuess]) -> str:
     return " ".join(map(str, guesses))
+
+
+def _saved_reasons(download: Download) -> str:
+    return " ".join(download.guesses.values())
 
 
 def _choices(request: Request, guesses: list[WouldGuess]) -> list[str]:

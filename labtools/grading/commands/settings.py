@@ -5,7 +5,7 @@ run again, and the option is then dropped. For a new download all remembered opt
 with it, so that a script for a release that remembered none gets the same marks.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -192,33 +192,42 @@ class Resolver:
         if "overrides" in self._given:
             path = self._given["overrides"]
             overrides = self._copies.entry(path) if path else None
-        why_dropped = " ".join(guess.reason for guess in self._raised)
-        if before and self.dropped and not why_dropped:
-            why_dropped = before.why_dropped
+        # A dropped option keeps its value, which holds again once the teacher has ended the doubt.
+        dropped = vars(LabOptions()).keys() & set(self.dropped)
+        of_labs = {}
+        for lab in due:
+            values = {name: self.earlier.value(name, lab) for name in dropped}
+            of_labs[lab] = replace(self._lab_options, **values)
+        guesses = self._open_guesses() | {guess.option: guess.reason for guess in self._raised}
         return Download(
             path=settings.subs.resolve(),
             labs=tuple(settings.labs) if settings.are_labs_named else (),
-            of_labs=dict.fromkeys(due, self._lab_options),
-            roster=self._roster,
+            of_labs=of_labs,
+            roster=self.earlier.roster() if "roster" in self.dropped else self._roster,
             overrides=overrides,
             dropped=tuple(self.dropped),
-            why_dropped=why_dropped,
+            guesses=guesses if self.dropped else {},
         )
 
     def _is_open(self, name: str) -> bool:
         """Tell whether an option is left to earlier runs."""
         return name not in self._given and name not in self.dropped
 
+    def _open_guesses(self) -> dict[str, str]:
+        """Return the guesses of the download's last run whose options are still left out."""
+        guesses = self.earlier.download.guesses if self.earlier.download else {}
+        return {name: reason for name, reason in guesses.items() if name not in self._given}
+
     def _drop_more(self) -> None:
         """Drop what the download's last run has dropped, or all that a new one would inherit."""
         earlier = self.earlier
         names = set(self.dropped)
-        if earlier.download:
+        if earlier.download and self._open_guesses():
             # With other files, the download may be for other labs.
             names |= {
                 name for name in earlier.download.dropped if earlier.is_repeat or name != "labs"
             }
-        elif any(guess.drops_all for guess in self._raised):
+        elif not earlier.download and any(guess.drops_all for guess in self._raised):
             for name, default in vars(LabOptions()).items():
                 if any(earlier.value(name, lab) != default for lab in self._held):
                     names.add(name)

@@ -222,6 +222,8 @@ def follow_map(
         own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
         for hand_in in own:
             is_due = lab in hand_in.labs
+            if is_remembered and not is_due and _is_for_other_labs(hand_in, account, lab):
+                continue
             tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})
             _scan(tried, labs)
             if is_remembered and lab in tried.mapped_in_vain:
@@ -234,6 +236,15 @@ def follow_map(
                 hand_in.files = tried.files
                 due = {*hand_in.labs, *tried.mapped}
                 hand_in.labs = [allowed for allowed in labs if allowed in due]
+
+
+def _is_for_other_labs(hand_in: HandIn, account: Account, lab: LabId) -> bool:
+    """Tell whether a submission has other labs, and this lab came in with another upload.
+
+    A student may call a folder `final` in every week.
+    """
+    uploads = {work.upload for work in account.works_on(lab)}
+    return bool(hand_in.files and uploads) and hand_in.upload not in uploads
 
 
 def _has_changed_elsewhere(hand_in: HandIn, mapped: Files, account: Account, lab: LabId) -> bool:

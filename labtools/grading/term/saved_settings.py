@@ -50,8 +50,12 @@ class Download:
     of_labs: dict[LabId, LabOptions]
     roster: SavedFile | None
     overrides: SavedFile | None = None
-    dropped: tuple[str, ...] = ()  # the options that it lacks because they would have been a guess
-    why_dropped: str = ""
+    guesses: dict[str, str] = field(default_factory=dict)  # the reason, by the option in doubt
+    dropped: tuple[str, ...] = ()  # the options that it goes without, until those are given
+
+    def options_used(self, lab: LabId) -> LabOptions:
+        options = vars(self.of_labs[lab])
+        return LabOptions(**{name: options[name] for name in options if name not in self.dropped})
 
 
 @dataclass
@@ -137,7 +141,7 @@ class SavedSettings:
         ways: dict[str, set[str]] = {}
         for digest, download in self.downloads.items():
             if digest in digests and lab in download.of_labs:
-                text = _with_version(download.of_labs[lab], lab, out)
+                text = _with_version(download.options_used(lab), lab, out)
                 ways.setdefault(text, set()).add(from_out(download.path, out))
         if digests - self.downloads.keys():
             ways["the options were not saved"] = {"earlier downloads"}
@@ -196,7 +200,7 @@ class _Parser:
             if path := download["roster"]:  # Only the last roster has a known copy.
                 is_last = last_roster and last_roster["path"] == path
                 download["roster"] = last_roster if is_last else {"path": path, "copy": path}
-            download |= {"overrides": None, "dropped": [], "why_dropped": ""}
+            download |= {"overrides": None, "dropped": [], "guesses": {}}
 
     def _options(self, fields: object) -> LabOptions:
         values = _object(
@@ -219,7 +223,7 @@ class _Parser:
             roster=self._file,
             overrides=self._file,
             dropped=_option_names,
-            why_dropped=_text,
+            guesses=_reasons,
         )
         return Download(**values)
 
@@ -281,6 +285,12 @@ def _option_names(value: object) -> tuple[str, ...]:
     if unknown := set(names) - {"labs", "roster", "overrides", *vars(LabOptions())}:
         raise ValueError(f"unknown: {', '.join(sorted(unknown))}")
     return names
+
+
+def _reasons(value: object) -> dict[str, str]:
+    by_option = _each(value, _text)
+    _option_names(list(by_option))
+    return by_option
 
 
 def _by_label(by_lab: dict[LabId, _T]) -> dict[str, _T]:

@@ -52,16 +52,16 @@ def test_yes_gives_a_script_s_result_and_is_not_asked_for_twice(week1):
     assert week1.graded == 0 and week1.marks() == {"ann": ["100", "100"]}
 
 
-def test_the_notice_stays_until_each_dropped_option_is_given(week1):
+def test_the_notice_and_the_defaults_stay_until_the_option_in_doubt_is_given(week1):
     week1.run("both.zip out")
     week1.download("late.zip", work("bob/"))
     week1.run("late.zip out")
     assert week1.marks()["bob"] == ["10", ""]
     assert "both.zip was graded without --labs, --rubric." in week1.section("review")
+    assert "(in ../both.zip), 2: the built-in rubric" in week1.section("settings")
     assert "--undo" not in week1.run("both.zip out")  # That would take back the late work.
     week1.run("both.zip out --labs 1,2")
-    assert "without --rubric." in week1.section("review")
-    week1.run("both.zip out --rubric rubric.csv")
+    assert week1.marks()["ann"] == ["10", "10"]
     assert "was graded without" not in week1.section("review")
 
 

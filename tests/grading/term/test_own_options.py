@@ -120,6 +120,15 @@ def test_a_lab_that_the_remembered_labs_leave_out_is_named_until_it_has_marks(te
     assert not offered(teacher.run("all.zip out"))
 
 
+def test_last_week_s_map_does_not_take_this_week_s_folder_for_last_week_s_lab(teacher):
+    teacher.write("map.csv", "ann,1,final\n")
+    teacher.download("week1.zip", work("ann/final/", 1, 60), work("bob/"))
+    teacher.download("week2.zip", work("ann/final/", 2), work("bob/", 2))
+    teacher.run("week1.zip out --rubric rubric.csv --map map.csv")
+    teacher.run("week2.zip out")
+    assert teacher.marks()["ann"] == ["60", "100"]
+
+
 def test_resetting_a_column_leaves_other_labs_theirs(teacher):
     teacher.write("class.csv", "Name,First,Second\nann,,\nbob,,\n")
     teacher.run("week1.zip out --rubric rubric.csv --roster class.csv --column 1=First")
