@@ -4,6 +4,7 @@ Each run that changes the record or the settings is a numbered step. A run that 
 again joins the step before it, so repeating a mistaken command does not hide it from `--undo`.
 
     record/undo/7/run                    the command of step 7, and whether it has ended
+    record/undo/7/seal                   how that step has left OUT; see seals.py
     record/undo/7/files/index.html.old   the file as it was before that step
     record/undo/7/files/cy/report.md.none    there was no such file
     record/undo/undoing/                 the step that is being taken back
@@ -17,11 +18,13 @@ import json
 import os
 import shutil
 import time
+from collections.abc import Callable
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from labtools.grading import reports
 from labtools.grading.common.files import Unusable
+from labtools.grading.term import seals
 
 KEPT_STEPS = 5
 _OLD = ".old"
@@ -38,6 +41,23 @@ class Step:
     key: str  # the same for a run that continues this one
     date: float
     has_ended: bool = False
+
+
+@dataclass(frozen=True)
+class Version:
+    """A folder with files of OUT as they were at one time. Their names may have a suffix."""
+
+    top: Path
+    suffix: str = ""
+
+    def files(self, pattern: str) -> dict[Path, Path]:
+        """Return the files that fit a pattern, by the path that each has within OUT."""
+        found = {}
+        for path in sorted(self.top.glob(pattern + self.suffix)):
+            if path.is_file():
+                name = path.relative_to(self.top).as_posix().removesuffix(self.suffix)
+                found[Path(name)] = path
+        return found
 
 
 class Journal:
@@ -64,6 +84,7 @@ class Journal:
         """Close this run's step, and delete the oldest steps."""
         if not self._step:
             return
+        seals.make(self._folder_of(self._step) / "seal", self._out)
         self._step.has_ended = True
         self._save(self._step)
         for folder in self._steps()[:-KEPT_STEPS]:
@@ -82,6 +103,8 @@ class Journal:
         data = reports.encoded(content)
         if not reports.has_content(path, data):
             self._keep(path)
+            if not self._step and path == self._out / seals.PAGE and path.exists():
+                self._extend_seals(path, data)
             reports.write(path, data)
 
     def remove(self, path: Path) -> None:
@@ -119,6 +142,68 @@ class Journal:
         self._undoing.replace(self.undone)
         return discarded
 
+    def seal_of(self, step: Step) -> Path | None:
+        """Return a step's seal. It has none if it was interrupted, or if 1.11.0 has made it."""
+        seal = self._folder_of(step) / "seal"
+        return seal if step.has_ended and seal.exists() else None
+
+    def names(self, pattern: str, step: Step | None = None) -> set[Path]:
+        """Return the files within OUT that fit a pattern, and that this or any step has changed."""
+        names: set[Path] = set()
+        for folder in [self._folder_of(step)] if step else self._steps():
+            for suffix in _OLD, _NONE:
+                names.update(Version(folder / "files", suffix).files(pattern))
+        return names
+
+    def version_before(self, step: Step) -> Version:
+        return Version(self._folder_of(step) / "files", _OLD)
+
+    def versions(self) -> list[Version]:
+        """Return what each step has replaced, the oldest first."""
+        return [Version(folder / "files", _OLD) for folder in self._steps()]
+
+    def undone_versions(self) -> list[Version]:
+        """Return what the last `undo` has restored, and what it has discarded."""
+        return [Version(self.undone / "files", suffix) for suffix in (_OLD, _UNDONE)]
+
+    def rewrite(self, path: Path, content: str | bytes) -> None:
+        """Change a file of OUT or of the journal for good, as if it had always had this content."""
+        data = reports.encoded(content)
+        if not reports.has_content(path, data):
+            before = path.stat()
+            self._extend_seals(path, data)
+            reports.write(path, data, durable=True)
+            # The date of Moodle's worksheet decides whether its grades replace those in Moodle.
+            os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+    def forget(self, is_unwanted: Callable[[Path], bool]) -> None:
+        """Delete all states of some files, given by their paths within OUT, and what kills left."""
+        shutil.rmtree(self._folder / "trash", ignore_errors=True)
+        for top in self._folder.glob("*/files"):
+            for path in sorted(top.rglob("*"), reverse=True):  # A folder comes after its files.
+                if path.is_dir():
+                    with contextlib.suppress(OSError):  # It is not empty.
+                        path.rmdir()
+                elif path.suffix == ".new" or is_unwanted(path.relative_to(top).with_suffix("")):
+                    path.unlink()
+
+    def edit_commands(self, edit: Callable[[str], str]) -> None:
+        for path in self._folder.glob("*/run"):
+            with contextlib.suppress(Unusable):  # Only taking it back needs a damaged step.
+                step = _read_step(path.parent)
+                step.command = edit(step.command)
+                reports.write(path, json.dumps(asdict(step)), durable=True)
+
+    def _extend_seals(self, path: Path, data: bytes) -> None:
+        """Keep the seals whole when a file gets new content outside of a step."""
+        old = seals.checksum(path.read_bytes())
+        new = seals.checksum(data)
+        for seal in self._folder.glob("*/seal"):
+            seals.extend(seal, old, new)
+
+    def _folder_of(self, step: Step) -> Path:
+        return self._folder / str(step.number)
+
     def _steps(self) -> list[Path]:
         """Return the folders of the steps, the oldest first."""
         folders = (path.parent for path in self._folder.glob("*/run"))
@@ -135,7 +220,7 @@ class Journal:
         self._delete(self.undone)
 
     def _save(self, step: Step) -> None:
-        path = self._folder / str(step.number) / "run"
+        path = self._folder_of(step) / "run"
         reports.write(path, json.dumps(asdict(step)), durable=True)
 
     def _keep(self, path: Path) -> None:
@@ -143,7 +228,7 @@ class Journal:
         step = self._step or self.last_step()
         if not step:
             return
-        top = self._folder / str(step.number) / "files"
+        top = self._folder_of(step) / "files"
         name = path.relative_to(self._out)
         old = top / f"{name}{_OLD}"
         none = top / f"{name}{_NONE}"
