@@ -6,6 +6,7 @@ Each entry names the content that it was made from, so neither a kill nor --undo
 import functools
 import hashlib
 import json
+import shutil
 import sys
 from typing import Any
 
@@ -26,6 +27,10 @@ def load(term: Term, name: str) -> dict[str, Any]:
 def save(term: Term, name: str, entries: dict[str, Any]) -> None:
     text = json.dumps({_code(): entries}, sort_keys=True)
     reports.write(term.folder / "cache" / name, text)
+
+
+def clear(term: Term) -> None:
+    shutil.rmtree(term.folder / "cache", ignore_errors=True)
 
 
 @functools.cache

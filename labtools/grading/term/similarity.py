@@ -5,6 +5,7 @@ pairing.py has the method. A lab is compared again only if one of its sources ha
 
 import importlib.util
 import json
+import re
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from labtools.grading.term.downloads import source_of
 from labtools.grading.term.record import Term, Work
 
 FOLDER = "similarity"
+OUTDATED = "outdated"  # the key of a comparison from which a student was removed
 _METHOD = 3  # Raise it with a change of the method, so that stored comparisons are made again.
 
 
@@ -36,15 +38,22 @@ def is_available() -> bool:
     return bool(importlib.util.find_spec("copydetect"))
 
 
+def is_solution(title: str) -> bool:
+    """Tell whether one side of a pair has a title that `_solutions` gives."""
+    return bool(re.fullmatch(r"(your|the plain|the full) solution|the solution .+", title))
+
+
 def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     """Return the submissions on a lab that resemble another, and write the page that shows them.
 
-    A lab that is not due in this run keeps its last comparison.
+    A lab that is not due in this run keeps its last comparison, unless a student was removed from
+    it: those who were closest to that student may resemble each other.
     """
     page = term.out / FOLDER / f"{catalog.slug(lab)}.html"
     works = {account.name: account.current[lab] for account in term if lab in account.current}
-    stored_key, stored_matches = _last_comparison(page)
-    if not (is_due and is_available() and any(work.sources for work in works.values())):
+    stored_key, stored_matches = read(page.with_suffix(".json")) if page.is_file() else ("", [])
+    is_wanted = is_due or (stored_key == OUTDATED and lab in known.ids())
+    if not (is_wanted and is_available() and any(work.sources for work in works.values())):
         return stored_matches
     ours, starter = _solutions(lab, page.with_suffix(""))
     state = sorted(hashed(name, work.sources, work.receipt.group) for name, work in works.items())
@@ -58,15 +67,13 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     return matches
 
 
-def _last_comparison(page: Path) -> tuple[str, list[Match]]:
-    """Return the hash of what a page has compared, and its matches; nothing if either is lost."""
+def read(path: Path) -> tuple[str, list[Match]]:
+    """Return the hash of what a page has compared, and its matches; nothing if they are lost."""
     try:
-        stored = json.loads(page.with_suffix(".json").read_bytes())
-        if page.is_file():
-            return stored["key"], [Match(**match) for match in stored["matches"]]
+        stored = json.loads(path.read_bytes())
+        return stored["key"], [Match(**match) for match in stored["matches"]]
     except (OSError, ValueError, LookupError, TypeError):
-        pass
-    return "", []
+        return "", []
 
 
 def _compare_anew(
