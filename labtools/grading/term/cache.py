@@ -8,6 +8,7 @@ import hashlib
 import json
 import shutil
 import sys
+from pathlib import Path
 from typing import Any
 
 from labtools.catalog import PACKAGE
@@ -31,6 +32,16 @@ def save(term: Term, name: str, entries: dict[str, Any]) -> None:
 
 def clear(term: Term) -> None:
     shutil.rmtree(term.folder / "cache", ignore_errors=True)
+
+
+def clear_outdated(term: Term) -> None:
+    """Delete the caches that other code has written, which no run will read."""
+    start = f'{{"{_code()}":'.encode()
+    for path in filter(Path.is_file, term.folder.glob("cache/*")):
+        with path.open("rb") as file:
+            is_outdated = file.read(len(start)) != start
+        if is_outdated:
+            path.unlink()
 
 
 @functools.cache

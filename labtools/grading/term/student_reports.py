@@ -42,6 +42,7 @@ class StudentReports:
         points = list(most.items())
         written = {account.name: (self._digest(account), points) for account in self._term}
         cache.save(self._term, _CACHE, written)
+        cache.clear_outdated(self._term)  # They may have the tokens of a removed student.
 
     def _digest(self, account: Account) -> str:
         """Return the checksums of a student's record and reports, as they are on the disk."""
