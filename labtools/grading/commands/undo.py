@@ -11,8 +11,11 @@ from labtools.grading.reports.pages import local_time
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import saved_settings
 from labtools.grading.term.journal import Journal, Step
+from labtools.grading.term.later_runs import has_run_after
 from labtools.grading.term.record import Account, Term, locked, read_account
+from labtools.grading.term.removal import erase_removed_students
 from labtools.grading.term.student_reports import write_reports_of
+from labtools.grading.term.undone_ties import UndoneTies
 
 
 def undo(out: Path, number: int | None) -> int:
@@ -20,8 +23,12 @@ def undo(out: Path, number: int | None) -> int:
     term = Term(out)
     if not term.folder.is_dir():
         raise Unusable(f"{out} is not a folder that `labs grade` has written")
-    with locked(out):
+    # An interrupted --undo has left the record between two states, so it cannot be read.
+    is_continued = term.journal.is_undoing
+    with locked(out) if is_continued else term:
         step = _step_to_undo(term.journal, out, number)
+        if not is_continued:
+            _prepare(term, step)
         _say(f"taking back the run of {_describe(step)}")
         discarded = term.journal.undo()
         records = [path for path in sorted(discarded) if path == term.file_of(path.stem)]
@@ -70,6 +77,19 @@ def _step_to_undo(journal: Journal, out: Path, number: int | None) -> Step:
             f"it too ({_describe(step)}), run:\n    {command}"
         )
     return step
+
+
+def _prepare(term: Term, step: Step) -> None:
+    """Make sure that taking a step back discards no other run and restores no removed student."""
+    if has_run_after(term, step):
+        raise Unusable(
+            f"nothing was changed. {term.out} has had another run since the last one in its "
+            f"record/undo ({_describe(step)}), and would lose parts of it. Take that run back "
+            "first, where it was made, or correct the mistake by grading again"
+        )
+    erase_removed_students(term)
+    changed = {name.stem for name in term.journal.names("record/*.json", step)}
+    UndoneTies(term).note([account for account in term if account.name in changed])
 
 
 def _changes(discarded: Path, restored: Path) -> Iterator[str]:

@@ -4,6 +4,9 @@ record       students, their submissions by lab, and every mark with its date an
 basis        what a mark depends on, and so when a submission is graded again
 packed       keeps the evidence of recorded results compressed in memory
 journal      makes each change to OUT, so that it can be taken back
+later_runs   finds a run that the journal lacks, by the seals of its steps
+undone_ties  keeps across --undo which submission an override was written for
+removal      erases a student whom the teacher has removed from the rest of OUT
 copies       of the teacher's files; saved_settings has the options that name them
 guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show

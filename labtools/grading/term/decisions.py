@@ -5,8 +5,9 @@ new was written for the submission that the teacher could see: the one that coun
 run. The column `work` names another.
 """
 
+import functools
 from collections import defaultdict
-from collections.abc import Container, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from labtools.grading.term import override_files, replaced_rows
 from labtools.grading.term.override_files import normalized
 from labtools.grading.term.record import NOTHING, Account, Term, Work
 from labtools.grading.term.saved_settings import from_out
+from labtools.grading.term.undone_ties import UndoneTies
 
 
 @dataclass
@@ -53,6 +55,7 @@ def tie(
     if place:
         _rename(term, place, source)
     rows = _read(term, copy or path, options) if path else {}
+    undone_ties = UndoneTies(term)
     notices: list[str] = []
     for account in term:
         for lab, current in account.current.items():
@@ -63,7 +66,8 @@ def tie(
                 continue
             rows_before = current.rows
             of_other_files = _of_other_files(current, source)
-            tied = _assign(own, works, source, seen)
+            was_tied = functools.partial(undone_ties.has, account)
+            tied = _assign(own, works, source, seen, was_tied)
             for work, of_work in zip(works, tied, strict=True):
                 override_files.enter(work, source, place, [row.cells for row in of_work])
             is_edited = current.rows != rows_before
@@ -289,9 +293,13 @@ def _steps_back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
 
 
 def _assign(
-    rows: list[_Row], works: list[Work], source: str, seen: Container[Work]
+    rows: list[_Row],
+    works: list[Work],
+    source: str,
+    seen: Container[Work],
+    was_tied: Callable[[Work, tables.Row], bool],
 ) -> list[list[_Row]]:
-    """Return the rows of each submission."""
+    """Return the rows of each submission. `was_tied` tells the ties before an --undo."""
     tied: list[list[_Row]] = [[] for _ in works]
     left = []  # for each submission, its recorded rows that no row of the file has matched yet
     for work in works:
@@ -302,8 +310,11 @@ def _assign(
     for row in rows:
         wanted = normalized(row.cells)
         known = [i for i in range(len(works)) if wanted in left[i]]
+        is_entered_again = works[-1] not in seen and was_tied(works[-1], row.cells)
         if row.back is not None:
             place = max(0, len(works) - 1 - row.back)
+        elif is_entered_again and not any(was_tied(works[i], row.cells) for i in known):
+            place = -1
         elif known:
             place = known[-1]
             left[place].remove(wanted)

@@ -17,6 +17,7 @@ from tests.grading.term.works import RUBRIC, canvas
 from tests.support.marks import next_stage
 
 MISTAKE = "late.zip out --rubric other.csv"
+RELEASE_1_11 = "eb4ea1c9"
 
 
 @pytest.fixture
@@ -151,3 +152,70 @@ def test_a_run_that_is_killed_is_taken_back_whole(week1, is_continued):
         if semester() != before:
             week1.run("--undo out")
         assert semester() == before
+
+
+@contextlib.contextmanager
+def without_the_journal():
+    """Let a colleague grade, whose record/undo is not shared."""
+    Path("out/record/undo").rename("journal")
+    yield
+    shutil.rmtree("out/record/undo")
+    Path("journal").rename("out/record/undo")
+
+
+@pytest.mark.parametrize("command", ["late.zip out", "week1.zip out --overrides theirs.csv"])
+def test_no_step_before_a_colleague_s_run_is_taken_back(week1, command):
+    week1.write("theirs.csv", "submission,lab,adjust\nann,1,-5\n")
+    with without_the_journal():
+        week1.run(command)
+    week1.stopped("--undo out")
+    week1.run(command)
+    week1.stopped("--undo out")
+    before = semester()
+    week1.run(MISTAKE)
+    week1.run("--undo out")
+    assert "another run" in week1.run("--undo out --step 1", status=2)
+    assert semester() == before
+
+
+@pytest.mark.parametrize("name", ["settings.json", "index.html", "record/ann_1.json"])
+def test_a_damaged_file_is_no_colleague_s_run(week1, name):
+    before = semester()
+    week1.run(MISTAKE)
+    Path("out", name).write_text("{")
+    week1.run("--undo out")
+    assert semester() == before
+
+
+@next_stage
+def test_a_journal_without_seals_is_taken_back_unless_a_run_came_after_it(teacher):
+    teacher.grade_with(RELEASE_1_11, "week1.zip")
+    before = semester()
+    teacher.grade_with(RELEASE_1_11, "late.zip")
+    teacher.run(MISTAKE)
+    teacher.run("--undo out")
+    teacher.run("--undo out --step 2")
+    assert semester() == before
+    with without_the_journal():
+        teacher.grade_with(RELEASE_1_11, "late.zip")
+    teacher.stopped("--undo out --step 1")
+
+
+@pytest.mark.parametrize("between", [[], ["week1.zip out"]])
+def test_an_appeal_that_is_graded_again_gets_its_override_back(week1, between):
+    week1.run("late.zip out")
+    week1.decide("ann,1,,-2,A week late")
+    week1.run("late.zip out")
+    week1.run("--undo out")
+    week1.run("--undo out --step 2")
+    for command in *between, "late.zip out", "late.zip out":
+        week1.run(command)
+    assert week1.marks()["ann_1"][0] == "98"
+
+
+def test_an_override_of_the_first_submission_does_not_pass_to_that_appeal(week1):
+    week1.decide("ann,1,,-2,A week late")
+    week1.run("late.zip out")
+    week1.run("--undo out")
+    week1.run("late.zip out")
+    assert week1.marks()["ann_1"][0] == "100"
