@@ -44,6 +44,7 @@ from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.guesses import WouldGuess
 from labtools.grading.term.record import Run, Term
+from labtools.grading.term.removal import erase_removed_students
 from labtools.grading.term.student_reports import StudentReports
 
 
@@ -62,6 +63,7 @@ def _attempt(
 ) -> int:
     """Do the run without the options of these guesses; raise WouldGuess for a further one."""
     with Term(request.out) as term:
+        erase_removed_students(term)  # First, since a copy may stand in for the teacher's file.
         resolver = Resolver(request, term, survey, copies, guesses)
         settings = resolver.resolve()
         run = _new_run(request, settings)
@@ -80,7 +82,7 @@ def _attempt(
             say(f"  {line}")
         guessing.confirm(request, resolver.guesses, resolver.dropped)
         resolver.try_new_packages()
-        term.claim()  # Up to here, nothing was written.
+        term.claim()  # Up to here, nothing of this run was written.
         if kept:
             place = migration.keep_older(term.out, kept)
             count = reports.submissions(len(kept))
@@ -90,6 +92,8 @@ def _attempt(
         _describe_settings(request, survey, resolver, term, run)
         status = _grade_and_publish(settings, term, run, hand_ins)
         term.journal.end()
+        if kept:  # The older grader's summaries may have a student who was removed before.
+            erase_removed_students(term)
         return status
 
 

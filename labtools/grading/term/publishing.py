@@ -19,6 +19,7 @@ from labtools.grading.term.feedback import make_feedback
 from labtools.grading.term.migration import RECORDED
 from labtools.grading.term.notices import of_lab
 from labtools.grading.term.record import Account, Run, Term
+from labtools.grading.term.removal import REMOVED
 
 
 def publish(term: Term, run: Run) -> Overview:
@@ -135,12 +136,13 @@ def _compare(term: Term, run: Run, overview: Overview) -> None:
             account = term.accounts.get(match.name)
             work = account.current.get(lab) if account else None
             if not account or not work:
-                continue  # the teacher has removed the student since the comparison
+                continue  # The account was merged or begun anew since the comparison.
             resembled = [pair.other for pair in matches if pair.name == match.name]
             like = " and ".join(sorted(resembled))
             if work.like != like:
+                # The next closest classmate takes a removed one's place without a new review.
+                work.is_explained = work.is_explained and REMOVED in work.like
                 work.like = like
-                work.is_explained = False
                 term.save(account)
             if not work.is_explained:
                 text = f"Lab {label(lab)}: {match.percent} % like {match.other}"
