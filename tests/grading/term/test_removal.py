@@ -5,12 +5,17 @@ import re
 import shutil
 import zipfile
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.grading import reports
 from labtools.grading.term import similarity
+from labtools.grading.term.record import Term
+from labtools.grading.term.removal import erase_removed_students
 from tests.grading.samples import contents, put
+from tests.grading.term.conftest import Killed
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.test_migration import FORMAT_2, grade_by_release
 from tests.grading.term.test_undo import RELEASE_1_11, kills, semester
@@ -236,6 +241,22 @@ def test_a_removal_that_is_killed_is_continued(appealed):
         appealed.run("--undo out")
         appealed.run("--undo out --step 2")
         assert appealed.marks() == {"Bob Roe": [""], "ann": ["95"]}
+
+
+def test_a_record_that_a_killed_run_has_not_written_is_no_removal(teacher):
+    write = reports.write
+
+    def write_until_zed(path, *more, **options):
+        if path.name == "zed.json":
+            raise Killed
+        write(path, *more, **options)
+
+    with mock.patch.object(reports, "write", write_until_zed), pytest.raises(Killed):
+        teacher.run(WEEK1)
+    with Term(teacher.out) as term:
+        erase_removed_students(term)
+    assert Path("out/record/undo/1/files/record/zed.json.none").exists()
+    assert copy_of("class.csv") == CLASS + ZED
 
 
 @pytest.fixture

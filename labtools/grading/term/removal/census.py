@@ -32,9 +32,9 @@ class Census:
         unread = _unread_folders(term)
         self._folders = set(map(_key, [*term.accounts, *unread]))
         step = term.journal.last_step()
-        self._was_interrupted = bool(step and not step.has_ended)
+        self.was_interrupted = bool(step and not step.has_ended)
         # Otherwise a row may belong to an account that is yet to be saved, adopted or restored.
-        self._has_all_accounts = not (unread or self._was_interrupted)
+        self._has_all_accounts = not (unread or self.was_interrupted)
 
     def note_folder(self, folder: str, title: str = "", is_current: bool = False) -> None:
         """Note a student's folder that OUT has had.
@@ -42,7 +42,7 @@ class Census:
         Args:
             is_current: the last complete run has listed it, and so has not merged it.
         """
-        may_be_merged = self._was_interrupted or not is_current
+        may_be_merged = self.was_interrupted or not is_current
         remains = _key(folder) in self._folders or (may_be_merged and self._is_merged(folder))
         if remains and folder not in self.removed:
             self.note_remaining([folder, title])

@@ -61,8 +61,10 @@ class _Eraser:
                     is_current = version is self._present
                     census.note_folder(row["submission"], row.get("name", ""), is_current)
                     self._slugs.update(list(row)[1 : list(row).index("points")])
-        for name in self._term.journal.names("record/*.json"):
-            census.note_folder(name.stem)
+        # A killed run may have noted a new record without writing it. Reports come after records.
+        pattern = "*/report.md" if census.was_interrupted else "record/*.json"
+        for name in self._term.journal.names(pattern):
+            census.note_folder(_owner(name))
         matches = [match for path in self._files(_MATCHES) for match in similarity.read(path)[1]]
         for match in matches:
             census.note_folder(match.name)
