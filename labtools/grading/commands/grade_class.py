@@ -63,7 +63,7 @@ def _attempt(
 ) -> int:
     """Do the run without the options of these guesses; raise WouldGuess for a further one."""
     with Term(request.out) as term:
-        erase_removed_students(term)  # First, since a copy may stand in for the teacher's file.
+        erase_removed_students(term, say)  # First, since a copy may stand in for a file.
         resolver = Resolver(request, term, survey, copies, guesses)
         settings = resolver.resolve()
         run = _new_run(request, settings)
@@ -93,7 +93,7 @@ def _attempt(
         status = _grade_and_publish(settings, term, run, hand_ins)
         term.journal.end()
         if kept:  # The older grader's summaries may have a student who was removed before.
-            erase_removed_students(term)
+            erase_removed_students(term, say)
         return status
 
 

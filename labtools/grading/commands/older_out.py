@@ -60,8 +60,11 @@ def complete_downloads(saved: SavedSettings, term: Term) -> None:
     for (digest, lab), works in by_download.items():
         of_labs = saved.downloads[digest].of_labs
         options = replace(of_labs[lab], rubric=_rubric_of(works, saved, term.out))
-        if any(work.result.seed not in (None, options.seed) for work in works):
-            options = replace(options, seed=_seed(works))
+        seeds = {work.result.seed for work in works} - {None}
+        if seeds - {options.seed}:
+            given = {other.seed for other in saved.of_labs.values()}
+            is_given = len(seeds) == 1 and seeds <= given
+            options = replace(options, seed=seeds.pop() if is_given else _seed(works))
         if any(work.basis.get(basis.TASK) for work in works) and isinstance(lab, int):
             options = replace(options, task_edition=_task_edition(works))
         of_labs[lab] = options

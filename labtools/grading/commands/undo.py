@@ -87,7 +87,7 @@ def _prepare(term: Term, step: Step) -> None:
             f"record/undo ({_describe(step)}), and would lose parts of it. Take that run back "
             "first, where it was made, or correct the mistake by grading again"
         )
-    erase_removed_students(term)
+    erase_removed_students(term, _say)
     changed = {name.stem for name in term.journal.names("record/*.json", step)}
     UndoneTies(term).note([account for account in term if account.name in changed])
 

@@ -221,21 +221,32 @@ def follow_map(
         account = term.accounts[name]
         own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
         for hand_in in own:
-            is_due = lab in hand_in.labs
-            if is_remembered and not is_due and _is_for_other_labs(hand_in, account, lab):
-                continue
-            tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})
-            _scan(tried, labs)
-            if is_remembered and lab in tried.mapped_in_vain:
-                continue
-            if is_remembered and _has_changed_elsewhere(hand_in, tried.of(lab), account, lab):
-                hand_in.changed_elsewhere.append(lab)
-            # The row may be about another week's download.
-            if is_due or lab in tried.files:
-                hand_in.mapped = tried.mapped
-                hand_in.files = tried.files
-                due = {*hand_in.labs, *tried.mapped}
-                hand_in.labs = [allowed for allowed in labs if allowed in due]
+            _follow_row(hand_in, account, lab, folder, labs, is_remembered)
+
+
+def _follow_row(
+    hand_in: HandIn,
+    account: Account,
+    lab: LabId,
+    folder: str,
+    labs: list[LabId],
+    is_remembered: bool,
+) -> None:
+    is_due = lab in hand_in.labs
+    if is_remembered and not is_due and _is_for_other_labs(hand_in, account, lab):
+        return
+    tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})
+    _scan(tried, labs)
+    if is_remembered and lab in tried.mapped_in_vain:
+        return
+    if is_remembered and _has_changed_elsewhere(hand_in, tried.of(lab), account, lab):
+        hand_in.changed_elsewhere.append(lab)
+    # The row may be about another week's download.
+    if is_due or lab in tried.files:
+        hand_in.mapped = tried.mapped
+        hand_in.files = tried.files
+        due = {*hand_in.labs, *tried.mapped}
+        hand_in.labs = [allowed for allowed in labs if allowed in due]
 
 
 def _is_for_other_labs(hand_in: HandIn, account: Account, lab: LabId) -> bool:

@@ -38,8 +38,8 @@ def _find(account: Account, lab: LabId, file: str, rows: list[Row]) -> list[Row]
     entries = [entry for entry in account.history if entry.lab == lab and _is_older(entry)]
     if not any(_came_from(rows, entry, works[entry.work - 1]) for entry in entries):
         return []
-    in_force = [_with_comment(row) for work in works for row in work.rows]
-    return [row for row in rows if has_points(row) and _with_comment(row) not in in_force]
+    in_force = [_identity(row) for work in works for row in work.rows]
+    return [row for row in rows if has_points(row) and _identity(row) not in in_force]
 
 
 def _is_older(entry: Entry) -> bool:
@@ -62,5 +62,7 @@ def _came_from(rows: list[Row], entry: Entry, work: Work) -> bool:
     return was_overridden and entry.points == Mark(work.result, override).score
 
 
-def _with_comment(row: Row) -> dict[str, object]:
-    return normalized(row) | {"comment": row.get("comment", "")}
+def _identity(row: Row) -> dict[str, object]:
+    """Return what two rows share if they count only once. Adjustments need the same comment."""
+    comment = row.get("comment", "") if "adjust" in row else ""
+    return normalized(row) | {"comment": comment.casefold()}

@@ -5,7 +5,7 @@ Its paths are relative to OUT, so that a course's folder can be moved as a whole
 
 import json
 import os
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeVar
@@ -73,14 +73,6 @@ class SavedSettings:
     rubric_of_last_new_lab: SavedFile | None = None
     format: int = FORMAT  # in which they were read
 
-    def tables(self) -> Iterator[SavedFile]:
-        """Yield the rosters, maps and overrides that are in force for some download."""
-        files = [self.of_new_labs.map]
-        for owner in self._owners():
-            files += [owner.roster, owner.overrides]
-            files += [options.map for options in owner.of_labs.values()]
-        return filter(None, files)
-
     def renew(self, table: SavedFile) -> None:
         """Give every entry of a roster, map or overrides file this newer copy."""
 
@@ -88,14 +80,12 @@ class SavedSettings:
             return table if file and file.path == table.path else file
 
         self.of_new_labs = replace(self.of_new_labs, map=newest(self.of_new_labs.map))
-        for owner in self._owners():
+        owners: list[SavedSettings | Download] = [self, *self.downloads.values()]
+        for owner in owners:
             owner.roster = newest(owner.roster)
             owner.overrides = newest(owner.overrides)
             for lab, options in owner.of_labs.items():
                 owner.of_labs[lab] = replace(options, map=newest(options.map))
-
-    def _owners(self) -> list["SavedSettings | Download"]:
-        return [self, *self.downloads.values()]
 
     def as_text(self, out: Path) -> str:
         """Return the content of the file."""

@@ -157,3 +157,11 @@ def test_a_mark_that_the_last_release_has_added_up_needs_review(teacher):
     teacher.grade_with("eb4ea1c9", "week1.zip", *first)
     assert mark_with(teacher, "1.csv", LATE) == 96
     assert "combines your rows" in teacher.section("review")
+
+
+@next_stage
+def test_a_comment_beside_points_can_be_corrected_in_a_new_file_after_an_upgrade(teacher):
+    first = table(teacher, "1.csv", ",35,,Reson")
+    teacher.grade_with("9ee315ae", "week1.zip", "--overrides", first)
+    assert mark_with(teacher, "2.csv", ",35,,Reason") == 35
+    assert "Reason" in (teacher.out / "ann/report.md").read_text()

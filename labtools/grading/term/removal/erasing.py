@@ -7,6 +7,7 @@ from pathlib import Path
 
 from labtools.catalog import slug
 from labtools.grading.loader import known
+from labtools.grading.reports.review import some
 from labtools.grading.term import cache, similarity
 from labtools.grading.term.journal import Version
 from labtools.grading.term.record import Term
@@ -19,10 +20,12 @@ _COPIES = "record/copies/*/*"
 _MATCHES = f"{similarity.FOLDER}/*.json"
 
 
-def erase_removed_students(term: Term) -> None:
+def erase_removed_students(term: Term, say: Callable[[str], None]) -> None:
     """Cut the students whom the teacher has removed out of OUT. This cannot be taken back."""
-    if term.folder.is_dir():  # Without a record, OUT is not locked.
-        _Eraser(term).erase()
+    if not term.folder.is_dir():  # Without a record, OUT is not locked.
+        return
+    if folders := _Eraser(term).erase():
+        say(f"erased from the rest of {term.out}, since their records are deleted: {some(folders)}")
 
 
 class _Eraser:
@@ -35,11 +38,12 @@ class _Eraser:
         self._older_graders = [Version(folder) for folder in _older_graders(term.out)]
         self._versions = [*self._older_graders, *term.journal.versions(), self._present]
 
-    def erase(self) -> None:
+    def erase(self) -> list[str]:
+        """Return the folders that the erased students had."""
         self._take_census()
         if not self._census.removed_words:
             self._cut_copies()  # After a removal under 1.11.0, nothing else may be left.
-            return
+            return []
         for path in self._files("gradebook.csv"):
             sheets.note_students(path, self._census)
         # Its students are not removed but taken back, so it must not count in the census.
@@ -52,6 +56,7 @@ class _Eraser:
         self._cut_copies()
         self._delete_own_files()
         self._cut("summary.csv", sheets.cut_summary)
+        return sorted(self._census.removed)
 
     def _take_census(self) -> None:
         census = self._census

@@ -68,8 +68,8 @@ class Mentions:
                 parts = download["path"].split("/")
                 masked = (part if part in in_use else self._census.masked(part) for part in parts)
                 download["path"] = "/".join(masked)
-                if reason := download.get("why_dropped"):
-                    download["why_dropped"] = self._census.masked(reason)
+                for option, reason in download.get("guesses", {}).items():
+                    download["guesses"][option] = self._census.masked(reason)
             if json.dumps(stored) != before:
                 return json.dumps(stored, indent=2, ensure_ascii=False) + "\n"
         return None
