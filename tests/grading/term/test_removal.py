@@ -254,7 +254,7 @@ def test_a_record_that_a_killed_run_has_not_written_is_no_removal(teacher):
     with mock.patch.object(reports, "write", write_until_zed), pytest.raises(Killed):
         teacher.run(WEEK1)
     with Term(teacher.out) as term:
-        erase_removed_students(term)
+        erase_removed_students(term, pytest.fail)
     assert Path("out/record/undo/1/files/record/zed.json.none").exists()
     assert copy_of("class.csv") == CLASS + ZED
 
