@@ -1,0 +1,54 @@
+"""`labs grade` of each tree. One process serves all its runs, since imports take longest."""
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from labtools.catalog import ROOT
+from tests.grading.scripts import results
+from tests.grading.scripts.steps import Grade
+from tests.support.releases import since, unpacked
+
+V1_10 = "1.10.0"
+V1_11 = "1.11.0"
+RELEASES = V1_10, V1_11
+TODAY = "this tree"
+
+
+@dataclass(frozen=True)
+class Grader:
+    name: str
+    process: subprocess.Popen
+
+    def run(self, command: Grade, course: Path) -> results.Result:
+        if self.name == V1_10:  # It has no --reset, and a left-out option has its default.
+            given = {name: value for name, value in command.options.items() if value is not None}
+            command = Grade(command.download, given)
+        print(json.dumps([str(course), command.words()]), file=self.process.stdin, flush=True)
+        status, said = json.loads(self.process.stdout.readline())
+        return results.read(course / "out", status, f"$ {command}\n{said}")
+
+
+@contextlib.contextmanager
+def started() -> Iterator[dict[str, Grader]]:
+    """Yield the graders of the releases and of this tree, by name."""
+    trees = {release: unpacked(since(release)[0]) for release in RELEASES} | {TODAY: ROOT}
+    with contextlib.ExitStack() as stack:
+        graders = {}
+        for name, tree in trees.items():
+            process = subprocess.Popen(
+                [sys.executable, Path(__file__).with_name("worker.py")],
+                env=os.environ | {"PYTHONPATH": str(tree)},
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                text=True,
+            )
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            graders[name] = Grader(name, process)
+        yield graders
