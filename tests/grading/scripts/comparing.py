@@ -11,13 +11,13 @@ from tests.grading.scripts import rewritten
 from tests.grading.scripts.course import Course
 from tests.grading.scripts.decided import Decided
 from tests.grading.scripts.differences import DIFFERENCES, Difference, Turn
-from tests.grading.scripts.graders import V1_10, Grader
-from tests.grading.scripts.memory import Memory, Value
+from tests.grading.scripts.graders import V1_10, V1_11, Grader
+from tests.grading.scripts.memory import Memory, Value, hides
 from tests.grading.scripts.results import Place, Result
 from tests.grading.scripts.steps import LABS, STUDENTS, Grade, HandIn, Script, Upgrade, Write
 
 _MOST_LINES = 8
-_NOT_BY_OVERRIDES = "folder", "seed", "checks", "failures"
+_NOT_BY_OVERRIDES = "folder", "seed", "checks", "hidden", "failures"
 
 
 def upgraded_first(script: Script) -> Script:
@@ -34,6 +34,26 @@ def violation(script: Script, release: Grader, today: Grader, allowed=DIFFERENCE
             if faults := comparison.play(step):
                 return "\n".join([f"# with {release.name}", *map(str, script[:count]), "", *faults])
     return ""
+
+
+def _broken_promises(turn: Turn) -> Iterator[str]:
+    """Yield what is wrong even if the release does the same."""
+    download = turn.command.download
+    is_guess = turn.today.dropped(download) and not turn.memory.known(turn.command)
+    if is_guess and not all(
+        "grade --undo" in text for text in (turn.today.said, turn.today.review)
+    ):
+        yield "the run went on at a guess, and does not offer --undo"
+    if "rubric" in turn.command.options:
+        return
+    for lab in LABS:
+        before = turn.before.hides(lab)
+        of_class = (
+            all(before.values()) if before else hides(turn.memory.inherited(lab)["rubric"], lab)
+        )
+        for student, is_hidden in turn.today.hides(lab).items():
+            if before.get(student, of_class) and not is_hidden:
+                yield f"{student}, lab {lab}: the report shows a check that was hidden"
 
 
 class _Comparison:
@@ -77,20 +97,20 @@ class _Comparison:
             return
         memory = self._memory
         if self._release.name == V1_10:
-            plan = dict.fromkeys(memory.labs(command), memory.given(command))
             self._note_overrides(memory.files_read(command), replaces=True)
-            memory.note_hidden(command, plan)
-            memory.note_older_run(plan, self._last)
+            memory.note_run_of_1_10(command, self._last)
         else:
-            plan = {lab: memory.in_1_11(command, lab) for lab in memory.labs(command)}
             self._note_overrides(memory.files_read(command) + memory.overrides(command)[-1:])
-            memory.note(command, plan)
+            memory.note_run_of_1_11(command)
 
     def _compare(self, command: Grade) -> list[str]:
         today = self._today.run(command, self._ours.folder)
         turn = Turn(command, self._memory, self._last, today)
         faults = list(self._new_failure(command, today))
         if today.has_graded:
+            faults += _broken_promises(turn)
+            if self._release.name == V1_11 and today.dropped(command.download):
+                turn.release_stops = not self._trial(command).has_graded
             expected = self._expected(turn)
             self._note(turn)
         else:
@@ -102,17 +122,24 @@ class _Comparison:
         self._last = today
         if not faults:
             return []
-        return [*faults[:_MOST_LINES], "\nThe release:", expected.said, "This tree:", turn.today.said]
+        return [
+            *faults[:_MOST_LINES],
+            "\nThe release:",
+            expected.said,
+            "This tree:",
+            turn.today.said,
+        ]
 
     def _new_failure(self, command: Grade, today: Result) -> Iterator[str]:
         """No row allows a command to fail that succeeds, as it stands, in the release."""
         if today.status == 1:
             yield "this tree has crashed"
-        elif today.status and today.has_graded:
-            with self._theirs.on_trial():
-                status = self._release.run(command, self._theirs.folder).status
-            if not status:
-                yield f"exit status of the same command: 0 became {today.status}"
+        elif today.status and today.has_graded and not self._trial(command).status:
+            yield f"exit status of the same command: 0 became {today.status}"
+
+    def _trial(self, command: Grade) -> Result:
+        with self._theirs.on_trial():
+            return self._release.run(command, self._theirs.folder)
 
     def _expected(self, turn: Turn) -> Result:
         """Run the release with what the rows type out."""
@@ -127,7 +154,8 @@ class _Comparison:
 
     def _note(self, turn: Turn) -> None:
         self._note_overrides(self._memory.files_read(turn.command) + turn.overrides)
-        self._memory.note(turn.command, {lab: turn.in_force(lab) for lab in turn.plan})
+        plan = {lab: turn.in_force(lab) for lab in turn.plan}
+        self._memory.note(turn.command, plan, turn.today.dropped(turn.command.download))
 
     def _note_overrides(self, files: list[Value], replaces: bool = False) -> None:
         for file in files:
@@ -143,7 +171,7 @@ class _Comparison:
         for place in sorted(expected.facts.keys() | today.facts.keys()):
             theirs = expected.of(*place)
             ours = today.of(*place)
-            if theirs != ours and not self._is_excused(place, today):
+            if theirs != ours and place.what != "grader" and not self._is_excused(place, today):
                 lost = [line for line in theirs if line not in ours]
                 new = [line for line in ours if line not in theirs]
                 yield f"{place}: {lost[:3]} became {new[:3]}"

@@ -35,13 +35,14 @@ class Turn:
     def in_force(self, lab: int) -> Values:
         """Return the options by which this tree must have graded a lab."""
         values: Values = dict.fromkeys([*OF_A_LAB, "labs", "roster"])
-        if self.inherits:
-            values |= self.memory.inherited(lab)
+        inherited = self.memory.inherited(lab)
+        values |= {name: value for name, value in inherited.items() if self.inherits(name)}
         return values | self.memory.own(self.command, lab) | self.memory.given(self.command)
 
-    @property
-    def inherits(self) -> bool:
-        return self.command.download in self.memory.downloads or not self.today.tells_of_a_guess
+    def inherits(self, option: str) -> bool:
+        """Tell whether an option comes from earlier runs. After a guess, a new download has none."""
+        dropped = self.today.dropped(self.command.download)
+        return option not in dropped if self.memory.known(self.command) else not dropped
 
 
 def _type_inherited(turn: Turn) -> None:
@@ -64,15 +65,24 @@ def _answer_the_stop(turn: Turn) -> None:
 def _hide_checks(turn: Turn) -> None:
     if "rubric" in turn.command.options:
         return
-    hidden_labs = turn.memory.hidden_labs(turn.command)
-    for lab in hidden_labs & turn.plan.keys():
+    hidden_labs = {lab for lab in turn.plan if _is_still_hidden(turn, lab)}
+    for lab in hidden_labs:
         rubric = turn.in_force(lab)["rubric"] or _built_in_rubric()
         if not hides(rubric, lab):
             turn.plan[lab]["rubric"] = _hiding(rubric, hidden_labs)
 
 
+def _is_still_hidden(turn: Turn, lab: int) -> bool:
+    was_hidden = any(turn.before.hides(lab).values()) or turn.memory.may_hide(lab)
+    students = [work.student for work in turn.memory.works[turn.command.download]]
+    student = (
+        "cy" if "cy" in students else students[0]
+    )  # Later work may replace that of the others.
+    return was_hidden and turn.today.hides(lab).get(student, False)
+
+
 def _read_overrides(turn: Turn) -> None:
-    if turn.inherits:
+    if turn.inherits("overrides"):
         turn.overrides = turn.memory.overrides(turn.command)
 
 
@@ -93,8 +103,10 @@ def _name_other_columns(turn: Turn) -> None:
 
 def _ask_for_new_marks(turn: Turn) -> None:
     # The checks are the same in all trees, so only a change to the built-in rubric moves a mark.
-    has_built_in = any(not turn.in_force(lab)["rubric"] for lab in turn.plan)
-    turn.needs_new_marks = has_built_in and "the new grader gives" in turn.today.review
+    for work in turn.memory.works[turn.command.download]:
+        has_built_in = work.lab in turn.plan and not turn.in_force(work.lab)["rubric"]
+        if has_built_in and set(turn.today.of(work.student, work.lab, "grader")) & set(RELEASES):
+            turn.needs_new_marks = True
 
 
 @dataclass(frozen=True)

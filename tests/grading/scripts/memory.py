@@ -1,6 +1,7 @@
 """A model of the options that OUT remembers. It sees the script, and never settings.json."""
 
 from collections import defaultdict
+from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -26,6 +27,7 @@ class Download:
     works: list[Work] = field(default_factory=list)
     of_run: Values = field(default_factory=dict)
     of_labs: Plan = field(default_factory=dict)
+    dropped: set[str] = field(default_factory=set)  # after a guess
 
 
 class Memory:
@@ -36,7 +38,8 @@ class Memory:
         self.of_labs: Plan = {}
         self.last_given: Values = {}
         self.last_read: dict[str, str] = {}  # the text of each file of overrides
-        self._is_hidden: dict[int, bool] = {}
+        self._editions: dict[tuple, Value | None] = {}  # of each work, in the order of arrival
+        self._rubrics: list[Value | None] = []
 
     def given(self, command: Grade) -> Values:
         options = command.options.items()
@@ -56,17 +59,29 @@ class Memory:
             return [int(lab) for lab in named.word.split(",")]
         return sorted({work.lab for work in self.works[command.download]})
 
+    def known(self, command: Grade) -> Download | None:
+        """Return the earlier download that this one is, or from which it has submissions."""
+        if self.is_repeat(command):
+            return self.downloads[command.download]
+        labs = set(self.labs(command))
+        works = {_content(work) for work in self.works[command.download] if work.lab in labs}
+        for download in reversed(self.downloads.values()):
+            if download.of_labs.keys() >= labs and works & set(map(_content, download.works)):
+                return download
+        return None
+
     def own(self, command: Grade, lab: int) -> Values:
         """Return the options that a download keeps for a lab, if it was graded before."""
-        download = self.downloads.get(command.download)
+        download = self.known(command)
         if not download:
             return {}
         own = dict(download.of_labs.get(lab, {}))
         if self.is_repeat(command):
             own["labs"] = download.of_run.get("labs")
-            last = self._class_list(self.last_given)
-            has_all = last and all(work.student in last.text for work in download.works)
-            own["roster"] = last if has_all else self._class_list(download.of_run)
+        last = self._class_list(self.last_given)
+        has_all = last and all(work.student in last.text for work in download.works)
+        takes_last = has_all and "roster" not in download.dropped
+        own["roster"] = last if takes_last else self._class_list(download.of_run)
         return own
 
     def inherited(self, lab: int) -> Values:
@@ -81,7 +96,7 @@ class Memory:
             return []
         last = self.last_given.get("overrides")
         names = [last.word] if last else []
-        own = self.downloads.get(command.download, Download()).of_run.get("overrides")
+        own = (self.known(command) or Download()).of_run.get("overrides")
         if own and own.word not in names and self.files.get(own.word, own.text) != own.text:
             names.insert(0, own.word)
         return [Value(name, self.files.get(name, self.last_read[name])) for name in names]
@@ -91,36 +106,51 @@ class Memory:
         name = command.options.get("overrides", OWN_OVERRIDES)
         return [Value(name, self.files[name])] if name in self.files else []
 
-    def note(self, command: Grade, plan: Plan) -> None:
-        """Remember a run that has graded."""
-        self.note_hidden(command, plan)
-        download = self.downloads.setdefault(command.download, Download())
+    def note(self, command: Grade, plan: Plan, dropped=()) -> None:
+        """Remember a run that has graded. A lab keeps the options that a guess has dropped."""
+        download = deepcopy(self.known(command) or Download())
+        self.downloads.pop(command.download, None)  # The last graded comes last.
+        self.downloads[command.download] = download
+        download.dropped = set(dropped)
         download.works = list(self.works[command.download])
         for lab, values in plan.items():
             download.of_run |= {"labs": None, "roster": None} | values
             if has_lab(values.get("rubric"), lab):
-                self.of_labs[lab] = {name: values.get(name) for name in OF_A_LAB}
-                download.of_labs[lab] = self.of_labs[lab]
+                download.of_labs[lab] = {name: values.get(name) for name in OF_A_LAB}
+                before = self.of_labs.get(lab, {})
+                kept = {name: value for name, value in before.items() if name in dropped}
+                self.of_labs[lab] = download.of_labs[lab] | kept
+        self._rubrics.append(self.given(command).get("rubric"))
         self.last_given |= self.given(command)
 
-    def note_hidden(self, command: Grade, plan: Plan) -> None:
-        hidden = set() if "rubric" in command.options else self.hidden_labs(command)
-        for lab, values in plan.items():
-            if has_lab(values.get("rubric"), lab):
-                self._is_hidden[lab] = lab in hidden or hides(values.get("rubric"), lab)
+    def may_hide(self, lab: int) -> bool:
+        """Tell whether a rubric that a lab could inherit hides a check, now or when it was used."""
+        rubrics = [self.of_labs[lab]["rubric"]] if lab in self.of_labs else self._rubrics
+        used = list(filter(None, rubrics))
+        edited = [Value(name, self.files.get(name)) for name, _ in used]
+        return any(hides(rubric, lab) for rubric in used + edited)
 
-    def hidden_labs(self, command: Grade) -> set[int]:
-        last = self.last_given.get("rubric")
-        return {lab for lab in LABS if self._is_hidden.get(lab, hides(last, lab))}
-
-    def note_older_run(self, plan: Plan, result: Result) -> None:
+    def note_run_of_1_10(self, command: Grade, result: Result) -> None:
         """Remember what the record of 1.10.0 shows: a seed that all share, and lab 1's task."""
         seeds = {seed for name in STUDENTS for lab in LABS for seed in result.of(name, lab, "seed")}
         self.last_given["seed"] = Value(seeds.pop()) if len(seeds) == 1 else None
-        if 1 in plan:
-            self.last_given["task-edition"] = plan[1].get("task-edition")
+        for work in self.works[command.download]:
+            if work.lab == 1 and 1 in self.labs(command) and not work.folder:
+                self._editions[_content(work)] = self.given(command).get("task-edition")
+        newest = {student: edition for (student, *_), edition in self._editions.items()}
+        self.last_given["task-edition"] = max(filter(None, newest.values()), default=None)
 
-    def in_1_11(self, command: Grade, lab: int) -> Values:
+    def note_run_of_1_11(self, command: Grade) -> None:
+        """Remember a run of 1.11.0. It saves no rubric or seed for a download, so its works tell."""
+        plan = {lab: self._in_1_11(command, lab) for lab in self.labs(command)}
+        self.note(command, plan)
+        graded = set(map(_content, self.works[command.download]))
+        for download in self.downloads.values():
+            shared = {work.lab for work in download.works if _content(work) in graded}
+            for lab in shared & plan.keys() & download.of_labs.keys():
+                download.of_labs[lab] = self.of_labs[lab] | {"map": download.of_labs[lab]["map"]}
+
+    def _in_1_11(self, command: Grade, lab: int) -> Values:
         """Return the options by which 1.11.0 grades a lab."""
         own = self.own(command, lab) if self.is_repeat(command) else {}
         kept = {name: own[name] for name in ("labs", "map") if own.get(name)}
@@ -135,6 +165,10 @@ class Memory:
     def _class_list(self, values: Values) -> Value | None:
         roster = values.get("roster")
         return roster if roster and not roster.word.startswith("moodle") else None
+
+
+def _content(work: Work) -> tuple:
+    return work.student, work.lab, work.points
 
 
 def has_lab(rubric: Value | None, lab: int) -> bool:

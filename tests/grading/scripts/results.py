@@ -15,7 +15,9 @@ _IN_A_REPORT = {
     "points": r"\A(.*)",
     "folder": r"^- Taken for this lab: (.*)",
     "seed": r"^- Seed: (.*)",
+    "grader": r"^- Grader: (.*)",
     "checks": r"^\| (\d.*) \|",
+    "hidden": r"^- The points include hidden checks",
     "failures": r"^ +Seen: +(.*)",
     "comments": r"^- From the teacher: (.*)",
 }
@@ -42,9 +44,18 @@ class Result:
     def has_graded(self) -> bool:
         return bool(re.search(r"(?m): out.index\.html$", self.said))
 
-    @property
-    def tells_of_a_guess(self) -> bool:
-        return "labs grade --undo" in self.said and "labs grade --undo" in self.review
+    def dropped(self, download: str) -> set[str]:
+        """Return the options that were in doubt, if both the run and "Needs review" say so."""
+        pattern = rf"{download} was graded without (--[^.]*)\."
+        notices = re.findall(pattern, self.said)
+        if not notices or notices[-1] not in self.review:
+            return set()
+        return set(re.findall(r"--([\w-]+)", notices[-1]))
+
+    def hides(self, lab: int) -> dict[str, bool]:
+        """Tell for each student with a report on a lab whether it hides a check."""
+        graded = (student for student in STUDENTS if self.of(student, lab, "seed"))
+        return {student: bool(self.of(student, lab, "hidden")) for student in graded}
 
     def of(self, student: str, lab: int, what: str) -> list[str]:
         return self.facts.get(Place(student, lab, what), [])
