@@ -3,9 +3,12 @@
     steps.py        what a script consists of
     drawing.py      the script of a seed
     graders.py      `labs grade` of a tree, in a process that runs worker.py
+    course.py       the folder in which a script runs
     results.py      what is compared
     memory.py       a model of the options that OUT remembers
+    decided.py      a model of the rows of several files of overrides
     differences.py  the table of allowed differences
+    rewritten.py    runs a release with the options that this table types out
     comparing.py    plays a script in two course folders, command by command
     examples.py     a short script for each allowed difference
 

@@ -38,19 +38,15 @@ def violation(script: Script, release: Grader, today: Grader, allowed=DIFFERENCE
 
 def _broken_promises(turn: Turn) -> Iterator[str]:
     """Yield what is wrong even if the release does the same."""
-    download = turn.command.download
-    is_guess = turn.today.dropped(download) and not turn.memory.known(turn.command)
-    if is_guess and not all(
-        "grade --undo" in text for text in (turn.today.said, turn.today.review)
-    ):
+    offers_undo = "grade --undo" in turn.today.said and "grade --undo" in turn.today.review
+    if turn.dropped and not turn.memory.known(turn.command) and not offers_undo:
         yield "the run went on at a guess, and does not offer --undo"
     if "rubric" in turn.command.options:
         return
     for lab in LABS:
         before = turn.before.hides(lab)
-        of_class = (
-            all(before.values()) if before else hides(turn.memory.inherited(lab)["rubric"], lab)
-        )
+        rubric = turn.memory.inherited(lab)["rubric"]
+        of_class = all(before.values()) if before else hides(rubric, lab)
         for student, is_hidden in turn.today.hides(lab).items():
             if before.get(student, of_class) and not is_hidden:
                 yield f"{student}, lab {lab}: the report shows a check that was hidden"
@@ -109,7 +105,7 @@ class _Comparison:
         faults = list(self._new_failure(command, today))
         if today.has_graded:
             faults += _broken_promises(turn)
-            if self._release.name == V1_11 and today.dropped(command.download):
+            if self._release.name == V1_11 and turn.dropped:
                 turn.release_stops = not self._trial(command).has_graded
             expected = self._expected(turn)
             self._note(turn)
@@ -155,7 +151,7 @@ class _Comparison:
     def _note(self, turn: Turn) -> None:
         self._note_overrides(self._memory.files_read(turn.command) + turn.overrides)
         plan = {lab: turn.in_force(lab) for lab in turn.plan}
-        self._memory.note(turn.command, plan, turn.today.dropped(turn.command.download))
+        self._memory.note(turn.command, plan, turn.dropped)
 
     def _note_overrides(self, files: list[Value], replaces: bool = False) -> None:
         for file in files:

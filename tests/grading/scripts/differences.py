@@ -37,12 +37,21 @@ class Turn:
         values: Values = dict.fromkeys([*OF_A_LAB, "labs", "roster"])
         inherited = self.memory.inherited(lab)
         values |= {name: value for name, value in inherited.items() if self.inherits(name)}
-        return values | self.memory.own(self.command, lab) | self.memory.given(self.command)
+        values |= self.memory.own(self.command, lab)
+        if self.command.download not in self.memory.downloads:  # At most it shares some works.
+            values |= dict.fromkeys(self.dropped & values.keys())
+        return values | self.memory.given(self.command)
+
+    @property
+    def dropped(self) -> set[str]:
+        return self.today.dropped(self.command.download)
 
     def inherits(self, option: str) -> bool:
-        """Tell whether an option comes from earlier runs. After a guess, a new download has none."""
-        dropped = self.today.dropped(self.command.download)
-        return option not in dropped if self.memory.known(self.command) else not dropped
+        """Tell whether an option comes from earlier runs. A guess leaves a new download none."""
+        is_only_the_list = self.dropped == {"roster"} and self.memory.lacks_most(self.command)
+        if is_only_the_list or self.memory.known(self.command):
+            return option not in self.dropped
+        return not self.dropped
 
 
 def _type_inherited(turn: Turn) -> None:
@@ -62,6 +71,12 @@ def _answer_the_stop(turn: Turn) -> None:
         _type_inherited(turn)
 
 
+def _drop_the_class_list(turn: Turn) -> None:
+    if "roster" in turn.dropped and turn.memory.lacks_most(turn.command):
+        for typed in turn.plan.values():
+            typed["roster"] = None
+
+
 def _hide_checks(turn: Turn) -> None:
     if "rubric" in turn.command.options:
         return
@@ -75,9 +90,8 @@ def _hide_checks(turn: Turn) -> None:
 def _is_still_hidden(turn: Turn, lab: int) -> bool:
     was_hidden = any(turn.before.hides(lab).values()) or turn.memory.may_hide(lab)
     students = [work.student for work in turn.memory.works[turn.command.download]]
-    student = (
-        "cy" if "cy" in students else students[0]
-    )  # Later work may replace that of the others.
+    # A repair or a resit may have replaced the work of the others in a week's download.
+    student = "cy" if "cy" in students else students[0]
     return was_hidden and turn.today.hides(lab).get(student, False)
 
 
@@ -136,6 +150,12 @@ DIFFERENCES = (
         (V1_11,),
         "A script that 1.10.0 carried out cannot answer a question.",
         rewrite=_answer_the_stop,
+    ),
+    Difference(
+        "A list of other students is not used",
+        (V1_11,),
+        "The class list of a resit must not drop the class from the gradebook.",
+        rewrite=_drop_the_class_list,
     ),
     Difference(
         "A hidden check stays hidden",

@@ -51,6 +51,12 @@ EXAMPLES: dict[str, Script] = {
         Upgrade(),
         _grade("term", rubric="open.csv"),
     ],
+    "A list of other students is not used": [
+        Upgrade(),
+        class_list("few.csv", ["dee"]),
+        _grade("late", rubric="open.csv", roster="few.csv"),
+        _grade("week1"),
+    ],
     "A hidden check stays hidden": [
         Upgrade(),
         _grade("week1", rubric="hiding.csv", labs="1"),

@@ -90,6 +90,13 @@ class Memory:
         inherited = {name: source.get(name) for name in OF_A_LAB}
         return inherited | {"roster": self._class_list(self.last_given)}
 
+    def lacks_most(self, command: Grade) -> bool:
+        """Tell whether the last class list lacks most students of a download."""
+        last = self._class_list(self.last_given)
+        students = {work.student for work in self.works[command.download]}
+        missing = [student for student in students if last and student not in last.text]
+        return 2 * len(missing) > len(students)
+
     def overrides(self, command: Grade) -> list[Value]:
         """Return the files that a run without --overrides reads, beside OUT's own."""
         if "overrides" in command.options:
@@ -141,7 +148,7 @@ class Memory:
         self.last_given["task-edition"] = max(filter(None, newest.values()), default=None)
 
     def note_run_of_1_11(self, command: Grade) -> None:
-        """Remember a run of 1.11.0. It saves no rubric or seed for a download, so its works tell."""
+        """Remember a run of 1.11.0. Only the works tell a download's rubric and seed there."""
         plan = {lab: self._in_1_11(command, lab) for lab in self.labs(command)}
         self.note(command, plan)
         graded = set(map(_content, self.works[command.download]))

@@ -42,9 +42,9 @@ def _options_of_labs(turn: Turn, course: Course) -> list[Options]:
 
 
 def _if_it_applies(map_file: Value, turn: Turn) -> Value | None:
-    """Return a remembered map, unless the download lacks the folder that it names."""
+    """Return a remembered map, unless the download lacks the lab or the folder that it names."""
     works = turn.memory.works[turn.command.download]
-    rows = [f"{work.student},{work.lab},{work.folder}\n" for work in works]
+    rows = [f"{work.student},{lab},{work.folder}\n" for work in works for lab in turn.plan]
     return map_file if map_file.text in rows else None
 
 
