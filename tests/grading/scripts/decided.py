@@ -27,6 +27,7 @@ class Decided:
     last_read: dict[str, Row | None] = field(default_factory=dict)  # by file
     rows: dict[str, Row] = field(default_factory=dict)  # by file, the last edited at the end
     may_lapse: bool = False  # a row does not apply to a later submission
+    older_adjusts: set[str] = field(default_factory=set)  # that 1.10.0 has applied
     has_joined: bool = False
     has_replaced: bool = False
 
@@ -38,6 +39,9 @@ class Decided:
         if replaces and row:
             self.has_replaced |= bool(self.rows.keys() - {file.word})
             self.rows = {file.word: row}
+            self.older_adjusts.add(row.adjust)
+        elif row and file.word not in self.rows and self._looks_replaced(row):
+            self.has_replaced = True
         elif row != before:
             had_counted = self.rows.pop(file.word, None)
             if had_counted:  # A withdrawn row does not come back from an earlier file.
@@ -60,6 +64,11 @@ class Decided:
         shown = {name: row for name, row in self._in_force().items() if row.comment in comments}
         files = [name for name, row in shown.items() if row.points or row.adjust]
         return files if len(files) > 1 else []
+
+    def _looks_replaced(self, row: Row) -> bool:
+        """Tell whether 1.10.0 may have replaced this row. Its record keeps no old comment."""
+        has_rival = bool(self.rows) and row not in self.rows.values()
+        return has_rival and row.adjust in self.older_adjusts - {""}
 
     def _in_force(self) -> dict[str, Row]:
         counting: dict[str, Row] = {}

@@ -38,8 +38,10 @@ class Turn:
         inherited = self.memory.inherited(lab)
         values |= {name: value for name, value in inherited.items() if self.inherits(name)}
         values |= self.memory.own(self.command, lab)
-        if self.command.download not in self.memory.downloads:  # At most it shares some works.
-            values |= dict.fromkeys(self.dropped & values.keys())
+        # A download that was graded before may lack only what its last run has dropped too.
+        download = self.memory.downloads.get(self.command.download)
+        dropped = self.dropped & download.dropped if download else self.dropped
+        values |= dict.fromkeys(dropped & values.keys())
         return values | self.memory.given(self.command)
 
     @property
@@ -81,9 +83,9 @@ def _hide_checks(turn: Turn) -> None:
     if "rubric" in turn.command.options:
         return
     hidden_labs = {lab for lab in turn.plan if _is_still_hidden(turn, lab)}
-    for lab in hidden_labs:
-        rubric = turn.in_force(lab)["rubric"] or _built_in_rubric()
-        if not hides(rubric, lab):
+    rubrics = {lab: turn.in_force(lab)["rubric"] or _built_in_rubric() for lab in turn.plan}
+    if not all(hides(rubrics[lab], lab) for lab in hidden_labs):
+        for lab, rubric in rubrics.items():
             turn.plan[lab]["rubric"] = _hiding(rubric, hidden_labs)
 
 

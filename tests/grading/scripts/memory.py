@@ -38,7 +38,7 @@ class Memory:
         self.of_labs: Plan = {}
         self.last_given: Values = {}
         self.last_read: dict[str, str] = {}  # the text of each file of overrides
-        self._editions: dict[tuple, Value | None] = {}  # of each work, in the order of arrival
+        self._of_older_works: dict[tuple, Values] = {}  # in the order of arrival
         self._rubrics: list[Value | None] = []
 
     def given(self, command: Grade) -> Values:
@@ -57,6 +57,8 @@ class Memory:
     def labs(self, command: Grade) -> list[int]:
         if named := self.named_labs(command):
             return [int(lab) for lab in named.word.split(",")]
+        if self.is_repeat(command) and not command.options.keys() & {"labs", "rubric"}:
+            return sorted(self.downloads[command.download].of_labs)
         return sorted({work.lab for work in self.works[command.download]})
 
     def known(self, command: Grade) -> Download | None:
@@ -65,7 +67,8 @@ class Memory:
             return self.downloads[command.download]
         labs = set(self.labs(command))
         works = {_content(work) for work in self.works[command.download] if work.lab in labs}
-        for download in reversed(self.downloads.values()):
+        same_folder = self.downloads.get(command.download, Download())
+        for download in same_folder, *reversed(self.downloads.values()):
             if download.of_labs.keys() >= labs and works & set(map(_content, download.works)):
                 return download
         return None
@@ -80,14 +83,18 @@ class Memory:
             own["labs"] = download.of_run.get("labs")
         last = self._class_list(self.last_given)
         has_all = last and all(work.student in last.text for work in download.works)
-        takes_last = has_all and "roster" not in download.dropped
-        own["roster"] = last if takes_last else self._class_list(download.of_run)
+        own["roster"] = last if has_all else self._class_list(download.of_run)
         return own
 
     def inherited(self, lab: int) -> Values:
         """Return the options that a new download takes for a lab."""
         source = self.of_labs.get(lab, self.last_given)
-        inherited = {name: source.get(name) for name in OF_A_LAB}
+        inherited = _only(source, OF_A_LAB)
+        if lab not in self.of_labs:
+            if self._older_values("rubric", lab) == {None}:
+                inherited["rubric"] = None
+            if lab == 1 and self._older_edition():
+                inherited["task-edition"] = self._older_edition()
         return inherited | {"roster": self._class_list(self.last_given)}
 
     def lacks_most(self, command: Grade) -> bool:
@@ -114,19 +121,20 @@ class Memory:
         return [Value(name, self.files[name])] if name in self.files else []
 
     def note(self, command: Grade, plan: Plan, dropped=()) -> None:
-        """Remember a run that has graded. A lab keeps the options that a guess has dropped."""
+        """Remember a run that has graded. What a guess has dropped stays for later runs."""
         download = deepcopy(self.known(command) or Download())
-        self.downloads.pop(command.download, None)  # The last graded comes last.
-        self.downloads[command.download] = download
         download.dropped = set(dropped)
         download.works = list(self.works[command.download])
         for lab, values in plan.items():
             download.of_run |= {"labs": None, "roster": None} | values
             if has_lab(values.get("rubric"), lab):
-                download.of_labs[lab] = {name: values.get(name) for name in OF_A_LAB}
-                before = self.of_labs.get(lab, {})
-                kept = {name: value for name, value in before.items() if name in dropped}
-                self.of_labs[lab] = download.of_labs[lab] | kept
+                used = _only(values, OF_A_LAB)
+                waiting = download.dropped.intersection(OF_A_LAB)
+                meant = self.inherited(lab) | self.own(command, lab)
+                download.of_labs[lab] = used | _only(meant, waiting)
+                self.of_labs[lab] = used | _only(self.of_labs.get(lab, used), waiting)
+        self.downloads.pop(command.download, None)  # The last graded comes last.
+        self.downloads[command.download] = download
         self._rubrics.append(self.given(command).get("rubric"))
         self.last_given |= self.given(command)
 
@@ -139,13 +147,25 @@ class Memory:
 
     def note_run_of_1_10(self, command: Grade, result: Result) -> None:
         """Remember what the record of 1.10.0 shows: a seed that all share, and lab 1's task."""
+        given = self.given(command)
+        for work in self.works[command.download]:
+            is_graded = work.lab in self.labs(command) and has_lab(given.get("rubric"), work.lab)
+            if is_graded and not work.folder:
+                self._of_older_works[_content(work)] = given
         seeds = {seed for name in STUDENTS for lab in LABS for seed in result.of(name, lab, "seed")}
         self.last_given["seed"] = Value(seeds.pop()) if len(seeds) == 1 else None
-        for work in self.works[command.download]:
-            if work.lab == 1 and 1 in self.labs(command) and not work.folder:
-                self._editions[_content(work)] = self.given(command).get("task-edition")
-        newest = {student: edition for (student, *_), edition in self._editions.items()}
-        self.last_given["task-edition"] = max(filter(None, newest.values()), default=None)
+        self.last_given["task-edition"] = self._older_edition()
+
+    def _older_edition(self) -> Value | None:
+        return max(filter(None, self._older_values("task-edition", 1)), default=None)
+
+    def _older_values(self, option: str, lab: int) -> set[Value | None]:
+        """Return the values with which 1.10.0 has graded each student's last work on a lab."""
+        by_student = {}
+        for (student, own_lab, _), values in self._of_older_works.items():
+            if own_lab == lab:
+                by_student[student] = values.get(option)
+        return set(by_student.values())
 
     def note_run_of_1_11(self, command: Grade) -> None:
         """Remember a run of 1.11.0. Only the works tell a download's rubric and seed there."""
@@ -172,6 +192,10 @@ class Memory:
     def _class_list(self, values: Values) -> Value | None:
         roster = values.get("roster")
         return roster if roster and not roster.word.startswith("moodle") else None
+
+
+def _only(values: Values, names) -> Values:
+    return {name: values.get(name) for name in names}
 
 
 def _content(work: Work) -> tuple:

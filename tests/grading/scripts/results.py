@@ -17,7 +17,7 @@ _IN_A_REPORT = {
     "seed": r"^- Seed: (.*)",
     "grader": r"^- Grader: (.*)",
     "checks": r"^\| (\d.*) \|",
-    "hidden": r"^- The points include hidden checks",
+    "hidden": r"(?s)^- Seed: .*^- (The points include hidden checks)",
     "failures": r"^ +Seen: +(.*)",
     "comments": r"^- From the teacher: (.*)",
 }
