@@ -48,7 +48,14 @@ class EarlierRuns:
         fitting = [digest for digest in downloads if downloads[digest].of_labs.keys() >= set(labs)]
         if fitting and not self.download:
             origins = self._survey.origins(self.term, labs)
-            self.download = next((downloads[key] for key in origins if key in fitting), None)
+            candidates = [downloads[digest] for digest in origins if digest in fitting]
+            if not candidates:
+                return
+            # With whole repositories, a later week has taken over the labs that are unchanged.
+            path = self._survey.subs.resolve()
+            here = [downloads[digest] for digest in fitting if downloads[digest].path == path]
+            known_here = [download for download in candidates if download in here]
+            self.download = (known_here or here[-1:] or candidates)[0]
 
     def has_own_options(self, lab: LabId) -> bool:
         return self.download is not None and lab in self.download.of_labs

@@ -118,7 +118,10 @@ def require_rubric(
     for lab in dict.fromkeys(work.lab for work in works):
         today = options.tests(lab) or lab_folders.default_rubric(lab)
         if not all(_is_same_rubric(work.tests, today) for work in works if work.lab == lab):
-            reason = f"Lab {label(lab)} was graded by a rubric that {term.out} has not saved."
+            reason = (
+                f"Lab {label(lab)} was graded by a rubric that {term.out} has not saved. Without "
+                "it, the reports on a new lab show all checks."
+            )
             raise WouldGuess("rubric", reason, "FILE", None)
 
 

@@ -109,10 +109,12 @@ def _hidden_in_file(rubric: SavedFile | None, lab: LabId) -> _Hidden:
 
 
 def _hidden_in_record(term: Term, hand_ins: list[HandIn], lab: LabId) -> _Hidden:
-    """Return what the reports on these submissions hide; if all are new, those of the class."""
+    """Return what the reports on these submissions hide; if one is new, those of the class."""
     own = [work for hand_in in hand_ins for _, work in hand_in.works if work.lab == lab]
     recorded = [work for work in own if work.basis or work.download]
-    tests = (test for work in recorded or term.last_graded(lab) for test in work.tests)
+    if len(recorded) < len(own):
+        recorded += term.last_graded(lab)
+    tests = (test for work in recorded for test in work.tests)
     return {test.test: test.visibility for test in tests if test.visibility != "visible"}
 
 

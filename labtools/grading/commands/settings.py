@@ -87,6 +87,10 @@ class Resolver:
         named = self._named_labs()
         wanted = named or list(REQUIRED)
         self._held = self.earlier.labs_held(wanted)
+        before = self.earlier.download
+        if before and not named and self._is_open("labs") and self._is_open("rubric"):
+            # Its own rubric may leave out some labs that it has.
+            self._held = [lab for lab in self._held if lab in before.of_labs] or self._held
         self.earlier.recognise(self._held)
         self._drop_more()
         with reading("rubric", self._is_open("rubric")):

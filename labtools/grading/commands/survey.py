@@ -19,16 +19,16 @@ class Survey:
     """Unpacks the submissions only if a question needs that, and then once."""
 
     def __init__(self, subs: Path, out: Path) -> None:
-        self._subs = subs
+        self.subs = subs
         self._out = out
 
     @functools.cached_property
     def digest(self) -> str:
         """What identifies the download. Its path does not, since the next may overwrite it."""
-        if not self._subs.is_dir():
-            return hashed(submissions.digest(self._subs))
+        if not self.subs.is_dir():
+            return hashed(submissions.digest(self.subs))
         # OUT and the teacher's tables may lie beside the submissions.
-        paths = [path for path in entries(self._subs) if path.resolve() != self._out.resolve()]
+        paths = [path for path in entries(self.subs) if path.resolve() != self._out.resolve()]
         paths = [path for path in paths if path.suffix != ".csv"]
         return hashed([(path.name, submissions.digest(path)) for path in paths])
 
@@ -37,7 +37,7 @@ class Survey:
         return downloads.labs_in(self._hand_ins, labs)
 
     def origins(self, term: Term, labs: Container[LabId]) -> list[str]:
-        """Return the downloads that had some of these very submissions; that with most is first."""
+        """Return the downloads that had half of these very submissions; that with most is first."""
         keys = set()
         for hand_in in self._hand_ins:
             keys.add((hand_in.submission.name, hand_in.upload))
@@ -48,9 +48,11 @@ class Survey:
                 own_keys = {(work.receipt.name, work.upload), (work.receipt.name, work.digest)}
                 if work.lab in labs and work.content == PROGRAMS and own_keys & keys:
                     counts[work.download] += 1
-        return [digest for digest, _ in counts.most_common()]
+        return [
+            digest for digest, count in counts.most_common() if count >= len(self._hand_ins) / 2
+        ]
 
     @functools.cached_property
     def _hand_ins(self) -> list[HandIn]:
         with tempfile.TemporaryDirectory(prefix="export-") as scratch:
-            return downloads.scan_all(submissions.collect(self._subs, Path(scratch), self._out))
+            return downloads.scan_all(submissions.collect(self.subs, Path(scratch), self._out))

@@ -55,12 +55,13 @@ def tie(
     if place:
         _rename(term, place, source)
     rows = _read(term, copy or path, options) if path else {}
+    date = (copy or path).stat().st_mtime if path else 0
     undone_ties = UndoneTies(term)
     notices: list[str] = []
     for account in term:
         for lab, current in account.current.items():
             own = rows.get((account.name, lab), [])
-            own = _without_replaced(own, account, lab, source)
+            own = _without_replaced(own, account, lab, source, date)
             works = account.works_on(lab)
             if not own and not any(source in work.rows_by_file for work in works):
                 continue
@@ -80,8 +81,10 @@ def tie(
     return notices
 
 
-def _without_replaced(rows: list[_Row], account: Account, lab: LabId, source: str) -> list[_Row]:
-    replaced = replaced_rows.update(account, lab, source, [row.cells for row in rows])
+def _without_replaced(
+    rows: list[_Row], account: Account, lab: LabId, source: str, date: float
+) -> list[_Row]:
+    replaced = replaced_rows.update(account, lab, source, [row.cells for row in rows], date)
     counting = []
     for row in rows:
         if row.cells not in replaced:

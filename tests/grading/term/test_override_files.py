@@ -165,3 +165,13 @@ def test_a_comment_beside_points_can_be_corrected_in_a_new_file_after_an_upgrade
     teacher.grade_with("9ee315ae", "week1.zip", "--overrides", first)
     assert mark_with(teacher, "2.csv", ",35,,Reason") == 35
     assert "Reason" in (teacher.out / "ann/report.md").read_text()
+
+
+@next_stage
+def test_a_new_decision_counts_although_an_older_release_once_gave_the_same_mark(teacher):
+    for row in ",80,,", ",50,,":
+        teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, "1.csv", row))
+    appeal = table(teacher, "2.csv", ",80,,Appeal granted")
+    appeal.touch()
+    teacher.grade("week1.zip", "--overrides", appeal)
+    assert teacher.marks() == {"ann": ["80"]}

@@ -129,6 +129,24 @@ def test_last_week_s_map_does_not_take_this_week_s_folder_for_last_week_s_lab(te
     assert teacher.marks()["ann"] == ["60", "100"]
 
 
+@pytest.mark.parametrize("others, mark", [({}, "30"), (work("di/"), "60")], ids=["half", "less"])
+def test_a_resit_s_submission_shows_no_hidden_check_to_those_beside_it(week1, others, mark):
+    week1.run("resit.zip out --rubric resit.csv")
+    week1.run("week1.zip out")
+    week1.download("mixed.zip", work("cy/"), work("ann/", 1, 60, seen="still not"), others)
+    week1.run("mixed.zip out")
+    assert week1.marks()["ann"] == [mark] and not shows_hidden_check(1)
+
+
+def test_a_download_keeps_a_rubric_that_leaves_out_one_of_its_labs(teacher):
+    teacher.write("second.csv", "lab,test,points\n2,client_prints_all_results,5\n")
+    teacher.download("both.zip", work("ann/lab1/"), work("ann/lab2/", 2))
+    teacher.run("week1.zip out --rubric rubric.csv")
+    teacher.run("both.zip out --rubric second.csv")
+    teacher.run("both.zip out")
+    assert teacher.marks()["ann"] == ["60", "5"]
+
+
 def test_resetting_a_column_leaves_other_labs_theirs(teacher):
     teacher.write("class.csv", "Name,First,Second\nann,,\nbob,,\n")
     teacher.run("week1.zip out --rubric rubric.csv --roster class.csv --column 1=First")
