@@ -14,7 +14,7 @@ from tests.grading.scripts.graders import RELEASES, TODAY, V1_10, V1_11
 from tests.support.marks import next_stage, some_in_ci
 
 pytestmark = pytest.mark.in_a_row
-SEEDS = some_in_ci(range(30), 14, 21)
+SEEDS = some_in_ci([*range(30), 120], 14, 21)
 ROWS = [(row.title, release) for row in DIFFERENCES for release in row.releases]
 
 
