@@ -137,7 +137,7 @@ class EarlierRuns:
     def _lists_all(self, roster: SavedFile, download: Download) -> bool:
         """Tell whether a roster is a class list with all who have handed in a download's labs."""
         try:
-            class_list = read_class_list(roster.path if roster.path.exists() else roster.copy)
+            class_list = read_class_list(roster.to_read)
         except Unusable:
             return False
         listed = {line.student.name for line in class_list.lines}
@@ -149,7 +149,7 @@ class EarlierRuns:
 def as_choice(name: str, value: object) -> object:
     """Return a saved value as `Request.command` takes it."""
     if isinstance(value, SavedFile):
-        return as_typed(value.path if value.path.exists() else value.copy)
+        return as_typed(value.to_read)
     if value == getattr(LabOptions(), name, None):
         return None
     return list(value) if isinstance(value, tuple) else value

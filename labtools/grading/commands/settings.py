@@ -262,8 +262,11 @@ class Resolver:
 
     def _map(self) -> Any:
         """Return the map. That of only some labs is tried, since it may name nobody in SUBS."""
-        maps = {self.earlier.value("map", lab) for lab in self._held} - {None}
-        return maps.pop() if self._is_open("map") and len(maps) == 1 else self._value("map")
+        if self._is_open("map"):
+            maps = {self.earlier.value("map", lab) for lab in self._held} - {None}
+            if len(maps) == 1:
+                return maps.pop()
+        return self._value("map")
 
     def _shown_value(self, name: str) -> Any:
         value = self._value(name)
@@ -378,7 +381,7 @@ class Resolver:
         paths = [in_out] if in_out.exists() else []
         stand_ins = {}
         for file in self.earlier.overrides() if self._is_open("overrides") else []:
-            if not file.path.exists() and not file.copy.exists():
+            if not file.to_read.exists():
                 continue  # The record has its rows.
             self._table("overrides", file)
             path = as_typed(file.path)

@@ -37,7 +37,7 @@ def update(account: Account, lab: LabId, file: str, rows: list[Row], date: float
 def _find(account: Account, lab: LabId, file: str, rows: list[Row], date: float) -> list[Row]:
     works = account.works_on(lab)
     files = {name for work in works for name in work.rows_by_file}
-    if not files or file in files:
+    if not rows or not files or file in files:
         return []
     entries = [entry for entry in account.history if entry.lab == lab and _is_older(entry)]
     if not any(_came_from(rows, date, entry, works[entry.work - 1]) for entry in entries):

@@ -28,6 +28,11 @@ class SavedFile:
     path: Path
     copy: Path
 
+    @property
+    def to_read(self) -> Path:
+        """The file, or its copy if it is gone."""
+        return self.path if self.path.exists() else self.copy
+
 
 @dataclass(frozen=True)
 class LabOptions:

@@ -163,6 +163,13 @@ def teacher(tmp_path, monkeypatch, capsys):
 
 
 @pytest.fixture
+def week1(teacher):
+    """A teacher who has graded week1.zip, which a module's own `teacher` provides."""
+    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
+    return teacher
+
+
+@pytest.fixture
 def upgraded(teacher, monkeypatch):
     """A teacher whose earlier grader gave 40 points to work that is worth 100."""
     teacher.download("week1.zip", canvas("ann_1", 10))

@@ -28,12 +28,6 @@ def teacher(teacher, monkeypatch):
     return teacher
 
 
-@pytest.fixture
-def week1(teacher):
-    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
-    return teacher
-
-
 def test_a_script_gets_just_its_own_options_and_the_way_back(week1):
     said = week1.run("both.zip out")
     assert week1.marks() == {"ann": ["100", "100"]}

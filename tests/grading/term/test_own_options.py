@@ -29,12 +29,6 @@ def teacher(teacher, monkeypatch):
     return teacher
 
 
-@pytest.fixture
-def week1(teacher):
-    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
-    return teacher
-
-
 @pytest.mark.parametrize(
     "option",
     one_now(

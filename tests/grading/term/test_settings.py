@@ -52,12 +52,6 @@ def teacher(teacher, monkeypatch):
     return teacher
 
 
-@pytest.fixture
-def week1(teacher):
-    teacher.run("week1.zip out --labs 1 --rubric rubric.csv")
-    return teacher
-
-
 def shows_hidden_check(lab):
     report = Path("out/ann/report.html").read_text("utf-8")
     return bool(re.search(rf"\b{CHECKS[lab][1]}\b", report))

@@ -9,6 +9,7 @@ from labtools.catalog import slug
 from labtools.grading.loader import known
 from labtools.grading.reports.review import some
 from labtools.grading.term import cache, similarity
+from labtools.grading.term.copies import COPIES
 from labtools.grading.term.journal import Version
 from labtools.grading.term.record import Term
 from labtools.grading.term.removal import pages, sheets
@@ -16,7 +17,7 @@ from labtools.grading.term.removal.census import REMOVED, Census
 from labtools.grading.term.removal.mentions import Mentions, classmate_in
 from labtools.grading.term.removal.pairs import Pairs
 
-_COPIES = "record/copies/*/*"
+_COPIES = f"{COPIES.as_posix()}/*/*"
 _MATCHES = f"{similarity.FOLDER}/*.json"
 
 
