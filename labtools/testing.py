@@ -128,7 +128,8 @@ class Cluster:
         if self._last:
             raise RuntimeError("a Cluster can be used only once: make a new one")
         with contextlib.ExitStack() as stack:
-            self._driver = stack.enter_context(driving(self._folder, self._lab, self._ignored))
+            worker = driving(self._folder, self._lab, self._ignored, self._seed)
+            self._driver = stack.enter_context(worker)
             stack.callback(setattr, self, "_driver", None)
             self._driver.start(self._driver.plan(self._size, self._seed, self._faults))
             self._servers = {lane: Server() for lane in self._driver.snapshot.logs}

@@ -91,10 +91,10 @@ def with_asyncio(parent, lab, *edits):
 
 
 @contextlib.contextmanager
-def searching(folder, spare, workers=1, ignored=()):
+def searching(folder, spare, workers=1, ignored=(), is_fitted=True):
     """Yield a search, and end its workers."""
     spare.mkdir()
-    lab = prepare(folder, spare)
+    lab = prepare(folder, spare, is_fitted=is_fitted)
     with Workers(workers, spare, functools.partial(Runner, lab)) as started:
         yield Search(started, lab, ignored)
 

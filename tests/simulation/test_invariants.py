@@ -67,7 +67,7 @@ class Audit(TracedRun):
 
 
 def audit(runner, plan):
-    audited = partial(Audit, watched=runner.raft_variables(plan.habits))
+    audited = partial(Audit, watched=runner.raft_variables(plan))
     with runner._played(audited, plan) as run:
         assert not run.finding
         return run.sentences

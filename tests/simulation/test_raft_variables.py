@@ -23,7 +23,7 @@ OF_THE_STARTER = {
 
 def found_in(folder, spare):
     with searching(folder, spare) as search:
-        return search._workers.do(methodcaller("raft_variables", search.habits))
+        return search._workers.do(methodcaller("raft_variables", search.plan_without_faults()))
 
 
 def test_they_are_found_under_meaningless_names(tmp_path):

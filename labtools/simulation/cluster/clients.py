@@ -53,6 +53,7 @@ class Clients:
     """Each request has a thread of its own, so that taking one away delays no other.
 
     Args:
+        stretch: of the run's seed.
         open_writes: how many writes each server has not answered yet.
         on_written: gets the key of each write that has succeeded, and the server that has said so.
     """
@@ -63,6 +64,7 @@ class Clients:
         cluster: Cluster,
         methods: dict[str, Method],
         habits: Habits,
+        stretch: int,
         open_writes: Counter[str],
         on_written: Callable[[str, str], None],
     ) -> None:
@@ -70,6 +72,9 @@ class Clients:
         self.deletes = habits.deletes
         self._keys: dict[str, None] = {}  # that were written with success, in that order
         self._holder: str | None = None  # the last value that CompareAndSet has given its key
+        self._stretch = stretch
+        self._try_time = _TRY_TIME * stretch
+        self._retry_pause = _RETRY_PAUSE * stretch
         self._world = world
         self._cluster = cluster
         self._methods = {method.name: method for method in methods.values()}
@@ -88,7 +93,7 @@ class Clients:
         return "Suspend" in self._methods
 
     def suspend(self, fault: Fault, lane: str, when: str = "") -> None:
-        seconds = fault.chance.pick((1, 1, 2), "seconds")
+        seconds = fault.chance.pick((1, 1, 2), "seconds") * self._stretch
         fault.text = f"a client suspends {lane} for {seconds} s {when}".strip()
         self._start(partial(self._call, "Suspend", lane, self._filled("Suspend", seconds)))
 
@@ -155,7 +160,7 @@ class Clients:
                 lane = self.leader if is_leaders_turn else next(others)
                 if agrees(self._call(write.name, lane, write.request)):
                     break
-                running().wait(2 * _RETRY_PAUSE)
+                running().wait(2 * self._retry_pause)
             if self._has_sessions and self.deletes is None:
                 self.deletes = not self._keeps_deleted_key(lane)
             then()
@@ -221,7 +226,7 @@ class Clients:
             if agrees(reply):
                 self._succeed(write, reply, lane)
                 break
-            running().wait(_RETRY_PAUSE * 2**attempt)
+            running().wait(self._retry_pause * 2**attempt)
             if self._is_busy():
                 break
             lane = self.leader
@@ -239,7 +244,7 @@ class Clients:
         """Return the reply, or None if the call has failed."""
         method = self._methods[name]
         port = self._cluster.port_of(lane)
-        rpc = Rpc(self._process, port, method.path, request.SerializeToString(), _TRY_TIME)
+        rpc = Rpc(self._process, port, method.path, request.SerializeToString(), self._try_time)
         self._world.network.send(rpc)
         outcome = rpc.wait()
         return method.reply.FromString(outcome.data) if outcome.code is StatusCode.OK else None

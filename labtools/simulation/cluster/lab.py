@@ -2,13 +2,14 @@
 
 import os
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from google.protobuf.descriptor import MethodDescriptor
 
 from labtools.records.methods import load_methods
 from labtools.rules.task import Task
+from labtools.simulation.cluster.timing import Timing
 from labtools.simulation.world.watchdog import HANG
 
 USUAL_SIZE = 3  # servers
@@ -28,6 +29,8 @@ class Lab:
     rpcs: dict[str, str]  # the task's name for each RPC, by its full name
     forms: list[str]  # the arguments that the server may take, the task's first
     lack: str  # of a .proto that is nearly one of lab 6c
+    is_fitted: bool  # Its runs follow the program's own timers and RPCs; see `prepare`.
+    has_rpcs_by_fields: bool  # So `rpcs` has more than it would by the names alone.
 
     @property
     def methods(self) -> list[MethodDescriptor]:
@@ -37,10 +40,16 @@ class Lab:
         named = [method for method in self.methods if method.full_name in self.rpcs]
         return Task(name, {method: self.rpcs[method.full_name] for method in named})
 
+    def own_name(self, name: str) -> str:
+        """Return the program's name for an RPC of the task, or nothing if it lacks that RPC."""
+        own = (method.name for method in self.methods if self.rpcs.get(method.full_name) == name)
+        return next(own, "")
+
     def why_only(self, name: str) -> str:
         """Return why a program that looks like a later lab was simulated as this one, if it was."""
         if name == "6" and "6b" in self.names:
-            return "The server has no method SetVal, so no log was tested. --lab 6b asks for one."
+            write = self.own_name("SetVal")
+            return f"The server has no method {write}, so no log was tested. --lab 6b asks for one."
         if name == "6b" and "6c" in self.names:
             return (
                 "The .proto file is that of lab 6c, but the server does not use its --data-dir, so"
@@ -71,6 +80,7 @@ class Habits:
     asks_itself: bool = False  # A candidate gets its own vote by a call.
     seconds: float = 0.0  # that the run has taken
     deletes: bool | None = None  # CompareAndSet may delete a key; None before that run.
+    timing: Timing = field(default_factory=Timing)  # from a run of its own
 
     @property
     def sizes(self) -> tuple[int, ...]:

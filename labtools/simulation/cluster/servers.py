@@ -37,6 +37,7 @@ class Cluster:
         self.torn: set[str] = set()  # the servers whose last crash has left a part of an append
         self._world = world
         self._chance = faults.chance
+        self._stretch = faults.seed.stretch
         self._habits = habits
         self._on_start = on_start
         self._lives: Counter[str] = Counter()
@@ -62,7 +63,7 @@ class Cluster:
         is_torn = fault.chance.number("torn") < _TORN
         kept_share = fault.chance.number("kept share") if is_torn else 0.0
         hits_all = fault.chance.number("all") < 0.2
-        downtime = fault.chance.pick(_DOWNTIMES, "downtime")
+        downtime = fault.chance.pick(_DOWNTIMES, "downtime") * self._stretch
         losses: list[Loss] = []
         victims = list(self.servers.values()) if hits_all else [self.servers[lane]]
         victims = [server for server in victims if not server.is_dead]

@@ -19,12 +19,12 @@ from labtools.common import system, temporary
 from labtools.common.processors import cores
 from labtools.common.words import counted, listed, plain, typed
 from labtools.launcher.lab_folder import NotRunnable
-from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.lab import USUAL_SIZE, Lab
+from labtools.simulation.commands import scope
 from labtools.simulation.commands.options import (
-    ENOUGH_RUNS,
+    MEASURED_RUNS,
     command,
-    command_for_enough_runs,
+    command_for_measured_runs,
     command_to_go_on,
     command_to_repeat,
     faults_as_text,
@@ -48,6 +48,10 @@ from labtools.simulation.world.debugger import QUIT
 _TRIAL_DELAY = 5.0  # s at most; most searches that find something have ended by then
 _INTERRUPTED = 130  # as a shell reports SIGINT
 _PIPE_CLOSED = 141  # and SIGPIPE
+_PROVES_NOTHING = (
+    f"That proves nothing: in programs that are new to this tool, {MEASURED_RUNS} runs find about"
+    " two in three bugs."
+)
 
 
 def _find(search: Search, args: argparse.Namespace, trial: Trial | None = None) -> Result | None:
@@ -82,6 +86,7 @@ def _status(text: str) -> tqdm:
 
 
 def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
+    print(plain(scope.opening_line(search)), file=sys.stderr)
     found = None
     try:
         if args.runs or args.ignore:  # Real servers could fail by an ignored bug.
@@ -126,40 +131,21 @@ def _print_no_finding(search: Search, args: argparse.Namespace, on_real_servers:
     if args.folder:
         subject = f"{_path_of_script(lab, args.folder)} (lab {name})"
     print(plain(f"Nothing found in {subject}: {_tried(search.tally)}."))
-    if not args.ignore:  # The counts would include what was ignored.
-        _print_coverage(search.tally.coverage, name)
-    print(textwrap.fill(_when_to_stop(search, args), WIDTH))
-    for remark in filter(None, [lab.why_only(name), on_real_servers, *search.tally.all_remarks()]):
+    lines = [] if args.ignore else scope.coverage_lines(search)  # They would count what is ignored.
+    if uncalled := scope.never_called(search):
+        lines.append(f"RPCs that were never called: {listed(uncalled)}.")
+    for line in [*lines, _PROVES_NOTHING]:
+        print(textwrap.fill(line, WIDTH))
+    gaps = lab.why_only(name), scope.remark_on_rpcs(search), scope.remark_on_timers(search)
+    for remark in filter(None, [*gaps, on_real_servers, *search.tally.all_remarks()]):
         print(textwrap.fill(f"Remark: {remark}", WIDTH))
     if not args.folder:
         print(f"To search your own lab, name its folder: {typed(['simulate', 'lab6'])}")
     next_seed = search.tally.next_seed
-    if search.tally.runs < ENOUGH_RUNS:
-        print(f"To search that long, with new seeds: {command_for_enough_runs(next_seed, args)}")
+    if search.tally.runs < MEASURED_RUNS:
+        print(f"For that many runs with new seeds: {command_for_measured_runs(next_seed, args)}")
     else:
         print(f"To go on with new seeds: {command_to_go_on(next_seed, args)}")
-
-
-def _when_to_stop(search: Search, args: argparse.Namespace) -> str:
-    measure = f"It takes {ENOUGH_RUNS} runs to find nine in ten of the bugs that we know."
-    if search.tally.runs < ENOUGH_RUNS:
-        return f"That proves nothing, and is too few runs to stop. {measure}"
-    if args.ignore or search.tally.coverage.never_judged(search.habits.lab):
-        return f"That is enough runs, but proves nothing of the unjudged rules. {measure}"
-    return f"You can stop here. {measure} That proves nothing: a rarer bug needs more runs."
-
-
-def _print_coverage(coverage: Coverage, lab: str) -> None:
-    counts = [
-        counted(coverage.elections, "election"),
-        counted(coverage.commits, "commit"),
-        counted(coverage.reads, "read"),
-        counted(coverage.restarts, "restart"),
-    ]
-    print(f"Judged: {listed(counts)}.")
-    never = coverage.never_judged(lab)
-    rules = [f"{', '.join(numbers)} of lab {name}" for name, numbers in never.items()]
-    print(textwrap.fill(f"Rules that were never judged: {'; '.join(rules) or 'none'}.", WIDTH))
 
 
 def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Simplified:
@@ -290,7 +276,8 @@ def _worker_class(args: argparse.Namespace) -> type[Runner]:
 
 
 def _simulate(args: argparse.Namespace, spare: Path) -> int:
-    lab = prepare(args.folder or plain_folder(args.lab or 6), spare, args.lab)
+    is_fitted = args.seed.is_fitted if args.seed else not args.watch
+    lab = prepare(args.folder or plain_folder(args.lab or 6), spare, args.lab, is_fitted)
     if args.folder and lab.home != args.folder.resolve():
         print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
     is_timed_search = args.seed is None and not (args.watch or args.runs)

@@ -1,8 +1,8 @@
 """The program that `labs grade --simulate` starts in its sandbox: FOLDER LAB SERVER RUNS RULE...
 
-It searches as `labs simulate FOLDER --lab LAB --runs RUNS` does, with `--ignore` for each RULE, and
-prints the result as one line of JSON. SERVER is the script that the checks have run. See
-grading/runner/simulating.py.
+It searches as `labs simulate FOLDER --lab LAB --runs RUNS` does, with `--ignore` for each RULE, but
+always by the task's times and names. It prints the result as one line of JSON. SERVER is the script
+that the checks have run. See grading/runner/simulating.py.
 """
 
 import json
@@ -16,6 +16,7 @@ from typing import TextIO
 
 from labtools.grading.common.simulations import Simulation
 from labtools.launcher.lab_folder import NotRunnable
+from labtools.simulation.commands import scope
 from labtools.simulation.commands.options import faults_as_text
 from labtools.simulation.commands.preparing import prepare
 from labtools.simulation.search import fixed_search
@@ -28,7 +29,8 @@ from labtools.simulation.search.workers import JobFailed, Workers
 def _result_of(search: Search, runs: int) -> Simulation:
     found = fixed_search.find(search, 1, runs)
     if not found:
-        return Simulation(runs=search.tally.runs, remarks=search.tally.all_remarks())
+        remarks = [scope.remark_on_timers(search), *search.tally.all_remarks()]
+        return Simulation(runs=search.tally.runs, remarks=list(filter(None, remarks)))
     simple = fixed_search.shrink(search, found)
     shown = search.show_finding(simple.plan)
     return Simulation(
@@ -44,7 +46,7 @@ def _result_of(search: Search, runs: int) -> Simulation:
 def _simulate(folder: Path, name: str, server: str, runs: int, ignored: list[str]) -> Simulation:
     spare = Path(tempfile.mkdtemp())  # The grader removes it with the sandbox.
     try:
-        lab = prepare(folder, spare, name)
+        lab = prepare(folder, spare, name, is_fitted=False)
         if not (lab.home / lab.script).samefile(folder / server):
             return Simulation(obstacle=f"it would run {lab.script}, but {server} was graded")
         with Workers(1, spare, partial(Runner, lab)) as workers:

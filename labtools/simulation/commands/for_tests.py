@@ -25,6 +25,7 @@ from labtools.simulation.scripting.snapshots import Snapshot
 from labtools.simulation.search.search import CannotSimulate, Search
 from labtools.simulation.search.workers import JobFailed, WorkerEnded, Workers
 from labtools.simulation.stepping.frames import Action, Impossible
+from labtools.simulation.world.chance import Seed
 
 
 class Failed(Exception):
@@ -47,10 +48,7 @@ class Driver:
         if seed is not None:
             if size is not None:
                 raise ValueError("each seed has its own number of servers, so leave `servers` out")
-            try:
-                return self._search.plan(*options.run_of(str(seed), faults))
-            except argparse.ArgumentTypeError as error:
-                raise ValueError(str(error)) from None
+            return self._search.plan(*_run_of(seed, faults))
         if faults is not None:
             raise ValueError("`faults` needs the `seed` of its run")
         size = USUAL_SIZE if size is None else size
@@ -102,14 +100,25 @@ class Driver:
         raise RuntimeError(self._end)
 
 
+def _run_of(seed: str, faults: str | None = None) -> tuple[Seed, list[str] | int | None]:
+    try:
+        return options.run_of(str(seed), faults)
+    except argparse.ArgumentTypeError as error:
+        raise ValueError(str(error)) from None
+
+
 @contextlib.contextmanager
-def driving(folder: Path, name: str | None = None, ignored: Iterable[str] = ()) -> Iterator[Driver]:
+def driving(
+    folder: Path, name: str | None = None, ignored: Iterable[str] = (), seed: str | None = None
+) -> Iterator[Driver]:
     """A context with a worker for a lab. Raise ValueError or RuntimeError if there can be none.
 
     Args:
         name: of the lab, such as "6b", if the user has given it.
         ignored: the names of rules, as for `--ignore`.
+        seed: of the test's run, if it has one.
     """
+    is_fitted = seed is not None and _run_of(seed)[0].is_fitted
     ignored = [ignoring.check_name(rule) for rule in ignored]
     if name not in (None, *options.LABS):
         raise ValueError(f"`lab` is one of {options.LABS}, not {name!r}")
@@ -122,7 +131,7 @@ def driving(folder: Path, name: str | None = None, ignored: Iterable[str] = ()) 
             tempfile.TemporaryDirectory(dir=root, ignore_cleanup_errors=True)
         )
         try:
-            lab = prepare(folder, Path(spare), name)
+            lab = prepare(folder, Path(spare), name, is_fitted)
             workers = stack.enter_context(Workers(1, Path(spare), partial(Player, lab)))
             search = Search(workers, lab, ignored)
         except (NotRunnable, CannotSimulate) as error:

@@ -17,7 +17,9 @@ from labtools.simulation.world.chance import NAME_LENGTH, Seed
 
 LABS = "6", "6b", "6c"
 SECONDS = 20  # of a search, by default
-ENOUGH_RUNS = 200  # to find nine in ten of the known bugs; see tests/benchmarks/enough_runs.py
+MEASURED_RUNS = (
+    200  # that find two in three of the held-out bugs; see tests/benchmarks/enough_runs.py
+)
 _NO_FAULTS = "none"
 _ALL_FAULTS = "all"
 _MASK = "0"  # begins a set of faults in base64; no name has this digit
@@ -26,8 +28,8 @@ _LAST_PORT = 65535
 
 
 def _seed(text: str) -> Seed:
-    if not re.fullmatch(r"[0-9]+(\.[0-9]+)*", text):
-        raise argparse.ArgumentTypeError(f"expected a seed such as 14 or 14.3, not {text!r}")
+    if not re.fullmatch(r"[0-9]+(\.[0-9]+)*(x[1-9][0-9]{0,2})?", text):
+        raise argparse.ArgumentTypeError(f"expected a seed such as 14, 14.3 or 14x9, not {text!r}")
     return Seed(text)
 
 
@@ -207,5 +209,5 @@ def command_to_go_on(next_seed: int, args: argparse.Namespace) -> str:
     return command(args, *length, "--start", str(next_seed))
 
 
-def command_for_enough_runs(next_seed: int, args: argparse.Namespace) -> str:
-    return command(args, "--runs", str(ENOUGH_RUNS), "--start", str(next_seed))
+def command_for_measured_runs(next_seed: int, args: argparse.Namespace) -> str:
+    return command(args, "--runs", str(MEASURED_RUNS), "--start", str(next_seed))

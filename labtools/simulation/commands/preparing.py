@@ -18,14 +18,18 @@ from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher import lab_folder
 from labtools.rules import startup
 from labtools.rules.task import APPEND, VOTE, Task, lack_of_6c, task_of
+from labtools.simulation.cluster import client_rpcs
 from labtools.simulation.cluster.lab import FIRST_PORT, SIZES, Lab
 
 
-def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
+def prepare(folder: Path, spare: Path, name: str | None = None, is_fitted: bool = True) -> Lab:
     """Copy a lab below `spare`; raise NotRunnable if it has no Raft server.
 
     Args:
         name: of the lab, such as "6b", if the user has given it.
+        is_fitted: follow the program's own timers, and find its write and read by their fields.
+            That changes the runs, so a seed that is not fitted, a scripted test and the grader all
+            go by the task's times and names.
     """
     found = lab_folder.find(folder, parse_lab(name or "6"), "server")
     scene = lab_folder.scene_of(found.folder, found.scripts, spare)
@@ -33,6 +37,9 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
     compiled = Findings()
     compile_protos(scene, compiled)
     task = task_of(scene.services.methods, sources=[])  # `_possible_labs` tells 6c from 6b.
+    by_fields = client_rpcs.by_fields(scene.services.methods, task.names) if is_fitted else {}
+    if by_fields:
+        task = Task("6b", task.names | by_fields)
     needed = [VOTE, APPEND, "SetVal"] if name == "6b" else [VOTE, APPEND]
     lacking = [rpc for rpc in needed if rpc not in task.names.values()]
     if lacking:
@@ -60,6 +67,8 @@ def prepare(folder: Path, spare: Path, name: str | None = None) -> Lab:
         rpcs={method.full_name: name for method, name in task.names.items()},
         forms=_forms(scene.folder / found.scripts["server"]),
         lack=lack if is_nearly_6c and not name else "",
+        is_fitted=is_fitted,
+        has_rpcs_by_fields=bool(by_fields),
     )
 
 

@@ -22,7 +22,7 @@ from labtools.simulation.explaining.peer_indexes import InferredIndexes, PeerVar
 from labtools.simulation.explaining.timers import Source, TimerSurvey
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.judging.findings import Finding, Part
-from labtools.simulation.judging.run import Run
+from labtools.simulation.judging.run import Plan, Run
 from labtools.simulation.world.chance import Seed
 from labtools.simulation.world.network import Packet
 from labtools.simulation.world.process import Process
@@ -32,8 +32,7 @@ from labtools.slicing.usage import attributes_of
 FOLLOWER = "follower"
 CANDIDATE = "candidate"
 LEADER = "leader"
-SEED = Seed(1)
-MIX = Mix(seconds=2, attack=1, healing=(0.1,), requests=6)
+_MIX = Mix(seconds=2, attack=1, healing=(0.1,), requests=6)
 _AGREEMENT = 0.8  # the share of the messages; a server with a bug is wrong now and then
 _PREVIOUS_INDEX = 2  # its place among the numbers of AppendEntries
 _DEPTH = 3  # of the parts within an entry
@@ -186,8 +185,15 @@ class _IndexSurvey:
         return next_index, match_index
 
 
+def busy_plan(explained: Plan) -> Plan:
+    """It is played only once, and needs several leaders, so no cost caps its stretch."""
+    habits = explained.habits
+    seed = Seed(f"1x{habits.timing.slowness}" if explained.seed.is_fitted else 1)
+    return Plan(seed, _MIX, habits)
+
+
 class BusyRun(Run):
-    """A run of `SEED` and `MIX`, which reaches most of a program."""
+    """A run of `busy_plan`, which reaches most of a program."""
 
     def _find(self, finding: Finding) -> None:
         """The search reports bugs. This run goes on as long as the servers do."""
@@ -203,7 +209,7 @@ class Survey(BusyRun):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self._timers = TimerSurvey()
+        self._timers = TimerSurvey(self.plan.seed.stretch)
         self._indexes = _IndexSurvey()
         self._voters: dict[tuple[str, int], set[str]] = defaultdict(set)  # by candidate and term
         self._variables: dict[str, Variables] = {}

@@ -18,7 +18,7 @@ Source = tuple[str, ...]
 WAIT = "a wait in"
 _UNITS = 1, 1e3, 1e9  # of a second: seconds, milliseconds and nanoseconds
 _SHORTEST = 0.1  # s that an election timeout lasts at least
-_LONGEST = 10.0  # s
+_LONGEST = 99.0  # s; from 100 on, a number is taken for milliseconds
 _FARTHEST = 1000.0  # s; a number that is further from now is no reading of a clock
 _THIS_YEAR = datetime.date.fromtimestamp(EPOCH).year  # in a run
 _EARLY = 0.002  # s by which an election may come before its prediction
@@ -72,7 +72,8 @@ def _is_number(value: object) -> TypeGuard[float]:
 class TimerSurvey:
     """Compares the predictions with the times at which servers begin to ask for votes."""
 
-    def __init__(self) -> None:
+    def __init__(self, stretch: int) -> None:
+        self._latest_hit = _LATE * stretch  # s after a prediction
         self._latest: dict[str, dict[Source, float]] = {}  # by lane
         self._last_requests: dict[str, float] = {}  # by lane
         self._elections = 0
@@ -91,7 +92,7 @@ class TimerSurvey:
             return
         self._elections += 1
         for source, predicted in self._latest[lane].items():
-            if -_EARLY <= now - predicted <= _LATE:
+            if -_EARLY <= now - predicted <= self._latest_hit:
                 self._hits[source] += 1
                 self._errors[source] = self._errors.get(source, 0) + abs(now - predicted)
 

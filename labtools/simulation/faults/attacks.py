@@ -19,7 +19,6 @@ from labtools.simulation.faults.links import NETWORK, Cut, Links
 from labtools.simulation.faults.mix import ACKNOWLEDGED, ANY_TIME, APPENDED, COMMITTED, ELECTED, Mix
 from labtools.simulation.faults.workload import Workload
 from labtools.simulation.world.chance import Faults
-from labtools.simulation.world.scheduler import Scheduler
 
 _LONGEST_CUT = 1.5  # s for which a leader is cut off if no other comes
 _REPAIRED = "as it has repaired the log of the leader before it"  # a moment for an attack
@@ -41,7 +40,6 @@ class Attacks:
 
     def __init__(
         self,
-        scheduler: Scheduler,
         faults: Faults,
         mix: Mix,
         lab: str,
@@ -51,7 +49,6 @@ class Attacks:
         workload: Workload,
         crashes: Crashes,
     ) -> None:
-        self._scheduler = scheduler
         self._faults = faults
         self._mix = mix
         self._lab = lab
@@ -90,7 +87,7 @@ class Attacks:
             cut = self._disturb(lane, 1, "", ("outage", number))
         if cut:
             duration = cut.fault.chance.between(0.1, 0.8, "duration")
-            self._scheduler.after(duration, partial(self._links.heal, cut))
+            self._faults.after(duration, partial(self._links.heal, cut))
 
     def _cut_link(self, leader: str, follower: str, probability: float, key: object) -> Cut | None:
         """Perhaps let one follower miss the heartbeats, so that it stands for election."""
@@ -131,7 +128,7 @@ class Attacks:
         self._leadership = _Leadership(leader, term, chance.pick(self._mix.moments, "moment", term))
         for cut in self._until_next_leader:
             delay = cut.fault.chance.pick(self._mix.healing, "healing")
-            self._scheduler.after(delay, partial(self._links.heal, cut))
+            self._faults.after(delay, partial(self._links.heal, cut))
         self._until_next_leader.clear()
         may_come_back = deposed.leader not in ("", leader) and not deposed.successor
         if may_come_back and chance.number("comeback", term) < self._mix.comeback:
@@ -142,7 +139,7 @@ class Attacks:
         self._workload.see_leader(leader, deposed.leader, term, most_writes)
         # A leader that never comes to its moment is attacked all the same.
         timeout = chance.between(0.02, 0.3, term) if self._leadership.moment == ANY_TIME else 0.4
-        self._scheduler.after(timeout, partial(self._attack, self._leadership, ANY_TIME))
+        self._faults.after(timeout, partial(self._attack, self._leadership, ANY_TIME))
         self._reach(leader, ELECTED)
 
     def see_candidate(self, lane: str, term: int) -> None:
@@ -195,4 +192,4 @@ class Attacks:
         if cut:
             self._until_next_leader.append(cut)
             longest = max(_LONGEST_CUT, *self._mix.healing)
-            self._scheduler.after(longest, partial(self._links.heal, cut))
+            self._faults.after(longest, partial(self._links.heal, cut))

@@ -76,7 +76,7 @@ class Crashes:
 
     def cut_power(self, fault: Fault, lane: str, where: str) -> None:
         """Crash a server in the middle of a save."""
-        self._next_crash = self._scheduler.now + _INTERVAL
+        self._next_crash = self._scheduler.now + self._faults.stretched(_INTERVAL)
         self._cluster.crash(fault, lane, where, needs_power_cut=True)
 
     def see_claim(self, lane: str, append: Append) -> None:
@@ -147,7 +147,7 @@ class Crashes:
         if fault := self._faults.draw(
             probability, CRASH, lane, statement.key, visit, place=statement.key
         ):
-            self._next_crash = self._scheduler.now + _INTERVAL
+            self._next_crash = self._scheduler.now + self._faults.stretched(_INTERVAL)
             where = self._quoted(statement)
             self._cluster.crash(fault, lane, f"in {statement.function}, before {where}")
 

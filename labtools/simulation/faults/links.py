@@ -63,6 +63,7 @@ class Links:
         self._world = world
         self._faults = faults
         self._mix = mix
+        self._longest_delay = faults.stretched(mix.longest_delay)
         self._salt = zlib.crc32(faults.chance.digest("latency"))
         self.cuts: list[Cut] = []
         self._lags: dict[str, float] = {}  # by follower and term
@@ -119,9 +120,8 @@ class Links:
         if is_spared or call.is_copy or self._faults.are_over:
             self._world.network.deliver(packet, latency)
         elif self._is_cut(call) or self._loses(call, is_reply, occasion):
-            self._world.network.drop(
-                packet, self._faults.chance.pick(_UNTIL_RESET, occasion, "lost")
-            )
+            until_reset = self._faults.chance.pick(_UNTIL_RESET, occasion, "lost")
+            self._world.network.drop(packet, self._faults.stretched(until_reset))
             return False
         elif hold := self._hold_for(call, is_reply):
             hold.packets.append((packet, latency))
@@ -153,7 +153,7 @@ class Links:
             )
         ):
             return 0.0
-        delay = fault.chance.between(0.1, 1) * self._mix.longest_delay
+        delay = fault.chance.between(0.1, 1) * self._longest_delay
         fault.text = (
             f"{_packet_in_words(call, is_reply)} is delayed until {fault.time + delay:.3f} s"
         )
@@ -167,7 +167,7 @@ class Links:
             if fault := self._faults.draw(
                 self._mix.slow_follower, NETWORK, key, place="slow follower"
             ):
-                self._lags[key] = fault.chance.pick(_LAGS, "lag")
+                self._lags[key] = self._faults.stretched(fault.chance.pick(_LAGS, "lag"))
                 fault.text = (
                     f"each reply of {append.receiver} to {append.sender} in term {append.term}"
                     f" takes {self._lags[key] * 1000:.0f} ms"
@@ -178,7 +178,7 @@ class Links:
         if fault := self._faults.draw(
             self._mix.repeat, NETWORK, "repeat", occasion, place=f"repeated {call.name}"
         ):
-            delay = fault.chance.pick((0, 0.1, 1), "when") * self._mix.longest_delay
+            delay = fault.chance.pick((0, 0.1, 1), "when") * self._longest_delay
             fault.text = (
                 f"{_packet_in_words(call, False)} comes again at {fault.time + delay:.3f} s"
             )
@@ -197,7 +197,7 @@ class Links:
             hold = self._stale_reply(call, key) if is_reply else self._split_vote(call, key)
             if hold:
                 self._holds[key] = hold
-                self._world.scheduler.after(_LONGEST_HOLD, partial(self._release, key))
+                self._faults.after(_LONGEST_HOLD, partial(self._release, key))
         return self._holds.get(key)
 
     def _split_vote(self, call: Call, key: str) -> _Hold | None:

@@ -25,6 +25,7 @@ ANY_TIME = ""
 class Mix:
     """Unless a comment says otherwise, a number is a probability for each occasion.
 
+    Its seconds are those for the task's timers; see cluster/timing.py.
     `mix_of` hashes the names of these fields, so a new name would change the runs of seeds.
     """
 
@@ -299,7 +300,7 @@ def mix_of(seed: Seed, lab: str, sizes: tuple[int, ...]) -> Mix:
     picked = {name: seed.family.pick(values, name) for name, values in profile.items()}
     mix = Mix(**picked)
     if seed.is_variant:
-        mix = _varied(mix, Chance(seed))
+        mix = _varied(mix, seed.chance)
     left_out = list(_LACKS[lab])
     if mix.size not in sizes:
         left_out.append("size")

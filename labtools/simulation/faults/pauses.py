@@ -72,13 +72,14 @@ class Pauses:
         if count == _POLLING or self._faults.are_over:
             slow.remove(statement)
             task.process.unwatch(statement)
-            task.scheduler.after(_REST, partial(self._slow_down, task.process, statement))
+            self._faults.after(_REST, partial(self._slow_down, task.process, statement))
         probability = self._pausing.probability / count**2
         if task.locks:
             probability *= UNDER_A_LOCK
         if not (fault := self._faults.draw(probability, PAUSE, occasion, place=statement.key)):
             return None
-        seconds = round(fault.chance.between(0.2, 1) * self._pausing.longest, 3)
+        longest = self._faults.stretched(self._pausing.longest)
+        seconds = round(fault.chance.between(0.2, 1) * longest, 3)
         paused = "its event loop" if task.loop else "a thread"
         fault.text = (
             f"{task.process.name} pauses {paused} for {seconds * 1000:.0f} ms in"

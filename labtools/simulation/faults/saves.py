@@ -74,7 +74,7 @@ class Saves:
         probability = self._mix.slow_save * (UNDER_A_LOCK if task.locks else 1)
         if not (fault := self._faults.draw(probability, _SLOW_DISK, occasion, place="save")):
             return None
-        seconds = fault.chance.pick(_DELAYS, "delay")
+        seconds = self._faults.stretched(fault.chance.pick(_DELAYS, "delay"))
         fault.text = f"{lane} waits {seconds * 1000:.0f} ms for its disk{_where(task)}"
         return seconds
 

@@ -7,7 +7,6 @@ from labtools.rules.raft_entries import Append
 from labtools.simulation.cluster.clients import KEYS, REQUEST, Clients, Write
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.world.chance import Fault, Faults
-from labtools.simulation.world.scheduler import Scheduler
 
 _RESEND_DELAYS = 0.001, 0.02, 0.2, 0.6  # s
 
@@ -17,14 +16,12 @@ class Workload:
 
     def __init__(
         self,
-        scheduler: Scheduler,
         faults: Faults,
         mix: Mix,
         lab: str,
         lanes: list[str],
         clients: Clients,
     ) -> None:
-        self._scheduler = scheduler
         self._faults = faults
         self._mix = mix
         self._lab = lab
@@ -119,7 +116,7 @@ class Workload:
         if write := self._clients.write(fault, lane, retries, is_large=large is not None):
             self._latest_writes.append(write)
             delay = fault.chance.pick(_RESEND_DELAYS, "resend")
-            self._scheduler.after(delay, partial(self._resend, write, fault.name))
+            self._faults.after(delay, partial(self._resend, write, fault.name))
 
     def _resend(self, write: Write, key: str) -> None:
         if fault := self._faults.draw(self._mix.resend, REQUEST, "resend", key, place="resend"):

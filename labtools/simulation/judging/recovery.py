@@ -6,6 +6,7 @@ from collections import defaultdict
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.cluster.calls import Call, Calls, is_followed
 from labtools.simulation.cluster.clients import Clients
+from labtools.simulation.cluster.lab import Habits
 from labtools.simulation.cluster.servers import Cluster
 from labtools.simulation.judging import hangs
 from labtools.simulation.judging.findings import Finding
@@ -26,6 +27,7 @@ class Recovery:
 
     Args:
         steady: seconds for which a leader must keep its majority. The last reads come after them.
+        patience: see `Plan.patience`.
         is_hasty: once the faults are over, wait only a fraction of the usual times.
     """
 
@@ -35,8 +37,9 @@ class Recovery:
         cluster: Cluster,
         calls: Calls,
         clients: Clients,
-        has_log: bool,
+        habits: Habits,
         steady: float,
+        patience: int,
         is_hasty: bool,
     ) -> None:
         self.is_over = False
@@ -46,26 +49,28 @@ class Recovery:
         self._cluster = cluster
         self._calls = calls
         self._clients = clients
-        self._has_log = has_log
+        self._has_log = habits.lab != "6"
+        self._slowness = habits.timing.slowness
+        self._patience = patience
         self._steady = steady
         self._is_hasty = is_hasty
-        self._timeout = RECOVERY_TIMEOUT
-        self._hang = HANG
+        self._timeout = RECOVERY_TIMEOUT * patience
+        self._hang = HANG * patience
         self._silent = ""
         # After the faults, by term and follower: when it first followed, and those that still do.
         self._first_replies: dict[int, dict[str, float]] = defaultdict(dict)
         self._followers: dict[int, set[str]] = defaultdict(set)
         self._has_had_leader = False  # with a majority
         self._has_leader = False  # that has kept it
-        self._has_written = not has_log
+        self._has_written = not self._has_log
         self._end = math.inf
 
     def begin(self, silent: str) -> None:
         """The faults are over, except that this server, if any, stays silent."""
         self._silent = silent
         if self._is_hasty:
-            self._timeout = _HASTY + self._steady
-            self._hang = _HASTY / 2
+            self._timeout = _HASTY * self._patience + self._steady
+            self._hang = _HASTY * self._patience / 2
         if self._has_log:
             self._clients.write_at_last(self._reachable(), self._see_last_write)
 
@@ -94,7 +99,7 @@ class Recovery:
         self._end = self._world.scheduler.now
         if self._has_log:
             self._clients.read_all(self._reachable())
-            self._end += _LAST_READS
+            self._end += _LAST_READS * self._patience
 
     def _reachable(self) -> list[str]:
         return [lane for lane in self._cluster.lanes if lane != self._silent]
@@ -119,28 +124,29 @@ class Recovery:
         tasks = [task for task in self._tasks() if task.process.name != self._silent]
         now = self._world.scheduler.now
         calls = list(self._calls.of.values())
-        standstill = Standstill(calls, self._reachable(), len(self._cluster.lanes), now)
+        size = len(self._cluster.lanes)
+        standstill = Standstill(calls, self._reachable(), size, now, self._slowness)
         if self._has_leader:
             finding = standstill.without_commit()
         elif self._has_had_leader:
             finding = standstill.without_steady_leader(self._steady)
         else:
             finding = standstill.without_leader()
-        finding.event = f"there has been no fault for {RECOVERY_TIMEOUT:.0f} s"
+        finding.event = f"there has been no fault for {self._timeout:.0f} s"
         if self._silent:
-            finding.event = f"for {RECOVERY_TIMEOUT:.0f} s, only {self._silent} has been silent"
+            finding.event = f"for {self._timeout:.0f} s, only {self._silent} has been silent"
         if not finding.peer:  # Otherwise its refusals explain the standstill.
             tasks.sort(key=lambda task: task.process.name != finding.lane)
             lacking = APPEND if self._has_had_leader else VOTE
             needed = {rpc for rpc, call in self._calls.of.items() if call.name == lacking}
             locked = hangs.locked_calls(tasks, needed, program)
-            finding.details += locked or hangs.blocked(tasks, now - HANG, program)
+            finding.details += locked or hangs.blocked(tasks, now - self._hang, program)
         finding.details += hangs.ended(self.endings, program)
         return finding
 
     def suspects(self) -> list[Activity]:
         """Return threads that have been stuck for a moment, as `deadlocks.find` does."""
-        return deadlocks.find(self._tasks(), _SUSPECT, self._serves_a_peer)
+        return deadlocks.find(self._tasks(), _SUSPECT * self._patience, self._serves_a_peer)
 
     def _tasks(self) -> list[Activity]:
         return [task for server in self._cluster.servers.values() for task in server.activities()]

@@ -61,6 +61,16 @@ class Plan:
         """Whether its seed brings faults and clients. Otherwise only a user disturbs its run."""
         return bool(self.mix.seconds)
 
+    @property
+    def patience(self) -> int:
+        """The factor for the times that a cluster gets before it is said to hang.
+
+        Cost may have capped the stretch, but a cluster must still have dozens of election timeouts.
+        """
+        if not self.seed.is_fitted:
+            return 1
+        return max(self.seed.stretch, self.habits.timing.slowness // 3)
+
 
 class Run(Observer, Router):
     """After `play`, it has a `finding`, or its world has a `refusal`, or neither."""
@@ -92,15 +102,18 @@ class Run(Observer, Router):
         self.links = Links(self.world, self.faults, plan.mix, lanes)
         self._late_copies = LateCopies(self.world, self.faults, plan.mix, lanes)
         self._clients = Clients(
-            self.world, self.cluster, methods, plan.habits, self.calls.open_writes, self._see_write
+            self.world,
+            self.cluster,
+            methods,
+            plan.habits,
+            plan.seed.stretch,
+            self.calls.open_writes,
+            self._see_write,
         )
-        self._workload = Workload(
-            self.scheduler, self.faults, plan.mix, task.lab, lanes, self._clients
-        )
+        self._workload = Workload(self.faults, plan.mix, task.lab, lanes, self._clients)
         self._crashes = Crashes(self.scheduler, program, self.faults, plan.mix, self.cluster)
         self._saves = Saves(self.faults, plan.mix, self._crashes)
         self._attacks = Attacks(
-            self.scheduler,
             self.faults,
             plan.mix,
             task.lab,
@@ -115,8 +128,9 @@ class Run(Observer, Router):
             self.cluster,
             self.calls,
             self._clients,
-            task.lab != "6",
-            plan.mix.steady,
+            plan.habits,
+            self.faults.stretched(plan.mix.steady),
+            plan.patience,
             plan.is_hasty,
         )
         self._ready: set[Process] = set()  # that have answered a peer, or have led
@@ -174,12 +188,13 @@ class Run(Observer, Router):
         """Count from the first election, since some programs wait for seconds before it."""
         self._has_begun = True
         self.faults.are_suspended = False
-        self._recovery.faults_end = self.scheduler.now + self.plan.mix.seconds
+        seconds = self.faults.stretched(self.plan.mix.seconds)
+        self._recovery.faults_end = self.scheduler.now + seconds
         self._attacks.begin()
         self._crashes.begin()
         self._workload.begin()
         self._late_copies.begin()
-        self.scheduler.after(self.plan.mix.seconds, self._end_faults)
+        self.scheduler.after(seconds, self._end_faults)
 
     def _end_faults(self) -> None:
         self._attacks.end()
@@ -195,14 +210,14 @@ class Run(Observer, Router):
             self._report(finding)
         elif self._recovery.is_over or len(self.faults.happened) > self.plan.most_faults:
             self.scheduler.stop()
-        elif self.scheduler.steps > _MOST_STEPS:
+        elif self.scheduler.steps > _MOST_STEPS * self.plan.patience:
             self._give_up()
 
     def _look_at_starts(self) -> None:
         """An exception in a server that is starting counts if the server never gets ready."""
         for process, early in self._early_exceptions.items():
-            is_alive = not process.is_dead
-            if is_alive and process not in self._ready and self.scheduler.now > early.time + HANG:
+            is_late = self.scheduler.now > early.time + HANG * self.plan.patience
+            if is_late and not process.is_dead and process not in self._ready:
                 self._report(early)
 
     def _look_at_early_faults(self) -> None:
@@ -210,7 +225,7 @@ class Run(Observer, Router):
         faults = self.faults
         if self._has_begun or faults.are_suspended or not faults.happened:
             return
-        if self.scheduler.now > faults.happened[0].time + _EARLY_FAULTS:
+        if self.scheduler.now > faults.happened[0].time + faults.stretched(_EARLY_FAULTS):
             faults.are_suspended = True
             self._recovery.faults_end = self.scheduler.now
 

@@ -20,13 +20,17 @@ class Standstill:
 
     Args:
         lanes: the servers that are not silent, of `size` in all.
+        slowness: of the program's timers; see `Timing`.
     """
 
-    def __init__(self, calls: list[Call], lanes: list[str], size: int, now: float) -> None:
+    def __init__(
+        self, calls: list[Call], lanes: list[str], size: int, now: float, slowness: int
+    ) -> None:
         self._calls = [call for call in calls if not call.is_copy and call.sender != call.receiver]
         self._lanes = lanes
         self._size = size
         self._now = now
+        self._slowness = slowness
 
     def without_leader(self) -> Finding:
         finding = self._finding(Health.ELECTS, "a leader that a majority follows", "there is none")
@@ -70,7 +74,8 @@ class Standstill:
         silence = vote.began - beat.delivered
         finding.seen += f"; {vote.sender} asks for votes {silence * 1000:.0f} ms after the last"
         finding.seen += f" heartbeat that it got from {beat.sender}"
-        finding.lane = vote.sender if silence < _SHORTEST_TIMEOUT else beat.sender
+        is_early = silence < _SHORTEST_TIMEOUT * self._slowness
+        finding.lane = vote.sender if is_early else beat.sender
         finding.about = Part.TIMERS | Part.ROLE
         return finding
 
@@ -133,7 +138,7 @@ class Standstill:
             finding.idle_since = self._last_timer_reset(lane)
 
     def _is_idle(self, lane: str) -> bool:
-        return self._last_timer_reset(lane) < self._now - _LATELY
+        return self._last_timer_reset(lane) < self._now - _LATELY * self._slowness
 
     def _last_timer_reset(self, lane: str) -> float:
         """Return when a server has last stood, led, granted a vote or followed a leader."""
@@ -151,7 +156,8 @@ class Standstill:
         """Return what the last server to call this RPC has last sent to each peer in that term."""
         named = (call for call in self._calls if call.name == name and call.sender in self._lanes)
         calls = list(named)
-        settled = [call for call in calls if call.began < self._now - _IN_FLIGHT]
+        in_flight = _IN_FLIGHT * self._slowness
+        settled = [call for call in calls if call.began < self._now - in_flight]
         if not settled:
             return []
         last = settled[-1]
@@ -163,7 +169,7 @@ class Standstill:
         return list(by_peer.values())
 
     def _is_recent(self, calls: list[Call]) -> bool:
-        return any(call.began > self._now - _LATELY for call in calls)
+        return any(call.began > self._now - _LATELY * self._slowness for call in calls)
 
 
 def _show_round(finding: Finding, calls: list[Call], about: Part) -> None:

@@ -27,6 +27,7 @@ class History:
         self.plan = plan
         self.end = ""  # why the worker can do no more jobs
         self._workers = workers
+        self._longest_run = _LONGEST_RUN * plan.patience
         self.frames: list[Frame]
         self.frames, self.index = workers.do(methodcaller("begin", plan, until))
         self.time = self.frame.time
@@ -83,6 +84,7 @@ class History:
         known = len(self.frames)
         began = self.frame.time
         longest = _LONGEST_SKIP if skips_idle else _STEP_TIMEOUT
+        longest *= self.plan.habits.timing.stretch
         end = self._extend(longest, "news" if skips_idle else "step")
         seconds = round(end.time - began, 1)
         if len(self.frames) == known:
@@ -113,11 +115,11 @@ class History:
         return len(self.frame.findings) == known
 
     def _extend(self, seconds: float, stop: Stop) -> Position:
-        if self.time >= _LONGEST_RUN:
-            raise Impossible(f"a run ends after {_LONGEST_RUN:g} s; you can still go back")
+        if self.time >= self._longest_run:
+            raise Impossible(f"a run ends after {self._longest_run:g} s; you can still go back")
         if self._reached and self._reached[0] == self.index:  # This saves a replay.
             self.time = self._reached[1]
-        until = min(self.time + seconds, _LONGEST_RUN)
+        until = min(self.time + seconds, self._longest_run)
         frames, end = self._do(methodcaller("advance", until, stop))
         self._add(frames, end.time)
         return end

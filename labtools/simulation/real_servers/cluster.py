@@ -9,6 +9,7 @@ import enum
 import linecache
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -31,9 +32,9 @@ from labtools.simulation.cluster.lab import USUAL_SIZE, Habits, Lab
 from labtools.simulation.search.stopwatch import Stopwatch
 
 _TIMEOUT = 10.0  # s, beyond twice the time that the simulated servers have needed
+_SLOW_ELECTIONS = 4  # further timeouts for a slow program, whose real servers may have less luck
 _SETTLING = 1.5  # s after the first call; a grpc.server that nothing refers to lasts for 1 s
 _POLL = 0.1  # s
-_WRITE_TIMEOUT = 0.9  # s; the stopwatch must be read once a second
 _GIVEN_UP = "DEADLINE_EXCEEDED", "CANCELLED"  # A busy machine explains these.
 _FRAMES = 3  # the innermost ones of a stack trace
 _DROPPED = "nothing refers to the grpc.server any more, which stops it. Keep it in a variable."
@@ -76,6 +77,8 @@ class RealCluster:
         self._habits = habits
         self._is_cancelled = is_cancelled
         self._seconds = round(_TIMEOUT + 2 * habits.seconds)
+        if habits.timing.election_timeout and habits.timing.slowness > 1:
+            self._seconds += round(_SLOW_ELECTIONS * habits.timing.election_timeout)
         self._scene = lab_folder.scene_of(lab.copies[USUAL_SIZE], {"server": lab.script}, spare)
         self._scene.services = Services({"described": lab.protos, "complaint": ""})
         # As in the search, no breakpoint stops, no sync is slow, and no file is left behind.
@@ -85,9 +88,11 @@ class RealCluster:
             "TMPDIR": str(self._scene.sandbox.home),
         }
         self._servers: Cluster
+        self._client = ThreadPoolExecutor(1)
+        self._last_write: Future[bool] | None = None
 
     def run(self) -> Failure | None:
-        with self._scene:
+        with self._client, self._scene:  # The end of the servers ends a write that still waits.
             self._servers = _Cluster(self._scene, "server", USUAL_SIZE, start=self._start)
             if not self._until(self._leader):
                 return self._failure(Goal.LEADER)
@@ -124,6 +129,15 @@ class RealCluster:
         return None
 
     def _commits(self) -> bool:
+        """Keep a write going. It may wait for a slow heartbeat, but must not hold `_until` up."""
+        if self._last_write and not self._last_write.done():
+            return False
+        if self._last_write and self._last_write.result():
+            return True
+        self._last_write = self._client.submit(self._write)
+        return False
+
+    def _write(self) -> bool:
         leader = self._leader()
         assert leader
         task = self._lab.task(self._habits.lab)
@@ -132,7 +146,7 @@ class RealCluster:
         request = fill(method.input_type, ["x", "v1", *session])
         caller = Caller(f"{HOST}:{leader.port}", self._scene, leader.lane)
         with contextlib.closing(caller), contextlib.suppress(grpc.RpcError):
-            return agrees(caller.send(method, request, _WRITE_TIMEOUT))
+            return agrees(caller.send(method, request, self._seconds / 3))
         return False
 
     # Why it has failed

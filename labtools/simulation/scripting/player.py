@@ -75,7 +75,7 @@ class Player(Stepper):
         self._close()
         if is_of_seed and (rows := self.show(plan).rows):  # Only that screen can prove a race.
             return rows
-        known = self.raft_variables(plan.habits)
+        known = self.raft_variables(plan)
         run = self._open(plan, partial(TracedScript, trace=Trace(end=end), watched=known))
         run.start()
         for action in self._actions:
@@ -130,7 +130,8 @@ class Player(Stepper):
 
     def _transcribed(self, plan: Plan, recording: _Recording) -> Script | None:
         """Return a script without the seed and without time, if one breaks the same rule."""
-        if not recording.events:
+        # A test without a seed knows the RPCs only by their names.
+        if not recording.events or self._lab.has_rpcs_by_fields:
             return None
         unseeded = replace(plan, seed=Seed(0), mix=Mix(size=plan.mix.size), allowed=None)
 

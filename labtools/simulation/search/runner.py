@@ -13,15 +13,17 @@ from typing import NamedTuple, TypeVar
 from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.calls import methods_of
 from labtools.simulation.cluster.lab import USUAL_SIZE, Habits, Lab
+from labtools.simulation.cluster.timing import Timing
 from labtools.simulation.explaining.experiments import Experiment, OneAtATime, Suspicion
 from labtools.simulation.explaining.locksets import Locksets, LockSurvey
-from labtools.simulation.explaining.raft_variables import MIX, SEED, RaftVariables, Survey
+from labtools.simulation.explaining.raft_variables import RaftVariables, Survey, busy_plan
 from labtools.simulation.explaining.screen import Screen
 from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.faults.mix import Mix
 from labtools.simulation.judging.rehearsal import Rehearsal
 from labtools.simulation.judging.run import Plan, Run
+from labtools.simulation.judging.timing_probe import TimingProbe
 from labtools.simulation.world import debugger
 from labtools.simulation.world.chance import Seed
 from labtools.simulation.world.disk import Descriptors
@@ -51,6 +53,7 @@ class Result:
     is_harmed: bool = False  # by an ignored bug, after which the run has judged little
     remarks: list[str] = field(default_factory=list)  # on what the run could not judge
     coverage: Coverage = field(default_factory=Coverage)
+    called: set[str] = field(default_factory=set)  # the full names of RPCs
     rows: list[str] = field(default_factory=list)  # that explain a finding
 
     def is_like(self, other: "Result") -> bool:
@@ -73,18 +76,31 @@ class Runner:
         self._watchdog = watchdog
         self._descriptors = Descriptors()  # of the last run
         self._changed: set[Path] = set()  # copies that a run has written into
-        self._known: RaftVariables | None = None
-        self._locksets: Locksets | None = None
+        self._known: dict[int, RaftVariables] = {}  # by the stretch of their survey
+        self._locksets: dict[int, Locksets] = {}  # likewise
         self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
         self._tasks = {name: lab.task(name) for name in lab.names}
         self._methods = methods_of(lab.methods, self._tasks[lab.names[0]])
 
     def rehearse(self) -> Habits | str:
         """Return the program's habits, or why it cannot be simulated."""
+        habits = self._rehearse(Seed(0))
+        if not isinstance(habits, Habits):
+            return habits
+        timing = self._timing(habits)
+        if self._lab.is_fitted and timing.slowness > 1:  # The first run may have ended too soon.
+            habits = self._rehearse(Seed(f"0x{timing.stretch}"))
+        return replace(habits, timing=timing) if isinstance(habits, Habits) else habits
+
+    def _timing(self, habits: Habits) -> Timing:
+        with self._played(TimingProbe, Plan(Seed(0), Mix(), habits)) as probe:
+            return probe.timing
+
+    def _rehearse(self, seed: Seed) -> Habits | str:
         problems = []
         for name in self._lab.names:
             for form in self._lab.forms:
-                with self._played(Rehearsal, Plan(Seed(0), Mix(), Habits(name, form))) as run:
+                with self._played(Rehearsal, Plan(seed, Mix(), Habits(name, form))) as run:
                     if run.world.refusal:
                         return run.world.refusal
                     if run.problem:
@@ -107,8 +123,8 @@ class Runner:
             first = self._play_aloud(plan) if is_verbose else self.play(plan)
         if not first.rule or first.refusal:
             return first
-        known = self.raft_variables(plan.habits)
-        locksets = self._surveyed_locks(plan.habits)
+        known = self.raft_variables(plan)
+        locksets = self._surveyed_locks(plan)
 
         explanation = self._explain(first, first.suspects, known, locksets)
         if explanation.missing_lane:
@@ -125,19 +141,21 @@ class Runner:
         with self._played(printing, plan) as run:
             return _result_of(run, plan)
 
-    def raft_variables(self, habits: Habits) -> RaftVariables:
+    def raft_variables(self, plan: Plan) -> RaftVariables:
         """Find them at the first need. No other run may be open then."""
-        if not self._known:
-            with self._played(Survey, Plan(SEED, MIX, habits)) as survey:
-                self._known = survey.result()
-        return self._known
+        busy = busy_plan(plan)
+        if busy.seed.stretch not in self._known:
+            with self._played(Survey, busy) as survey:
+                self._known[busy.seed.stretch] = survey.result()
+        return self._known[busy.seed.stretch]
 
-    def _surveyed_locks(self, habits: Habits) -> Locksets:
+    def _surveyed_locks(self, plan: Plan) -> Locksets:
         """Find them at the first need. No other run may be open then."""
-        if not self._locksets:
-            with self._played(LockSurvey, Plan(SEED, MIX, habits)) as survey:
-                self._locksets = survey.locksets
-        return self._locksets
+        busy = busy_plan(plan)
+        if busy.seed.stretch not in self._locksets:
+            with self._played(LockSurvey, busy) as survey:
+                self._locksets[busy.seed.stretch] = survey.locksets
+        return self._locksets[busy.seed.stretch]
 
     def _explain(
         self, found: Result, lanes: tuple[str, ...], known: RaftVariables, locksets: Locksets
@@ -171,7 +189,8 @@ class Runner:
 
     def _try(self, kind: type[Experiment], suspicion: Suspicion, found: Result) -> Result:
         experiment = partial(kind, suspicion=suspicion)
-        with self._played(experiment, found.plan, found.seconds + _LATER) as run:
+        until = found.seconds + _LATER * found.plan.seed.stretch
+        with self._played(experiment, found.plan, until) as run:
             return _result_of(run, found.plan)
 
     def _print(self, line: str) -> None:
@@ -214,6 +233,7 @@ def _result_of(run: Run, plan: Plan) -> Result:
     result.mask = run.faults.mask
     result.remarks = run.remarks()
     result.coverage = run.judge.coverage
+    result.called = {call.method.full_name for call in run.calls.of.values()}
     if run.finding:
         result.rule = run.finding.rule
         result.lane = run.finding.lane

@@ -34,6 +34,7 @@ class Tally:
     seconds: float = 0.0  # virtual ones
     remarks: set[str] = field(default_factory=set)
     coverage: Coverage = field(default_factory=Coverage)
+    called: set[str] = field(default_factory=set)  # see `Result.called`
     next_seed: int = 1  # the lowest that it has not played to the end
     harmed_runs: int = 0  # see `Result.is_harmed`
 
@@ -75,6 +76,12 @@ class Search:
         if not isinstance(habits, Habits):
             raise CannotSimulate(habits)
         self.habits = habits
+        self.stretch = habits.timing.stretch if lab.is_fitted else 1
+
+    def seed(self, number: int) -> Seed:
+        """A seed says whether it is fitted, so that it means the same run in every command."""
+        is_fitted = self.stretch > 1 or self.lab.has_rpcs_by_fields
+        return Seed(f"{number}x{self.stretch}" if is_fitted else number)
 
     def plan(self, seed: Seed, allowed: list[str] | int | None = None) -> Plan:
         mix = mix_of(seed, self.habits.lab, self.habits.sizes)
@@ -89,7 +96,7 @@ class Search:
 
         def next_plan() -> Plan | None:
             number = next(numbers)
-            return self.plan(Seed(number)) if number == first or goes_on() else None
+            return self.plan(self.seed(number)) if number == first or goes_on() else None
 
         played = set()
         self.tally.next_seed = first
@@ -99,6 +106,7 @@ class Search:
             self.tally.seconds += result.seconds
             self.tally.remarks.update(result.remarks)
             self.tally.coverage.add(result.coverage)
+            self.tally.called |= result.called
             if result.rule:
                 return result
             played.add(result.plan.seed.number)

@@ -17,7 +17,7 @@ from labtools.simulation.search.delta_debugging import Shrinker
 from labtools.simulation.search.runner import Result
 from labtools.simulation.search.search import Search
 from labtools.simulation.search.stopwatch import Stopwatch
-from labtools.simulation.world.chance import Chance, Seed
+from labtools.simulation.world.chance import Seed
 
 GIVEN_UP = "Shrinking has given up: some of this run's faults may have nothing to do with the bug."
 SECONDS = 8.0  # at most; the screen takes up to 2 s more
@@ -135,7 +135,7 @@ class _Simplifier:
             number = next(numbers, None)
             return self._variant_of(model, number) if number else None
 
-        for result in self._search.play_all(next_plan, model.seconds + _SLACK):
+        for result in self._search.play_all(next_plan, _latest_end(model)):
             if self._fails(result):
                 failed.append(result)
         return min(failed, key=_complexity, default=None)
@@ -144,7 +144,7 @@ class _Simplifier:
         seed = model.plan.seed.variant(number)
         sites: set[str] | None = _sites_for(seed, model)
         if len(model.faults) > _MANY and number % _OTHER_FAMILY == 0:
-            seed = Seed(self._found.plan.seed.number + number // _OTHER_FAMILY)
+            seed = self._search.seed(self._found.plan.seed.number + number // _OTHER_FAMILY)
             sites = None
         plan = replace(self._search.plan(seed), sites=sites, is_hasty=model.plan.is_hasty)
         return replace(plan, most_faults=_MOST_FAULTS)
@@ -159,7 +159,7 @@ class _Simplifier:
         def next_plan() -> Plan | None:
             return candidate.next_plan() if misses < most_misses and self._has_time() else None
 
-        for result in self._search.play_all(next_plan, candidate.result.seconds + _SLACK):
+        for result in self._search.play_all(next_plan, _latest_end(candidate.result)):
             misses += 1
             if self._fails(result) and _complexity(result) < _complexity(candidate.result):
                 candidate.accept(result)
@@ -172,12 +172,16 @@ class _Simplifier:
         return self._clock() < share * self._seconds
 
 
+def _latest_end(model: Result) -> float:
+    return model.seconds + _SLACK * model.plan.seed.stretch
+
+
 def _sites_for(variant: Seed, model: Result) -> set[str]:
     """Choose among the sites of a run. Of many pauses, the last ones are likeliest to matter."""
     sites = set(model.faults.values())
     if len(model.faults) <= _FEW:
         return sites
-    chance = Chance(variant)
+    chance = variant.chance
     others = {site for site in sites if not site.startswith(PAUSE)}
     kept = {site for site in others if chance.number(site) < _KEPT_SITES}
     return kept.union(model.last_pauses[: chance.pick(_KEPT_PAUSES, "pauses")])

@@ -105,7 +105,7 @@ class Stepper(Runner):
     def _open(self, plan: Plan, kind: Callable[..., _Run]) -> _Run:
         """End the open run, and return a new one that has not begun."""
         self._close()
-        known = self.raft_variables(plan.habits)
+        known = self.raft_variables(plan)
         make = partial(kind, keep_alive=self._watchdog.feed, known=known)
         run = self._open_run.enter_context(self._prepared(make, plan))
         self._open_run.enter_context(run.world.entered())

@@ -45,11 +45,18 @@ class Seed:
 
     A variant has the kinds of faults and the slow statements of its family, and makes all other
     choices anew. So it is likely to meet the same bug, and may do so in a simpler way.
+
+    A seed such as 14.3x12 is *fitted* to a program that differs from the task. It makes the same
+    choices as 14.3, but all durations of its faults are 12 times as long.
     """
 
     def __init__(self, text: object) -> None:
         self._text = str(text)
-        family, _, variant = self._text.partition(".")
+        self._choices, _, stretch = self._text.partition("x")
+        self.is_fitted = bool(stretch)
+        self.stretch = int(stretch or 1)
+        self.chance = Chance(self._choices)
+        family, _, variant = self._choices.partition(".")
         self.number = int(family)
         self.family = Chance(family)
         self.is_variant = bool(variant)
@@ -58,7 +65,8 @@ class Seed:
         return self._text
 
     def variant(self, number: int) -> "Seed":
-        return Seed(f"{self.number}.{number}")
+        suffix = self._text.removeprefix(self._choices)
+        return Seed(f"{self.number}.{number}{suffix}")
 
     def chooses(self, share: float, what: str) -> bool:
         """Tell whether something is among a share of its kind that this family singles out."""
@@ -93,7 +101,7 @@ class Faults:
         sites: Collection[str] | None = None,
     ) -> None:
         self.seed = seed
-        self.chance = Chance(seed)
+        self.chance = seed.chance
         self.happened: list[Fault] = []
         self.mask = 0  # a bit for each drawn fault, in their order: whether it has happened
         self.are_over = False
@@ -111,9 +119,16 @@ class Faults:
         self._taken = len(self.happened)
         return new
 
+    def stretched(self, seconds: float) -> float:
+        return seconds * self.seed.stretch
+
+    def after(self, seconds: float, action: Callable[[], object]) -> None:
+        """Run an action after a delay, which the seed stretches."""
+        self._scheduler.after(self.stretched(seconds), action)
+
     def occasion(self, what: str) -> tuple[str, int]:
         """Return a key for this time that something happens, and how often it lately has."""
-        lately = f"{what} {int(self._scheduler.now / _WINDOW)}"
+        lately = f"{what} {int(self._scheduler.now / self.stretched(_WINDOW))}"
         count = self._counts.get(lately, 0) + 1
         self._counts[lately] = count
         return f"{lately} {count}", count
@@ -124,7 +139,7 @@ class Faults:
         """Run an action at random times in the next seconds. It gets the number of each time."""
         for number in range(math.ceil(rate * seconds)):
             delay = self.chance.between(0, seconds, what, number)
-            self._scheduler.after(delay, partial(action, number))
+            self.after(delay, partial(action, number))
 
     def draw(self, probability: float, kind: str, *key: object, place: str) -> Fault | None:
         """Return a fault if it is to happen now."""
