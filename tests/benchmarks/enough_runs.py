@@ -1,6 +1,8 @@
 """The runs that find nine in ten of the known bugs: python -m tests.benchmarks.enough_runs
 
-`labs simulate` names that number when it finds nothing; it is `ENOUGH_RUNS` in commands/options.py.
+That number is `MEASURED_RUNS` in commands/options.py. A search that finds nothing says which share
+of the held-out bugs so many runs find.
+
 Each bug is searched from seed 1 on one core, so the result does not depend on the machine. The
 limit rises until enough bugs are found, since a bug that is never found would take all the time.
 """

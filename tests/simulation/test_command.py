@@ -9,7 +9,7 @@ from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.common.files import digest
 from labtools.simulation.commands import cli
-from labtools.simulation.commands.options import ENOUGH_RUNS, parse_args
+from labtools.simulation.commands.options import MEASURED_RUNS, parse_args
 from labtools.simulation.search.shrinking import GIVEN_UP
 from tests.simulation.planted import (
     CASES,
@@ -176,9 +176,9 @@ def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven()
     assert done.returncode == 0
     assert re.match(r"Nothing found in our plain .* 6: \d+ run", done.stdout)
     judged = r"\nJudged: \d+ elections?, 0 commits, 0 reads and 0 restarts.\nRules that were never"
-    assert re.search(rf"{judged} judged: .*\nThat proves nothing", done.stdout)
+    assert re.search(rf"{judged} judged: .*\n(RPCs that .*\n)?That proves nothing", done.stdout)
     runs = int(re.search(r"(\d+) runs?", done.stdout)[1])
-    next_seed = int(re.search(rf"simulate --runs {ENOUGH_RUNS} --start (\d+)\n$", done.stdout)[1])
+    next_seed = int(re.search(rf"simulate --runs {MEASURED_RUNS} --start (\d+)\n$", done.stdout)[1])
     assert next_seed == runs + 1
 
 
@@ -186,21 +186,18 @@ def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven()
 def test_a_search_of_so_many_runs_plays_just_those():
     done = simulate("--runs", 4, "--start", 10)
     assert done.returncode == 0 and ": 4 runs, " in done.stdout
-    assert f"too few runs to stop. It takes {ENOUGH_RUNS} runs to find" in done.stdout
-    assert done.stdout.endswith(f"simulate --runs {ENOUGH_RUNS} --start 14\n")
+    assert f"{MEASURED_RUNS} runs find about two in three bugs" in done.stdout
+    assert done.stdout.endswith(f"simulate --runs {MEASURED_RUNS} --start 14\n")
 
 
 @next_stage
-@pytest.mark.parametrize(
-    ("options", "advice"),
-    [([], "You can stop here"), (["--ignore", "votes once"], "nothing of the unjudged rules")],
-)
-def test_a_search_of_enough_runs_says_so(monkeypatch, capsys, options, advice):
-    monkeypatch.setattr(cli, "ENOUGH_RUNS", 15)
+@pytest.mark.parametrize("options", [[], ["--ignore", "votes once"]])
+def test_a_long_search_proves_nothing_either_and_says_how_to_go_on(monkeypatch, capsys, options):
+    monkeypatch.setattr(cli, "MEASURED_RUNS", 15)
     monkeypatch.setattr(cli.system, "on_stop", lambda handler: None)
     assert cli.main(["--runs", "15", *options]) == 0
     printed = " ".join(capsys.readouterr().out.split())
-    assert advice in printed and "too few" not in printed
+    assert "That proves nothing" in printed and "stop" not in printed
     assert re.search(r"To go on with new seeds: .*simulate --runs 15 --start 16", printed)
 
 

@@ -66,7 +66,8 @@ def test_what_only_real_servers_show_is_a_finding(tmp_path, lab, edits, shown):
 def test_real_servers_may_start_late_and_have_a_breakpoint(tmp_path):
     edit = "server.py", START, f"    time.sleep(12)\n    breakpoint()\n{START}"
     done = simulate(edited(tmp_path, 6, edit), "--seconds", 1)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert re.fullmatch("Lab 6: .*\n", done.stderr)
     assert "Remark" not in done.stdout
 
 

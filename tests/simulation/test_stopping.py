@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from tests.simulation.planted import edited, options_in, simulate
 from tests.tools.commands import python
 
 pytestmark = pytest.mark.linux
+OPENING_LINE = re.compile(r"^Lab 6: .*\n")
 OBSERVE = "        if term > self.current_term:\n"
 
 
@@ -53,7 +55,7 @@ def test_ctrl_c_while_a_child_starts_ends_all_without_a_stack_trace(child):
         time.sleep(0.05)  # By then its Python handles signals, and is still importing.
         os.killpg(process.pid, signal.SIGINT)
         _, errors = process.communicate()
-    assert (process.returncode, errors) == (130, "")
+    assert (process.returncode, OPENING_LINE.sub("", errors)) == (130, "")
     assert not any(child.is_running() for child in children)
 
 
@@ -65,7 +67,7 @@ def test_a_search_goes_on_after_ctrl_z():
         time.sleep(HANG + 2)
         os.killpg(process.pid, signal.SIGCONT)
         output, errors = process.communicate()
-    assert (process.returncode, errors) == (0, "")
+    assert (process.returncode, OPENING_LINE.sub("", errors)) == (0, "")
     assert output.startswith("Nothing found") and "Remark" not in output
 
 
@@ -112,4 +114,4 @@ def test_a_hang_names_its_run_which_can_be_followed_up_to_there(tmp_path, hang):
     assert "server.py:121 has not returned for 10 s of real time\n" in found.stderr
     again = simulate(folder, *options_in(found.stderr), "--verbose")
     assert again.stdout.endswith("| now\n")
-    assert again.stderr == found.stderr
+    assert again.stderr == OPENING_LINE.sub("", found.stderr)
