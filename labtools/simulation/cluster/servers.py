@@ -50,7 +50,7 @@ class Cluster:
     def port_of(self, lane: str) -> int:
         """Return the port on which a server has last listened, or else that in config.conf."""
         ports = [port for port, owner in self._world.network.owners.items() if owner == lane]
-        return ports[-1]
+        return ports[-1] if ports else FIRST_PORT + self.lanes.index(lane)
 
     def crash(self, fault: Fault, lane: str, where: str, needs_power_cut: bool = False) -> None:
         """Kill a server, and start it again soon. The fault may make that a power cut, or hit all.

@@ -92,6 +92,8 @@ class Search:
 
     def find(self, first: int, goes_on: Callable[[], bool]) -> Result | None:
         """Play the seeds from this one on, until one has a finding or `goes_on` returns False."""
+        if self.habits.wrong_start:
+            raise CannotSimulate(self.habits.wrong_start)
         numbers = itertools.count(first)
 
         def next_plan() -> Plan | None:

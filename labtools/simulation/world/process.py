@@ -96,6 +96,8 @@ class Process:
         self.name = name
         self.disk = disk
         self.argv = [Path(self.program.script).name, *arguments]
+        self.addresses: dict[int, str] = {}  # on which it has asked to listen, by port
+        self.targets: dict[int, str] = {}  # of its channels, by port
         self.is_dead = False
         self.turns = 0  # how often one of its threads has gone on; only then can it change
         self.syncs = 0  # threads that wait for the disk

@@ -43,6 +43,7 @@ class Channel(Identified):
         self._asyncio = self._process.import_module("asyncio")
         self._loop = working_loop()
         self._port = port_of(target)
+        running().process.targets[self._port] = target
         self._options = dict(options or ())
         self._is_idle = True
         self._is_closed = False
