@@ -1,7 +1,7 @@
 """Raft as labs 6 to 6c demand it. The checks, the live page and the simulation all use this.
 
 task.py        the RPCs, and which of the three labs a program does
-startup.py     a server's arguments, and its config.conf
+startup.py     a server's arguments, and its config.conf; start_advice.py explains them to a user
 messages.py    reads and writes the messages, however a .proto lays them out
 pre_votes.py   tells a pre-vote from a vote
 requests.py    the calls between servers, by sender, receiver and term

@@ -1,15 +1,24 @@
 """A first run, without faults, that shows whether a program starts at all, and how it behaves."""
 
+import re
+import textwrap
 from typing import Any
 
-from labtools.rules.task import VOTE
+from labtools.rules.start_advice import Start
+from labtools.rules.task import APPEND, VOTE
 from labtools.rules.violations import Requirement, Violation
+from labtools.simulation.cluster.calls import Call
 from labtools.simulation.cluster.lab import FIRST_PORT, Habits
 from labtools.simulation.judging import findings
 from labtools.simulation.judging.run import Run
+from labtools.simulation.judging.wiring import Member, Wiring
+from labtools.simulation.world.network import Rpc
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.program import Place
 from labtools.simulation.world.scheduler import Activity
+
+_WIDTH = 98  # of the advice, without its margin
+_WITH_ANY_START = ImportError, NameError, NotImplementedError, SyntaxError  # errors that would stay
 
 
 class Rehearsal(Run):
@@ -17,11 +26,12 @@ class Rehearsal(Run):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self._last_line = ""
         self._failure = ""  # the first exception that nothing has caught
         self._listening: dict[str, int] = {}  # each server's port
-        self._exit: Place | None = None
+        self._ending = "ends at once."
         self._where = ""  # the main thread of a server that does not listen
+        self._members: dict[Process, Member] = {}
+        self._error_type: type[BaseException] = BaseException  # of `_failure`
 
     @property
     def problem(self) -> str:
@@ -30,25 +40,65 @@ class Rehearsal(Run):
             return "the first two fields of RequestVote and AppendEntries are not a term and an id"
         if self._listening:
             return ""
+        why = self._why_none_listens()
+        return self._with_advice(why) if self._may_need_another_start() else why
+
+    def _may_need_another_start(self) -> bool:
+        if issubclass(self._error_type, _WITH_ANY_START) or self.warnings:
+            return False
+        has_found_its_port = any(
+            FIRST_PORT + self.cluster.lanes.index(process.name) in process.addresses
+            for process in self._members
+        )
+        # Such a server may still look for its peers in sys.argv or os.environ.
+        return not has_found_its_port or issubclass(self._error_type, LookupError)
+
+    def _why_none_listens(self) -> str:
         if self._failure:
             return f"the server does not start: {self._failure}"
         if self.warnings:
             return f"the server never starts to listen. {next(iter(self.warnings.values()))}"
         if self._where:
             return f"the server never starts to listen: it stays at {self._where}"
-        printed = f" Its last line is: {self._last_line}" if self._last_line else ""
-        where = f", at {self._exit}" if self._exit else ""
-        return f"the server ends at once{where}.{printed}"
+        return f"the server {self._ending}"
+
+    def _wrong_start(self, reads_config: bool) -> str:
+        lanes = self.cluster.lanes
+        members = {lanes.index(member.name): member for member in self._members.values()}
+        is_standstill = bool(self.finding and self.finding.is_standstill)
+        wiring = Wiring(dict(sorted(members.items())), len(lanes), reads_config, is_standstill)
+        mistake = wiring.mistake()
+        return self._with_advice(*mistake) if mistake else ""
+
+    def _with_advice(self, headline: str, *facts: str) -> str:
+        script = self.world.program.home / self.world.program.script
+        command = f"{script.name} {self.plan.habits.form.format(id='ID')}"
+        if self.plan.habits.lab == "6c":
+            command += " --data-dir DIR"
+        start = Start(command, script.parent, self._given_ports)
+        rows = map(_wrapped, [*facts, *start.advice()])
+        return "\n".join([headline, *rows])
+
+    @property
+    def _given_ports(self) -> range:
+        return range(FIRST_PORT, FIRST_PORT + len(self.cluster.lanes))
 
     @property
     def habits(self) -> Habits:
-        given = range(FIRST_PORT, FIRST_PORT + len(self.cluster.lanes))
-        reads_config = all(port in given for port in self._listening.values())
+        reads_config = all(port in self._given_ports for port in self._listening.values())
         votes = (call for call in self.calls.of.values() if call.name == VOTE)
         asks_itself = any(call.sender == call.receiver for call in votes)
         tried = self.plan.habits
         deletes = self._clients.deletes is not False
-        return Habits(tried.lab, tried.form, reads_config, asks_itself, self.scheduler.now, deletes)
+        return Habits(
+            tried.lab,
+            tried.form,
+            reads_config,
+            asks_itself,
+            self.scheduler.now,
+            deletes,
+            wrong_start=self._wrong_start(reads_config),
+        )
 
     @property
     def does_its_lab(self) -> bool:
@@ -63,18 +113,44 @@ class Rehearsal(Run):
         if violation.requirement is not Requirement.LINEARIZABLE:  # It may only lack deletes.
             super()._violate(violation)
 
+    def _prepare(self, process: Process, is_restart: bool) -> None:
+        self._members[process] = Member(process)
+        super()._prepare(process, is_restart)
+
+    def called(self, rpc: Rpc) -> None:
+        member = self._members[rpc.sender]
+        if member.first_channels is None:
+            member.first_channels = set(rpc.sender.targets)
+        method = self._methods.get(rpc.path)
+        if method and method.name in (VOTE, APPEND):
+            member.called.add(rpc.port)
+
+    def _see_reply(self, call: Call) -> None:
+        if call.sender == call.receiver and call.name in (VOTE, APPEND):
+            self._members[self.cluster.servers[call.sender]].own_answers += 1
+        super()._see_reply(call)
+
     def printed(self, process: Process, line: str, is_error: bool) -> None:
-        if line.strip() and not self.scheduler.is_stopped:
-            self._last_line = line.strip()
+        if line.strip() and process in self._members and not self.scheduler.is_stopped:
+            self._members[process].see_line(line.strip())
 
     def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
-        if not self._failure and task.process.name in self.cluster.lanes:
+        if member := self._members.get(task.process):
             trace = self.world.program.trace(error.__traceback__)
-            self._failure = findings.in_words(error) + (f" at {trace[-1]}" if trace else "")
+            failure = findings.in_words(error) + (f" at {trace[-1]}" if trace else "")
+            if not self._failure:
+                self._failure = failure
+                self._error_type = type(error)
+            if task is task.process.main:
+                member.ending = f"does not start: {failure}"
         super().raised(task, error, is_fatal, ago)
 
     def exited(self, process: Process, place: Place | None) -> None:
-        self._exit = place
+        if member := self._members.get(process):
+            printed = f" Its last line is: {member.last_line}" if member.last_line else ""
+            where = f", at {place}" if place else ""
+            self._ending = f"ends at once{where}.{printed}"
+            member.ending = member.ending or self._ending
         self._where = ""
         super().exited(process, place)
 
@@ -85,9 +161,18 @@ class Rehearsal(Run):
             main = server.async_tasks[0] if server.async_tasks else server.main
             if stack := main.stack() or server.main.stack():
                 self._where = f"{stack[-1]} `{self.world.program.text(stack[-1])}`"
+                self._members[server].where = self._where
         super()._look()
 
     def listens(self, process: Process) -> None:
         super().listens(process)
         for port, listener in self.world.network.listeners.items():
             self._listening[listener.process.name] = port
+            self._members[listener.process].ports.add(port)
+
+
+def _wrapped(text: str) -> str:
+    """Break a text into indented rows, but not within what it quotes."""
+    protected = re.sub("`.*?`", lambda quoted: quoted[0].replace(" ", "\0"), text)
+    rows = textwrap.fill(protected, _WIDTH, subsequent_indent="  ", break_on_hyphens=False)
+    return textwrap.indent(rows, "  ").replace("\0", " ")

@@ -43,6 +43,7 @@ def size_error(data: bytes, options: dict[str, Any]) -> Outcome | None:
 class Channel(Identified):
     def __init__(self, target: str, options: Options = None, compression: object = None) -> None:
         self._port = port_of(target)
+        running().process.targets[self._port] = target
         self._options = dict(options or ())
         self._is_closed = False
         self._in_flight: dict[Call, None] = {}

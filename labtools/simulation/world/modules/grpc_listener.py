@@ -83,6 +83,7 @@ class Listener:
         if port == 0:
             ports = itertools.count(_FIRST_FREE_PORT)
             port = next(port for port in ports if port not in self._network.owners)
+        self.process.addresses[port] = address
         is_taken = port in self._network.listeners and not self._options.get("grpc.so_reuseport", 1)
         if is_taken or not 0 < port < 65536:
             raise RuntimeError(f"Failed to bind to address {address}")
