@@ -19,7 +19,7 @@ from labtools.grading.common.results import (
 )
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import own_lines
-from labtools.grading.reports.packages import missing_files
+from labtools.grading.reports.packages import installable, missing_files
 from labtools.grading.reports.pictures import layout
 from labtools.records.trace import Event
 
@@ -349,6 +349,11 @@ def advice(lab: LabResult) -> str:
     if files := missing_files(lab):
         names = " and ".join(dict.fromkeys(files.values()))
         return f"put the missing {names} beside your programs"
+    if packages := installable(lab):
+        return (
+            f"do without {' and '.join(packages)}, since the checks do not see the packages that"
+            f" you have installed; or, if your teacher allows it, add `--with {' '.join(packages)}`"
+        )
     gap = failed[0].failure.gap
     due = failed[0].test.milestone
     if 0 < due < gap:  # The check belongs to an earlier milestone than this gap.

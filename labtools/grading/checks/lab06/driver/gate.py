@@ -9,6 +9,7 @@ from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.extras import BALLOTS, HEARTBEATS, Sample
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Dialect
+from labtools.grading.checks.lab06.programs import starts
 from labtools.grading.checks.lab06.programs.client import start_client
 from labtools.grading.checks.lab06.programs.habits import SERVER, Habits
 from labtools.grading.checks.lab06.programs.server import described, offered, times_of
@@ -41,6 +42,7 @@ def gate(scene: Scene, learn_more: Callable[[Subject], None] | None = None) -> N
             last_step(server)
 
     if failed := SERVER.learn(scene, observe):
+        starts.explain_failure(scene)
         if "client" not in scene.scripts:
             raise failed
         client = start_client(scene, [scene.new_port()])
@@ -58,6 +60,7 @@ def _start(scene: Scene) -> Subject:
         raise
     if server.link.server.port in server.link.ports:
         return server
+    starts.explain_port(scene)
     server.habits.fixed_port = min(server.link.ports) - ME
     return Subject(scene)
 
@@ -67,12 +70,17 @@ def _observe_start(server: Subject, habits: Habits) -> None:
     first = server.times.first_election
     latest = server.times.any_election
     began = server.link.now()
-    if server.call(RequestVote(0, 0)).error:
+    answer = server.call(RequestVote(0, 0))
+    if answer.error:
         is_unfinished = failure("", "", server.link.server.program).certain
         if is_unfinished or not _becomes_responsive(server, began):
             habits.patience = first
             return
-    if server.peers.ballots or server.next_election(first):
+    stands_in_time = server.peers.ballots or server.next_election(first)
+    # On a busy machine, its own elections may have raised its term before that answer.
+    if answer.term and not server.peers.ballots_of(1):
+        starts.explain_term(server.scene, answer.term)
+    if stands_in_time:
         habits.asks_for_votes = True
         habits.patience = latest if habits.starts_late else latest / 2
         return

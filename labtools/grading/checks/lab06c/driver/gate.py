@@ -1,6 +1,7 @@
 """Lab 6c: the gate. The .proto is given, but a submission may add to it."""
 
 from labtools.author import Failed, Scene, failure, require
+from labtools.grading.checks.lab06.programs import starts
 from labtools.grading.checks.lab06.programs.server import described
 from labtools.grading.checks.lab06c.driver.lone import Additions, LoneServer
 from labtools.grading.checks.lab06c.driver.store import Servers
@@ -18,10 +19,14 @@ def gate(scene: Scene) -> None:
         request = described(scene, rpc).input_type
         found.update(name.rstrip("?") for name in fields_of(request))
     given = f"{FIELDS_OF_6C[VOTE][0]} {FIELDS_OF_6C[APPEND][0]} {_OTHERS}".split()
-    if added := sorted(found.difference(given)):
-        _try_without(LoneServer(scene), ", ".join(added))
-    else:
-        Servers(scene, down=[1, 2])
+    try:
+        if added := sorted(found.difference(given)):
+            _try_without(LoneServer(scene), ", ".join(added))
+        else:
+            Servers(scene, down=[1, 2])
+    except Failed:
+        starts.explain_failure(scene)
+        raise
 
 
 def _try_without(server: LoneServer, added: str) -> None:
