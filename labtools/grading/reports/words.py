@@ -351,8 +351,9 @@ def advice(lab: LabResult) -> str:
         return f"put the missing {names} beside your programs"
     if packages := installable(lab):
         return (
-            f"do without {' and '.join(packages)}, since the checks do not see the packages that"
-            f" you have installed; or, if your teacher allows it, add `--with {' '.join(packages)}`"
+            f"correct or remove the import of {' and '.join(packages)}. The checks do not see the"
+            " packages that you have installed. For a package that you know, and that your teacher"
+            f" allows, add `--with {' '.join(packages)}`"
         )
     gap = failed[0].failure.gap
     due = failed[0].test.milestone
