@@ -8,6 +8,7 @@ import time
 
 from labtools.simulation.commands.options import MEASURED_RUNS
 from labtools.simulation.search import fixed_search
+from labtools.simulation.search.search import CannotSimulate
 from tests.benchmarks.processes import folder
 from tests.simulation.bugs import Bug, design_bugs
 from tests.simulation.planted import searching
@@ -30,7 +31,11 @@ def is_found(bug: Bug, args: argparse.Namespace) -> bool:
         program = slow_down(bug.plant(spare), args.timeouts, args.heartbeats)
         with searching(program, spare / "search", is_fitted=not args.unfitted) as search:
             began = time.monotonic()
-            found = fixed_search.find(search, 1, args.runs)
+            try:
+                found = fixed_search.find(search, 1, args.runs)
+            except CannotSimulate as error:
+                print(f"{bug}: no verdict, since {error}", flush=True)
+                return False
             seconds = time.monotonic() - began
     effort = f"{search.tally.runs} runs, {seconds:.0f} s, stretch {search.stretch}"
     print(f"{bug} ({effort}): {found.rule if found else 'missed'}", flush=True)

@@ -86,6 +86,7 @@ def _status(text: str) -> tqdm:
 
 
 def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
+    search.check_start()
     print(plain(scope.opening_line(search)), file=sys.stderr)
     found = None
     try:

@@ -90,10 +90,14 @@ class Search:
     def plan_without_faults(self, size: int = USUAL_SIZE) -> Plan:
         return Plan(Seed(0), Mix(size=size), self.habits, ignored=self._ignored)
 
-    def find(self, first: int, goes_on: Callable[[], bool]) -> Result | None:
-        """Play the seeds from this one on, until one has a finding or `goes_on` returns False."""
+    def check_start(self) -> None:
+        """Refuse to search servers that are not one cluster. A single run may still show them."""
         if self.habits.wrong_start:
             raise CannotSimulate(self.habits.wrong_start)
+
+    def find(self, first: int, goes_on: Callable[[], bool]) -> Result | None:
+        """Play the seeds from this one on, until one has a finding or `goes_on` returns False."""
+        self.check_start()
         numbers = itertools.count(first)
 
         def next_plan() -> Plan | None:
