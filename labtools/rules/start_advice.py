@@ -4,6 +4,7 @@ Each sentence is short enough for a remark of `labs check`.
 """
 
 import re
+import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,11 +12,12 @@ from pathlib import Path
 from labtools.common.words import listed
 from labtools.rules import startup
 
-__all__ = ["Start", "leftover_state"]
+__all__ = ["Start", "leftover_state", "with_details"]
 
 _HOST = "127.0.0.1"
 _EXAMPLE_PORT = 50000  # as in the task
 _QUOTED = 40  # characters of a line of the author's file
+_WIDTH = 98  # of a row, without its margin
 _NAMED = 3  # files
 _SEARCHED = 4096  # bytes at the start of a file
 _NO_STATE = re.compile(
@@ -49,6 +51,10 @@ class Start:
             f" {self.config} (`{form}`). A server gets no other input."
         )
         return [self._given(), *self._replaced_config(), change]
+
+    def explain(self, headline: str, *facts: str) -> str:
+        """Return an error message that ends with the advice."""
+        return with_details(headline, *facts, *self.advice())
 
     def _line(self, number: int, port: int) -> str:
         return self.config_line.format(id=number, host=_HOST, port=port)
@@ -99,3 +105,15 @@ def _beginning(path: Path) -> str:
         return ""
     with path.open("rb") as file:
         return file.read(_SEARCHED).decode("utf-8-sig", "replace")
+
+
+def with_details(headline: str, *details: str) -> str:
+    """Return a line, and below it an indented paragraph for each detail."""
+    return "\n".join([headline, *map(_wrapped, details)])
+
+
+def _wrapped(text: str) -> str:
+    """Break a text into indented rows, but not within what it quotes."""
+    protected = re.sub("`.*?`", lambda quoted: quoted[0].replace(" ", "\0"), text)
+    rows = textwrap.fill(protected, _WIDTH, subsequent_indent="  ", break_on_hyphens=False)
+    return textwrap.indent(rows, "  ").replace("\0", " ")

@@ -19,6 +19,12 @@ RPCS = {  # by the task's name: what a submission's name for it contains
     "SetVal": "setval|^set",
     "GetVal": "getval|^get$",
 }
+SIGNATURES = {  # the least that the rules can read, as it is shown to a user
+    VOTE: "RequestVote(int64 term, int32 candidate_id) returns (int64 term, bool result)",
+    APPEND: "AppendEntries(int64 term, int32 leader_id) returns (int64 term, bool success)",
+    "SetVal": "SetVal(string key, string value) returns (bool success)",
+    "GetVal": "GetVal(string key) returns (bool success, string value)",
+}
 # What lab 6c needs in each request and in its reply. A ? marks an optional field.
 FIELDS_OF_6C = {
     "RequestVote": ("term candidate_id last_log_index last_log_term", "term result"),

@@ -72,6 +72,7 @@ class Calls:
     ) -> None:
         self.of: dict[Rpc, Call] = {}
         self.open_writes: Counter[str] = Counter()  # by receiver, also if the sender has given up
+        self._callers: set[object] = set()  # the processes that have a call on record
         self._world = world
         self._methods = methods
         self._judge = judge
@@ -101,6 +102,9 @@ class Calls:
         receiver = self._world.network.owners.get(rpc.port)
         if not method or not receiver:
             return None
+        is_own_heartbeat = method.name == APPEND and receiver == rpc.sender.name
+        if is_own_heartbeat and rpc.sender not in self._callers:
+            return None  # It only tests its own port, and claims no term.
         request = _parsed(method.request, rpc.data)
         if not request:
             return None
@@ -118,6 +122,7 @@ class Calls:
         elif method.name in WRITES:
             self.open_writes[receiver] += 1
         self.of[rpc] = call
+        self._callers.add(rpc.sender)
         self._read(Batch([], [call], []))
         return call
 

@@ -279,7 +279,7 @@ def _worker_class(args: argparse.Namespace) -> type[Runner]:
 def _simulate(args: argparse.Namespace, spare: Path) -> int:
     is_fitted = args.seed.is_fitted if args.seed else not args.watch
     lab = prepare(args.folder or plain_folder(args.lab or 6), spare, args.lab, is_fitted)
-    if args.folder and lab.home != args.folder.resolve():
+    if args.folder and lab.home / lab.script != args.folder.resolve() / "server.py":
         print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
     is_timed_search = args.seed is None and not (args.watch or args.runs)
     count = max(1, round(cores())) if is_timed_search else 1

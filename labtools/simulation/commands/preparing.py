@@ -7,8 +7,11 @@ the same folders. The runs themselves need nothing of the grader.
 import ast
 from pathlib import Path
 
+from google.protobuf.descriptor import MethodDescriptor
+
 from labtools.catalog import parse_lab
 from labtools.common.named_options import named_form, options_in
+from labtools.common.words import listed
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import Findings
 from labtools.grading.harness.cluster import Cluster
@@ -17,9 +20,11 @@ from labtools.grading.runner import stray_imports
 from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher import lab_folder
 from labtools.rules import startup
-from labtools.rules.task import APPEND, VOTE, Task, lack_of_6c, task_of
+from labtools.rules.start_advice import with_details
+from labtools.rules.task import APPEND, SIGNATURES, VOTE, Task, lack_of_6c, task_of
 from labtools.simulation.cluster import client_rpcs
 from labtools.simulation.cluster.lab import FIRST_PORT, SIZES, Lab
+from labtools.simulation.commands.locating import find_server
 
 
 def prepare(folder: Path, spare: Path, name: str | None = None, is_fitted: bool = True) -> Lab:
@@ -31,7 +36,7 @@ def prepare(folder: Path, spare: Path, name: str | None = None, is_fitted: bool 
             That changes the runs, so a seed that is not fitted, a scripted test and the grader all
             go by the task's times and names.
     """
-    found = lab_folder.find(folder, parse_lab(name or "6"), "server")
+    found = find_server(folder, parse_lab(name or "6"))
     scene = lab_folder.scene_of(found.folder, found.scripts, spare)
     stray_imports.remove(sources(scene.folder))
     compiled = Findings()
@@ -48,7 +53,7 @@ def prepare(folder: Path, spare: Path, name: str | None = None, is_fitted: bool 
         said = "\n".join(errors).replace(str(scene.folder), str(found.folder))
         if said:
             raise lab_folder.NotRunnable(f"protoc cannot compile the .proto file:\n{said}")
-        raise lab_folder.NotRunnable(f"{folder} has no .proto file with the RPC {lacking[0]}")
+        raise lab_folder.NotRunnable(_lack_in_words(folder, lacking, scene.services.methods))
     lack = lack_of_6c(scene.services.methods)
     if lack and name == "6c":
         raise lab_folder.NotRunnable(f"the .proto file in {folder} is not of lab 6c: {lack}")
@@ -69,6 +74,20 @@ def prepare(folder: Path, spare: Path, name: str | None = None, is_fitted: bool 
         lack=lack if is_nearly_6c and not name else "",
         is_fitted=is_fitted,
         has_rpcs_by_fields=bool(by_fields),
+    )
+
+
+def _lack_in_words(folder: Path, lacking: list[str], methods: list[MethodDescriptor]) -> str:
+    headline = f"{folder} has no .proto file with the RPC {lacking[0]}"
+    if not methods:
+        return headline
+    names = list(dict.fromkeys(method.name for method in methods))
+    signatures = [f"`{SIGNATURES[rpc]}`" for rpc in lacking]
+    return with_details(
+        headline,
+        f"Its RPCs are {listed(names)}.",
+        f"Rename or add RPCs, in the .proto file and in your code, to have {listed(signatures)}."
+        " Further fields may follow.",
     )
 
 

@@ -2,17 +2,17 @@
 
 from labtools.common.words import counted, listed
 from labtools.records.messages import is_repeated
-from labtools.rules.task import APPEND
+from labtools.rules.task import APPEND, SIGNATURES
 from labtools.simulation.search.search import Search
 
 _NO_WRITE = (
     "Only elections were tested, and not the log, since no RPC is known to be the write. Give your"
-    " server SetVal(string key, string value), which returns (bool success) once the entry is"
-    " committed, and GetVal(string key), which returns (bool success, string value)."
+    f" server `{SIGNATURES['SetVal']}`, which replies once its entry is committed, and"
+    f" `{SIGNATURES['GetVal']}`."
 )
 _NO_READ = (
     "No value was read back, since no RPC is known to be the read. Give your server"
-    " GetVal(string key), which returns (bool success, string value)."
+    f" `{SIGNATURES['GetVal']}`."
 )
 
 

@@ -1,11 +1,10 @@
 """A first run, without faults, that shows whether a program starts at all, and how it behaves."""
 
 import re
-import textwrap
 from typing import Any
 
-from labtools.rules.start_advice import Start
-from labtools.rules.task import APPEND, VOTE
+from labtools.rules.start_advice import Start, with_details
+from labtools.rules.task import APPEND, SIGNATURES, VOTE
 from labtools.rules.violations import Requirement, Violation
 from labtools.simulation.cluster.calls import Call
 from labtools.simulation.cluster.lab import FIRST_PORT, Habits
@@ -17,8 +16,8 @@ from labtools.simulation.world.process import Process
 from labtools.simulation.world.program import Place
 from labtools.simulation.world.scheduler import Activity
 
-_WIDTH = 98  # of the advice, without its margin
 _WITH_ANY_START = ImportError, NameError, NotImplementedError, SyntaxError  # errors that would stay
+_OF_ARGUMENTS = re.compile(r"\b(argv|parse_args|usage)\b", re.IGNORECASE)
 
 
 class Rehearsal(Run):
@@ -26,6 +25,7 @@ class Rehearsal(Run):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
+        self.rejects_arguments = False  # So it has not got as far as any other problem.
         self._failure = ""  # the first exception that nothing has caught
         self._listening: dict[str, int] = {}  # each server's port
         self._ending = "ends at once."
@@ -37,7 +37,11 @@ class Rehearsal(Run):
     def problem(self) -> str:
         """Why the program cannot be simulated, if it cannot."""
         if not self.judge.is_readable:
-            return "the first two fields of RequestVote and AppendEntries are not a term and an id"
+            return with_details(
+                "the first two fields of RequestVote and AppendEntries are not a term and an id",
+                f"Give them these fields, with numbers as ids: `{SIGNATURES[VOTE]}`,"
+                f" and `{SIGNATURES[APPEND]}`. Further fields may follow.",
+            )
         if self._listening:
             return ""
         why = self._why_none_listens()
@@ -76,8 +80,7 @@ class Rehearsal(Run):
         if self.plan.habits.lab == "6c":
             command += " --data-dir DIR"
         start = Start(command, script.parent, self._given_ports)
-        rows = map(_wrapped, [*facts, *start.advice()])
-        return "\n".join([headline, *rows])
+        return start.explain(headline, *facts)
 
     @property
     def _given_ports(self) -> range:
@@ -141,6 +144,7 @@ class Rehearsal(Run):
             if not self._failure:
                 self._failure = failure
                 self._error_type = type(error)
+                self._note_last_words(trace[-1] if trace else None)
             if task is task.process.main:
                 member.ending = f"does not start: {failure}"
         super().raised(task, error, is_fatal, ago)
@@ -151,8 +155,13 @@ class Rehearsal(Run):
             where = f", at {place}" if place else ""
             self._ending = f"ends at once{where}.{printed}"
             member.ending = member.ending or self._ending
+            self._note_last_words(place, member.last_line)
         self._where = ""
         super().exited(process, place)
+
+    def _note_last_words(self, place: Place | None, printed: str = "") -> None:
+        source = self.world.program.text(place) if place else ""
+        self.rejects_arguments |= bool(_OF_ARGUMENTS.search(f"{source} {printed}"))
 
     def _look(self) -> None:
         for server in self.cluster.servers.values():
@@ -169,10 +178,3 @@ class Rehearsal(Run):
         for port, listener in self.world.network.listeners.items():
             self._listening[listener.process.name] = port
             self._members[listener.process].ports.add(port)
-
-
-def _wrapped(text: str) -> str:
-    """Break a text into indented rows, but not within what it quotes."""
-    protected = re.sub("`.*?`", lambda quoted: quoted[0].replace(" ", "\0"), text)
-    rows = textwrap.fill(protected, _WIDTH, subsequent_indent="  ", break_on_hyphens=False)
-    return textwrap.indent(rows, "  ").replace("\0", " ")

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import partial
+from operator import itemgetter
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
@@ -104,12 +105,13 @@ class Runner:
                     if run.world.refusal:
                         return run.world.refusal
                     if run.problem:
-                        problems.append(run.problem)
+                        problems.append((run.rejects_arguments, run.problem))
                         continue
                     if name == self._lab.names[-1] or run.does_its_lab:
                         return run.habits
                 break  # It takes these arguments, but is an earlier lab.
-        return problems[0]
+        _, furthest = min(problems, key=itemgetter(0))
+        return furthest
 
     def play(self, plan: Plan, until: float = float("inf")) -> Result:
         with self._played(Run, plan, until) as run:
