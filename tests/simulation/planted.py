@@ -67,6 +67,8 @@ def story(screen):
     """Return the rows from the first event to what was seen."""
     rows = screen.splitlines()
     first = next(number for number, row in enumerate(rows) if row.startswith("FAIL")) + 2
+    if rows[first].startswith("  The likely cause:"):
+        first = rows.index("", first) + 1
     return rows[first : rows.index("", first)]
 
 

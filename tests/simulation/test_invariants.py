@@ -70,7 +70,8 @@ def audit(runner, plan):
     audited = partial(Audit, watched=runner.raft_variables(plan))
     with runner._played(audited, plan) as run:
         assert not run.finding
-        return run.sentences
+        wrong_wins = run.invariants.wins.breaches.values()
+        return run.sentences | {breach.sentence for breach in wrong_wins}
 
 
 def breaches_in(folder, spare, runs):

@@ -1,4 +1,4 @@
-"""Five invariants of a server's own variables, and the record of one that is broken.
+"""Six invariants of a server's own variables, and the record of one that is broken.
 
 The rules see only messages, and so often find a bug long after it has spoilt a variable. These
 invariants come closer to the cause. But they only explain a finding, and never make one: a variable
@@ -17,6 +17,7 @@ from labtools.slicing.usage import WHOLE, Access, Place
 class Invariant(Enum):
     COMMIT_NEVER_FALLS = auto()
     MATCH_IS_CONFIRMED = auto()  # by a reply of the leader's term
+    LEADER_HAS_WON = auto()  # the votes of a majority in its term
     SENDER_HAS_LED = auto()  # the term of its AppendEntries
     RESTART_KEEPS_STATE = auto()  # all that the server has acknowledged, field by field
     FOLLOWER_STANDS = auto()  # for election, when it has no leader

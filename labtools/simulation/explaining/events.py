@@ -112,7 +112,7 @@ def step_downs_of(finding: Finding, run: TracedRun) -> list[Event]:
 
 def _new_leaders(run: TracedRun) -> list[tuple[float, str, str]]:
     """Only a server's variables tell when it has won. Its first heartbeat may come much later."""
-    wins = run.invariants.wins
+    wins = run.invariants.wins.times
     leaders = [(time, lane, f"leads term {term}") for (lane, term), time in wins.items()]
     for time, lane, term in run.leaders:
         if (lane, term) not in wins:

@@ -19,6 +19,7 @@ from labtools.simulation.explaining.breaches import Breach, Invariant, Sighting
 from labtools.simulation.explaining.peer_indexes import InferredIndexes
 from labtools.simulation.explaining.raft_variables import LEADER, RaftVariables
 from labtools.simulation.explaining.steps import Trace
+from labtools.simulation.explaining.wins import Wins
 from labtools.simulation.judging.findings import Finding, Health, Part
 from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.process import Process
@@ -28,6 +29,8 @@ from labtools.slicing.usage import Place
 # The rules that a commit index can break by falling, and a match index by being too high.
 _OF_APPLYING = Requirement.APPLY_COMMITTED, Requirement.READ_WRITTEN, Requirement.LINEARIZABLE
 _OF_COUNTING = Requirement.COMMIT_BY_MAJORITY, Requirement.COMMIT_BEFORE_TRUE
+# The rules that a right server can seem to break when another leads without a majority.
+_OF_RIVALS = Requirement.ONE_LEADER, Requirement.KEEP_COMMITTED
 
 
 @dataclass
@@ -47,8 +50,7 @@ class Invariants:
     """Is told what happens in a run. It sees only the variables that are `known`."""
 
     def __init__(self, known: RaftVariables, trace: Trace, lanes: list[str], lab: str) -> None:
-        # By lane and term: the time at which a server's role has become the leader's.
-        self.wins: dict[tuple[str, int], float] = {}
+        self.wins = Wins(len(lanes))
         self._known = known
         self._trace = trace
         self._lanes = lanes
@@ -119,6 +121,7 @@ class Invariants:
     def see_arrival(self, call: Call, is_reply: bool) -> None:
         if is_reply:
             self._indexes.see_reply(call)
+            self.wins.see_reply(call)
             if call.name == APPEND and call.reply and agrees(call.reply):
                 link = call.sender, call.term, call.receiver
                 indexes = numbers(call.reply)[1:]  # The first number is the term.
@@ -144,7 +147,11 @@ class Invariants:
         if role == LEADER != life.role and type(term) is int:
             life.led.add(term)
             now = life.process.around.scheduler.now
-            self.wins[life.process.name, term] = life.role_set_at or now
+            role_variable = self._sighting(parts[Part.ROLE], life)
+            term_variable = self._sighting(parts[Part.TERM], life)
+            self.wins.see_win(
+                term, life.role_set_at or now, life.role, role_variable, term_variable
+            )
         life.role = role
 
     def _needs_own_copy(self, append: Append) -> bool:
@@ -192,6 +199,7 @@ class Invariants:
         breaches = [breach for breach in self._breaches if _bears_on(breach, finding)]
         # All servers may have lost their state at once, but the events tell of the guilty one.
         breaches.sort(key=lambda breach: breach.lane != finding.lane)
+        breaches += self.wins.breaches_behind(_suspect_requests(finding))
         if life:
             breaches += self._senders_that_have_not_led(finding, life, parts)
             breaches += self._matches_in_use(finding, life, parts)
@@ -278,6 +286,13 @@ def _bears_on(breach: Breach, finding: Finding) -> bool:
     is_commit = breach.invariant is Invariant.COMMIT_NEVER_FALLS
     rules = _OF_APPLYING if is_commit else _OF_COUNTING
     return breach.lane == finding.lane and finding.requirement in rules
+
+
+def _suspect_requests(finding: Finding) -> list[Call]:
+    """Return the calls that explain a finding if their senders should not have led."""
+    if finding.requirement in _OF_RIVALS or _is_exception(finding):
+        return finding.calls
+    return [finding.call] if finding.call and finding.call.sender == finding.lane else []
 
 
 def _is_exception(finding: Finding) -> bool:

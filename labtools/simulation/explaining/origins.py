@@ -12,8 +12,10 @@ from labtools.simulation.explaining.changes import (
     mixed,
     place_in_words,
     way_to,
+    with_callers,
 )
 from labtools.simulation.explaining.losses import origin_of_loss
+from labtools.simulation.explaining.raft_variables import FOLLOWER
 from labtools.simulation.explaining.steps import Step
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.judging.findings import Finding
@@ -27,6 +29,8 @@ def origin_of(breach: Breach, finding: Finding, run: TracedRun) -> Origin:
             return _of_wrong_value(breach, run)
         case Invariant.MATCH_IS_CONFIRMED:
             return _of_old_match(breach, run) or _of_wrong_value(breach, run)
+        case Invariant.LEADER_HAS_WON:
+            return _of_win(breach, run)
         case Invariant.SENDER_HAS_LED:
             return _of_kept_role(breach, run) or _of_request(breach, finding, run)
         case Invariant.RESTART_KEEPS_STATE:
@@ -54,6 +58,25 @@ def _of_old_match(breach: Breach, run: TracedRun) -> Origin | None:
         return None
     sentence = f"That value is from before it became the leader in {place_in_words(win)}."
     return Origin(sentence, [changes[0], win, *around(win), *changes[1:]])
+
+
+def _of_win(breach: Breach, run: TracedRun) -> Origin:
+    """It has not looked at its role and its term again, or has counted wrongly."""
+    changes = all_changes(breach.variable, run.trace)
+    win = next((step for step in changes if _makes_leader(step, run)), None)
+    if not win:
+        return Origin("", [])
+    sentence = f"That was in {place_in_words(win)}{_late_reply(win, run)}."
+    ranked = with_callers(win)
+    before = next(changes, None)
+    if before and not before.is_start and _makes_follower(before, run):
+        sentence += f" It had stepped down at {before.time:.3f} s in {place_in_words(before)}."
+        (term,) = breach.related
+        ranked += [before, *last_changes(term, run.trace)[:1]]
+    # The votes were counted in earlier turns too.
+    causes = Causes(run.trace, [Cause(win, 0)], Focus(breach.variable.places))
+    ranked += mixed(cast(list[Step], causes.ranked()), way_to(win))
+    return Origin(sentence, ranked)
 
 
 def _of_kept_role(breach: Breach, run: TracedRun) -> Origin | None:
@@ -104,11 +127,16 @@ def _makes_leader(step: Step, run: TracedRun) -> bool:
     return any(map(run.known.means_leader, step.values.values()))
 
 
+def _makes_follower(step: Step, run: TracedRun) -> bool:
+    return FOLLOWER in map(run.known.roles.get, step.values.values())
+
+
 def _late_reply(step: Step, run: TracedRun) -> str:
     """Say which request a step has had the reply to, if that is from an earlier term."""
     message = run.trace.message_of(step)
     call = run.calls.of.get(message.rpc) if message and message.is_reply else None
-    terms = [term for lane, term in run.invariants.wins if lane == step.process.name]
+    wins = run.invariants.wins.times
+    terms = [term for lane, term in wins if lane == step.process.name]
     if not call or not 0 < call.term < max(terms, default=0):
         return ""
     return f", at the reply to a request of term {call.term}"
