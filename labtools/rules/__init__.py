@@ -20,10 +20,12 @@ Lab 6 and later (elections.py, raft_terms.py, raft_lives.py)
     Not judged: a pre-vote; except in lab 6c, what a server has forgotten at a restart, and without
     exact times all terms before that restart.
 
-Lab 6b and later (raft_placeholders.py, raft_logs.py, raft_commits.py, raft_store.py)
+Lab 6b and later (raft_placeholders.py, raft_numbering.py, raft_logs.py, raft_commits.py,
+raft_store.py)
     Judged: each commit that a peer or a client is told of (R2, R4), reads (R5, R6), replies that
     contradict a server's log (R7, R9), votes for an older log, and lost entries (R10); a
-    placeholder that is sent in the place of the first entry (R3).
+    placeholder that is sent in the place of the first entry (R3). If the first entries of a run
+    have a wrong previous index (R3), that is reported in the place of the harm that it suggests.
     Not judged: a stale read in the first 3 s after the server has heard of the commit; logs and
     reads once a restart has lost entries; commits once servers have called an RPC that the task
     lacks, and that may carry entries. A call of such an RPC that has only numbers may tell both its

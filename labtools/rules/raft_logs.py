@@ -226,6 +226,9 @@ class Logs:
         if last_index < entry.index or last_term < entry.term:
             seen = f"{call.sender} has had {entry.name}, but asks for votes with a log that"
             seen += f" ends at index {last_index}, term {last_term}"
+            is_first_of_term = not entry.before or entry.before.term < entry.term
+            if is_first_of_term and end == (entry.index - 1, entry.term):
+                seen += ". That is this entry's term, so perhaps only the index is 1 too low"
             requirement = Requirement.KEEP_COMMITTED
             expected = "a log loses only conflicting entries (R9), and RequestVote names its end"
             if claim.call in self._saved:
