@@ -65,7 +65,7 @@ def options_in(screen):
 
 def story(screen):
     """Return the rows from the first event to what was seen."""
-    rows = screen.splitlines()
+    rows = [*screen.splitlines(), ""]
     first = next(number for number, row in enumerate(rows) if row.startswith("FAIL")) + 2
     if rows[first].startswith("  The likely cause:"):
         first = rows.index("", first) + 1
