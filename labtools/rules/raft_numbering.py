@@ -88,11 +88,11 @@ class Numbering:
         return None
 
     def _clash_with_candidacy(self, append: Append) -> Violation | None:
-        """Find a leader's first own entry at the index at which its RequestVote's log ends."""
+        """A leader's own entries come after the log with which it has asked for votes."""
         call = append.call
         vote, last_index = self._candidacies.get((call.sender, append.term), (None, 0))
         own = next((entry for entry in append.entries if entry.term == append.term), None)
-        if not vote or not own or own.index != last_index:
+        if not vote or not own or own.index > last_index:
             return None
         request = call.requests[0]
         if named_term(entry_texts(request)[-1], request) is None:

@@ -150,7 +150,8 @@ def test_only_an_entry_that_had_to_replace_another_may_not_have_been_stored(
     cluster, term, requirement
 ):
     cluster.vote(0, 1, term=1)
-    cluster.append(0, 1, term=1, entries=entries(1, 1))
+    cluster.append(0, 1, term=1, entries=entries(1))
+    cluster.append(0, 1, term=1, after=(1, 1), entries=[{"term": 1, "key": "second"}])
     cluster.vote(2, 0, term=2, end=(2, 1))
     cluster.append(2, 1, term=2, entries=entries(term))
     refused = cluster.answer(cluster.send(2, 1, term=2, after=(1, term)), term=2, success=False)
