@@ -68,6 +68,7 @@ class Judge:
         self._last_led_term = 0
         self._terms = Terms(is_exact, self.coverage)
         self._replication = Replication(task, size, self._is_current, on_claim, self.coverage)
+        self.numbering = self._replication.numbering
 
     @property
     def unknown_rpc(self) -> str:

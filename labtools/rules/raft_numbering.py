@@ -23,6 +23,7 @@ class Numbering:
 
     def __init__(self) -> None:
         self.is_reported = False
+        self.is_distrusted = False  # Another run has shown a wrong index.
         self._is_settled = False  # Later requests can no longer show how the program counts.
         self._violation: Violation | None = None
         self._highest = 0  # the index of the last entry that any request has carried
@@ -32,12 +33,18 @@ class Numbering:
         self._candidacies: dict[tuple[str, int], tuple[Call, int]] = {}
         self._accepted: dict[str, Append] = {}  # by follower: the first request with entries
 
+    @property
+    def mistake(self) -> str:
+        """What has shown a wrong index, if anything has."""
+        return self._violation.seen if self._violation else ""
+
     def corrected(self, violations: Violations) -> Violations:
         """Yield these violations, but a wrong index in the place of those that rest on it."""
         for violation in violations:
-            if not self._violation or violation.requirement in _NEED_NO_INDEX:
+            is_trusted = not (self._violation or self.is_distrusted)
+            if is_trusted or violation.requirement in _NEED_NO_INDEX:
                 yield violation
-            elif not self.is_reported:
+            elif self._violation and not self.is_reported:
                 self.is_reported = True
                 self._is_settled = True
                 yield self._violation

@@ -48,7 +48,7 @@ class Replication:
         self._early: dict[Call, tuple[Sent, int]] = {}
         self._entries = Entries()
         self._placeholders = Placeholders(self._entries, coverage)
-        self._numbering = Numbering()
+        self.numbering = Numbering()
         self._logs = Logs(size, coverage)
         self._sessions = Sessions()
         self._commits = Commits(size, coverage)
@@ -60,7 +60,7 @@ class Replication:
     def restart(self, lane: str, forgets: bool) -> None:
         if forgets:
             self._commits.forget(lane)
-            self._numbering.forget()
+            self.numbering.forget()
         else:
             self._own_copies.restart(lane)
         self._logs.restart(lane, has_disk=not forgets)
@@ -79,7 +79,7 @@ class Replication:
                 "An AppendEntries begins with what may be a placeholder, so the indexes of the"
                 " entries are not known. Logs, commits and unconfirmed reads are no longer judged."
             )
-        elif self._numbering.is_reported:
+        elif self.numbering.is_reported:
             yield "A previous index is wrong. Logs, commits and reads are no longer judged."
         elif self._logs.has_lost:
             if self._logs.may_forget:
@@ -96,12 +96,12 @@ class Replication:
         for call in batch.begun:
             self._note_call(call)
         for name, request in begun:
-            yield from self._numbering.corrected(self._read_request(name, request))
+            yield from self.numbering.corrected(self._read_request(name, request))
         if self._placeholders.hide_indexes:
             for call in batch.ended:
                 self._reads.forget(call)
         else:
-            yield from self._numbering.corrected(self._read_ends(batch, ended))
+            yield from self.numbering.corrected(self._read_ends(batch, ended))
         if self._task.lab == "6c":  # This rule needs only the calls of the clients.
             yield from self._order.read(batch)
 
@@ -165,7 +165,7 @@ class Replication:
         end = self._logs.end_in(vote)
         if end and self._is_current(vote.call.sender, vote.call):
             last_index, _ = end
-            self._numbering.asked(vote, last_index)
+            self.numbering.asked(vote, last_index)
             yield from self._own_copies.asked(vote.call, last_index)
 
     def _read_append(self, request: Sent, placeholders: int) -> Violations:
@@ -174,7 +174,7 @@ class Replication:
         if not append:
             return
         self._appends[call] = append
-        self._numbering.sent(append)
+        self.numbering.sent(append)
         # After a restart a term can have two leaders, and then no longer names an entry.
         self._logs.has_lost |= self._entries.is_ambiguous and self._logs.may_forget
         self._reads.appended(append)
@@ -195,7 +195,7 @@ class Replication:
                 yield from self._logs.answered(append)
                 yield from self._own_copies.answered(append)
             if request.result:
-                self._numbering.accepted(append)
+                self.numbering.accepted(append)
                 self._claim(request.call.receiver, append)
 
     def _read_answer(self, call: Call) -> Violations:

@@ -17,7 +17,7 @@ class Requirement(Enum):
     MAJORITY = "6", "R8", "Only a majority of its own term makes a leader"
     ONE_LEADER = "6", "R10", "A term has one leader"
     COMMIT_BEFORE_TRUE = "6b", "R2", "A write that has returned True is committed"
-    SEND_ENTRIES = "6b", "R3", "A request carries only entries that leaders have appended"
+    SEND_ENTRIES = "6b", "R3", "A request carries only entries that leaders have appended, in place"
     COMMIT_BY_MAJORITY = "6b", "R4", "A commit needs a majority"
     COMMIT_IN_OWN_TERM = "6b", "R4", "A leader counts copies only in its own term"
     APPLY_COMMITTED = "6b", "R5", "Servers apply the committed entries"

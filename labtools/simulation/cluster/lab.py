@@ -81,6 +81,7 @@ class Habits:
     seconds: float = 0.0  # that the run has taken
     deletes: bool | None = None  # CompareAndSet may delete a key; None before that run.
     timing: Timing = field(default_factory=Timing)  # from a run of its own
+    wrong_index: str = ""  # likewise: what shows that its entries are not numbered as in the task
     wrong_start: str = ""  # why its servers are not one cluster, and what to change
 
     @property

@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 from labtools.rules.start_advice import Start, with_details
+from labtools.rules.startup import CONFIG
 from labtools.rules.task import APPEND, SIGNATURES, VOTE
 from labtools.rules.violations import Requirement, Violation
 from labtools.simulation.cluster.calls import Call
@@ -144,7 +145,7 @@ class Rehearsal(Run):
             if not self._failure:
                 self._failure = failure
                 self._error_type = type(error)
-                self._note_last_words(trace[-1] if trace else None)
+                self._note_last_words(trace[-1] if trace else None, failure)
             if task is task.process.main:
                 member.ending = f"does not start: {failure}"
         super().raised(task, error, is_fatal, ago)
@@ -159,9 +160,11 @@ class Rehearsal(Run):
         self._where = ""
         super().exited(process, place)
 
-    def _note_last_words(self, place: Place | None, printed: str = "") -> None:
+    def _note_last_words(self, place: Place | None, said: str) -> None:
         source = self.world.program.text(place) if place else ""
-        self.rejects_arguments |= bool(_OF_ARGUMENTS.search(f"{source} {printed}"))
+        self.rejects_arguments |= bool(_OF_ARGUMENTS.search(f"{source} {said}"))
+        # It has taken the name of the file for its id.
+        self.rejects_arguments |= CONFIG in self.plan.habits.form and repr(CONFIG) in said
 
     def _look(self) -> None:
         for server in self.cluster.servers.values():

@@ -41,6 +41,7 @@ _NOT_READY = AttributeError, KeyError, NameError, TypeError
 SLICE = 0.1  # s between two looks at the whole cluster
 _EARLY_FAULTS = 2.0  # s after the first fault; then no more come until the first election
 _MOST_STEPS = 2_000_000  # of the scheduler; a usual run takes a few thousand
+_MOST_CALLS = 30_000  # of a stretched run, in which retries without a pause would fill the memory
 
 
 @dataclass(frozen=True)
@@ -67,7 +68,7 @@ class Plan:
 
         Cost may have capped the stretch, but a cluster must still have dozens of election timeouts.
         """
-        if not self.seed.is_fitted:
+        if self.seed.stretch == 1:
             return 1
         return max(self.seed.stretch, self.habits.timing.slowness // 3)
 
@@ -93,6 +94,7 @@ class Run(Observer, Router):
         self.judge = Judge(task, plan.mix.size, is_exact=True, on_claim=self._see_claim)
         if plan.habits.asks_itself:
             self.judge.allow_self_calls()
+        self.judge.numbering.is_distrusted = bool(plan.habits.wrong_index)
         self.calls = Calls(self.world, methods, self.judge, self._violate)
         self.leaders: list[tuple[float, str, int]] = []  # each with its first heartbeat and term
         self.cluster = Cluster(self.world, self.faults, plan.mix.size, plan.habits, self._prepare)
@@ -161,6 +163,11 @@ class Run(Observer, Router):
         remarks += self.ignoring.remarks()
         if self.plan.habits.deletes is False:
             remarks.append("CompareAndSet deletes no key (R6 of lab 6c), so no run has tried that.")
+        if self.plan.habits.wrong_index:
+            remarks.append(
+                "Logs, commits and reads cannot be judged reliably, since an index is wrong even"
+                f" without any fault (R3 of lab 6b): {self.plan.habits.wrong_index}."
+            )
         if self.judge.unknown_rpc:
             remarks.append(self._unjudged_commits())
         if self.judge.numeric_rpc:
@@ -210,8 +217,10 @@ class Run(Observer, Router):
             self._report(finding)
         elif self._recovery.is_over or len(self.faults.happened) > self.plan.most_faults:
             self.scheduler.stop()
-        elif self.scheduler.steps > _MOST_STEPS * self.plan.patience:
+        elif self.scheduler.steps > _MOST_STEPS:
             self._give_up()
+        elif self.plan.seed.stretch > 1 and len(self.calls.of) > _MOST_CALLS:
+            self._refuse(f"the servers make more than {_MOST_CALLS:,} calls in one run")
 
     def _look_at_starts(self) -> None:
         """An exception in a server that is starting counts if the server never gets ready."""

@@ -22,6 +22,8 @@ from labtools.simulation.explaining.screen import Screen
 from labtools.simulation.explaining.steps import Trace
 from labtools.simulation.explaining.traced import TracedRun
 from labtools.simulation.faults.mix import Mix
+from labtools.simulation.judging.numbering_probe import NumberingProbe
+from labtools.simulation.judging.recovery import RECOVERY_TIMEOUT
 from labtools.simulation.judging.rehearsal import Rehearsal
 from labtools.simulation.judging.run import Plan, Run
 from labtools.simulation.judging.timing_probe import TimingProbe
@@ -33,6 +35,7 @@ from labtools.simulation.world.watchdog import Watchdog
 
 _Run = TypeVar("_Run", bound=Run)
 _LATER = 1.0  # virtual s by which an experiment may put a finding off; no pause is that long
+_FEWEST_TIMEOUTS = 6  # that a cluster must have had to recover in, or else it may only be slow
 
 
 @dataclass
@@ -89,9 +92,18 @@ class Runner:
         if not isinstance(habits, Habits):
             return habits
         timing = self._timing(habits)
-        if self._lab.is_fitted and timing.slowness > 1:  # The first run may have ended too soon.
-            habits = self._rehearse(Seed(f"0x{timing.stretch}"))
-        return replace(habits, timing=timing) if isinstance(habits, Habits) else habits
+        seed = Seed(f"0x{timing.stretch}" if self._lab.is_fitted else 0)
+        if seed.stretch > 1:  # The first run may have ended too soon.
+            longer = self._rehearse(seed)
+            habits = longer if isinstance(longer, Habits) else habits
+        habits = replace(habits, timing=timing)
+        return replace(habits, wrong_index=self._wrong_index(Plan(seed, Mix(), habits)))
+
+    def _wrong_index(self, plan: Plan) -> str:
+        if plan.habits.lab == "6":
+            return ""
+        with self._played(NumberingProbe, plan) as probe:
+            return probe.judge.numbering.mistake
 
     def _timing(self, habits: Habits) -> Timing:
         with self._played(TimingProbe, Plan(Seed(0), Mix(), habits)) as probe:
@@ -116,6 +128,21 @@ class Runner:
     def play(self, plan: Plan, until: float = float("inf")) -> Result:
         with self._played(Run, plan, until) as run:
             return _result_of(run, plan)
+
+    def play_or_shorten(self, plan: Plan, until: float) -> Result:
+        """A run that cannot be simulated to its end may only be too long, so try it unstretched."""
+        result = self.play(plan, until)
+        if not result.refusal or plan.seed.stretch == 1:
+            return result
+        shorter = self.play(replace(plan, seed=plan.seed.unstretched()), until)
+        timeouts = RECOVERY_TIMEOUT / (plan.habits.timing.election_timeout or 1)
+        if shorter.is_standstill and timeouts < _FEWEST_TIMEOUTS:
+            return result
+        shorter.remarks.append(
+            "Some runs had shorter faults than your timers need, since otherwise"
+            f" {result.refusal.rstrip('.')}."
+        )
+        return shorter
 
     def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
         """Play a run, and explain its finding. In a repeat, breakpoints stop."""

@@ -133,7 +133,7 @@ class Search:
         self._workers.abandon()
         while True:
             while self._workers.idle and (plan := next_plan()):
-                self._workers.give(_Job("play", plan, (until,)))
+                self._workers.give(_Job("play_or_shorten", plan, (until,)))
             if self._workers.idle and not self._workers.has_jobs:
                 return
             with self._explaining_ends():

@@ -68,6 +68,9 @@ class Seed:
         suffix = self._text.removeprefix(self._choices)
         return Seed(f"{self.number}.{number}{suffix}")
 
+    def unstretched(self) -> "Seed":
+        return Seed(f"{self._choices}x1")
+
     def chooses(self, share: float, what: str) -> bool:
         """Tell whether something is among a share of its kind that this family singles out."""
         return bool(share) and self.family.number(what) < share
