@@ -23,7 +23,7 @@ class Numbering:
 
     def __init__(self) -> None:
         self.is_reported = False
-        self.is_distrusted = False  # Another run has shown a wrong index.
+        self._is_distrusted = False  # Another run has shown a wrong index.
         self._is_settled = False  # Later requests can no longer show how the program counts.
         self._violation: Violation | None = None
         self._highest = 0  # the index of the last entry that any request has carried
@@ -34,14 +34,21 @@ class Numbering:
         self._accepted: dict[str, Append] = {}  # by follower: the first request with entries
 
     @property
-    def mistake(self) -> str:
-        """What has shown a wrong index, if anything has."""
-        return self._violation.seen if self._violation else ""
+    def mistake(self) -> str | None:
+        """What has shown a wrong index. Empty if the program counts correctly; None if unknown."""
+        if self._violation:
+            return self._violation.seen
+        return "" if self._is_settled else None
+
+    def expect(self, mistake: str | None) -> None:
+        """Take the `mistake` of a run without faults, which shows best how a program counts."""
+        self._is_distrusted = bool(mistake)
+        self._is_settled = mistake == ""
 
     def corrected(self, violations: Violations) -> Violations:
         """Yield these violations, but a wrong index in the place of those that rest on it."""
         for violation in violations:
-            is_trusted = not (self._violation or self.is_distrusted)
+            is_trusted = not (self._violation or self._is_distrusted)
             if is_trusted or violation.requirement in _NEED_NO_INDEX:
                 yield violation
             elif self._violation and not self.is_reported:
@@ -148,7 +155,7 @@ def _has_only_new_entries(append: Append, previous: Entry) -> bool:
 
 def _violation(call: Call, seen: str, earlier: Call) -> Violation:
     return Violation(
-        Requirement.SEND_ENTRIES,
+        Requirement.PREVIOUS_INDEX,
         server=call.sender,
         call=call,
         expected="each entry of a leader keeps an index of its own, and a request names the index"

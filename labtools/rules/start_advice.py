@@ -48,7 +48,7 @@ class Start:
         form = re.sub(r"\{(\w+).*?\}", lambda field: field[1].upper(), self.config_line)
         change = (
             f"Take the id from that command line, and all servers with their addresses from"
-            f" {self.config} (`{form}`). A server gets no other input."
+            f" {self.config} (`{form}`). Their number varies, and there is no other input."
         )
         return [self._given(), *self._replaced_config(), change]
 

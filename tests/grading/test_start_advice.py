@@ -41,7 +41,7 @@ def test_a_server_that_does_not_start_is_told_what_it_got(tmp_path, lab):
     folder = edited(tmp_path, lab)
     (folder / "server.py").write_text("import os\nimport raft_pb2\nos.environ['PEERS']\n")
     text = checked(lab, folder, "-x")
-    assert "started as `server.py ID" in text and "A server gets no other input." in text
+    assert "started as `server.py ID" in text and "there is no other input." in text
 
 
 @pytest.mark.slow

@@ -2,6 +2,7 @@
 
 import json
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -137,3 +138,18 @@ def test_real_servers_may_take_seconds_for_a_write(tmp_path):
     waits = "server.py", reply, f"                self.committed.wait(1.5)\n{reply}"
     done = simulate(slow_6b(tmp_path, waits), "--seconds", 1)
     assert done.returncode == 0 and "Real servers" not in done.stdout
+
+
+@pytest.mark.slow
+def test_a_run_that_grows_too_large_is_played_again_without_its_stretch(tmp_path):
+    # Each call to a silent peer keeps its threads, and only a long silence makes that a flood.
+    start = "threading.Thread(target=call).start()"
+    many = "election.py", start, f"[{start} for _ in range(10)]"
+    no_deadline = "election.py", "CALL_TIMEOUT = 1", "CALL_TIMEOUT = None"
+    folder = slow_down(edited(tmp_path, "6b", POLLS_RARELY, many, no_deadline), 20, 10)
+    with searching(folder, tmp_path / "spare") as search:
+        plan = search.plan(Seed("6x20"))
+        plans = iter([replace(plan, mix=replace(plan.mix, steady=3.6))])
+        [result] = search.play_all(lambda: next(plans, None))
+    assert (str(result.plan.seed), result.rule) == ("6x1", "")
+    assert "flood of threads" in result.remarks[-1]

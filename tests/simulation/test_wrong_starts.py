@@ -12,6 +12,7 @@ ID = "int(sys.argv[1])"
 OTHERS = "if peer != my_id"
 SHARES_PORTS = '"grpc.so_reuseport", 0', '"grpc.so_reuseport", 1'
 NO_TIMER = "elif now >= self.deadline:", "elif False:"
+ASKS_ONE_AND_CRASHES = "        self.request_vote(min(self.peers)); time.sleep(0.01); 1 / 0"
 CHANNEL_FOR_EACH_CALL = [
     ("peer: rpc.RaftStub(", "peer: lambda address=address: rpc.RaftStub("),
     ("[peer].RequestVote", "[peer]().RequestVote"),
@@ -85,6 +86,14 @@ ONE_CLUSTER = {
     "another call elsewhere": [
         last("rpc.RaftStub(grpc.insecure_channel('a:9')).GetLeader.future(pb.GetLeaderRequest())")
     ],
+    "a spare channel to itself, and a finding at its first call": [
+        *CHANNEL_FOR_EACH_CALL,
+        last("grpc.insecure_channel(addresses[raft.id])"),
+        (
+            "        for peer in self.peers:\n            self.request_vote(peer)",
+            ASKS_ONE_AND_CRASHES,
+        ),
+    ],
     "no timer": [NO_TIMER, built_in("range(3)")],
     "no timer and no channel yet": [NO_TIMER, *CHANNEL_FOR_EACH_CALL],
     "a crash after the start": [built_in("range(3)"), last("1 / 0")],
@@ -110,7 +119,7 @@ def test_a_search_says_what_the_servers_did_and_what_they_got(tmp_path, name):
 @pytest.mark.parametrize("name", ONE_CLUSTER)
 def test_neither_a_habit_nor_a_bug_is_called_a_wrong_start(tmp_path, name):
     with searching(lab_with(tmp_path, ONE_CLUSTER[name]), tmp_path / "spare") as search:
-        assert not search.habits.wrong_start
+        assert not search.habits.obstacle
 
 
 @pytest.mark.ci

@@ -33,7 +33,7 @@ def test_two_writes_after_one_previous_index_break_only_r3(previous_term):
     cluster = led()
     cluster.append(0, 2, 1, entries=[{"term": 1, "key": "x", "value": "1"}], commit=1)
     write(cluster, "y", after=(0, previous_term), commit=1)
-    assert broken(cluster) == [Requirement.SEND_ENTRIES]
+    assert broken(cluster) == [Requirement.PREVIOUS_INDEX]
     assert "entry 1 of term 1 (x=1) and entry 1 of term 1 (y=1)" in cluster.violations[0].seen
     assert "is lost" not in " ".join(cluster.judge.notes(cluster.now))
 
@@ -48,12 +48,12 @@ def test_a_new_leader_s_entry_inside_its_own_log_breaks_only_r3():
     cluster = led()
     cluster.elect(1, [0], term=2, end=(1, 1))
     cluster.append(1, 0, 2, after=(0, 1), entries=[{"term": 2}], commit=1)
-    assert broken(cluster) == [Requirement.SEND_ENTRIES]
+    assert broken(cluster) == [Requirement.PREVIOUS_INDEX]
 
 
 @pytest.mark.parametrize(
     ("indexes", "requirement"),
-    [([0], Requirement.SEND_ENTRIES), ([0, 1], Requirement.KEEP_COMMITTED)],
+    [([0], Requirement.PREVIOUS_INDEX), ([0, 1], Requirement.KEEP_COMMITTED)],
 )
 def test_a_heartbeat_that_falls_short_counts_until_a_right_one_follows(indexes, requirement):
     cluster = led()
@@ -67,7 +67,7 @@ def test_an_index_that_is_skipped_after_the_first_entry_breaks_only_r3():
     cluster = led()
     write(cluster, "y", after=(2, 1), commit=1)
     cluster.ask_for_vote(1, 0, term=2, end=(2, 1))
-    assert broken(cluster) == [Requirement.SEND_ENTRIES]
+    assert broken(cluster) == [Requirement.PREVIOUS_INDEX]
 
 
 def test_a_leader_that_has_numbered_correctly_really_replaces_an_entry():
@@ -83,3 +83,11 @@ def test_a_candidate_that_names_the_term_of_its_lost_entry_may_only_count_wrongl
     cluster = led()
     cluster.ask_for_vote(1, 0, term=2, end=(0, last_term))
     assert ("1 too low" in cluster.violations[0].seen) == bool(last_term)
+
+
+def test_a_program_that_counts_correctly_without_faults_really_replaces_its_first_entry():
+    cluster = led()
+    cluster.judge.numbering.expect("")
+    cluster.append(0, 1, 1, after=(1, 1), commit=1)
+    write(cluster, "y", after=(0, 0), commit=1)
+    assert broken(cluster) == [Requirement.KEEP_COMMITTED]

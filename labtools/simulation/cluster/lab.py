@@ -80,9 +80,10 @@ class Habits:
     asks_itself: bool = False  # A candidate gets its own vote by a call.
     seconds: float = 0.0  # that the run has taken
     deletes: bool | None = None  # CompareAndSet may delete a key; None before that run.
+    first_term: int = 0  # in which a server has asked for votes
     timing: Timing = field(default_factory=Timing)  # from a run of its own
-    wrong_index: str = ""  # likewise: what shows that its entries are not numbered as in the task
-    wrong_start: str = ""  # why its servers are not one cluster, and what to change
+    wrong_index: str | None = None  # likewise; see `Numbering.mistake`
+    obstacle: str = ""  # why a search would give a false verdict, and what to change
 
     @property
     def sizes(self) -> tuple[int, ...]:

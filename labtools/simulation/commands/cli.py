@@ -86,8 +86,10 @@ def _status(text: str) -> tqdm:
 
 
 def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
-    search.check_start()
+    search.check_for_obstacle()
     print(plain(scope.opening_line(search)), file=sys.stderr)
+    if remark := scope.remark_on_old_state(search):
+        print(textwrap.fill(remark, WIDTH), file=sys.stderr)
     found = None
     try:
         if args.runs or args.ignore:  # Real servers could fail by an ignored bug.

@@ -14,6 +14,12 @@ _NO_READ = (
     "No value was read back, since no RPC is known to be the read. Give your server"
     f" `{SIGNATURES['GetVal']}`."
 )
+_NO_COMMIT = (
+    "No commit was judged. If a longer search judges none either, make sure that each log begins"
+    " empty, and that AppendEntries has the numbers term, leader_id, prev_log_index, prev_log_term"
+    " and leader_commit."
+)
+_LATEST_FIRST_TERM = 2  # Some servers start in term 1.
 
 
 def opening_line(search: Search) -> str:
@@ -57,9 +63,21 @@ def remark_on_rpcs(search: Search) -> str:
     """Return what a program must add to have its log tested, if anything."""
     if _has_untested_log(search) and not search.lab.own_name("SetVal"):
         return _NO_WRITE
-    if search.habits.lab != "6" and not search.lab.own_name("GetVal"):
-        return _NO_READ
-    return ""
+    if search.habits.lab == "6":
+        return ""
+    if not search.tally.coverage.commits:
+        return _NO_COMMIT
+    return "" if search.lab.own_name("GetVal") else _NO_READ
+
+
+def remark_on_old_state(search: Search) -> str:
+    term = search.habits.first_term
+    if term <= _LATEST_FIRST_TERM:
+        return ""
+    return (
+        f"The first election is for term {term}. If the servers load files of an earlier run,"
+        " delete those: the rules assume a new cluster."
+    )
 
 
 def remark_on_timers(search: Search) -> str:

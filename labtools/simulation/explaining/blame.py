@@ -39,6 +39,7 @@ _ABOUT = {
     Requirement.APPLY_COMMITTED: Part.COMMIT,
     Requirement.READ_WRITTEN: Part.COMMIT,
     Requirement.SEND_ENTRIES: Part.LOG,
+    Requirement.PREVIOUS_INDEX: Part.LOG,
     Requirement.PREVIOUS_ENTRY: Part.LOG,
     Requirement.KEEP_CONFIRMED: Part.LOG,
     Requirement.KEEP_COMMITTED: Part.LOG,

@@ -225,7 +225,8 @@ def _rows_of(events: list[Event], left_out: int) -> list[str]:
     for event in events:
         mark = ">" if event.weight == Weight.WRONG else " "
         first, *more = _wrapped("", event.text, 3)
-        rows += [f"{mark}{event.time:7.3f} s  {first.lstrip()}", *more]
+        time = f"{event.time:7.3f}"[:7]  # A very long run has fewer decimals.
+        rows += [f"{mark}{time} s  {first.lstrip()}", *more]
     return rows
 
 

@@ -69,6 +69,7 @@ _SYMPTOMS: dict[_Rule, set[_Rule]] = {
     Raft.ONE_LEADER: {Raft.KEEP_COMMITTED},
     Raft.COMMIT_BEFORE_TRUE: {Raft.APPLY_COMMITTED, Raft.LINEARIZABLE},
     Raft.SEND_ENTRIES: _OF_A_WRONG_LOG,
+    Raft.PREVIOUS_INDEX: _OF_A_WRONG_LOG,
     Raft.COMMIT_BY_MAJORITY: _LOST_WRITES | _COMMITS | {Raft.CONFIRM_AFTER_COMMIT},
     Raft.COMMIT_IN_OWN_TERM: _LOST_WRITES | {Raft.CONFIRM_AFTER_COMMIT},
     # A follower that commits too much takes that index along when it becomes the leader.
@@ -113,6 +114,8 @@ class Ignoring:
         for rule in self._named:
             self._symptoms.update(other for other in _SYMPTOMS.get(rule, ()) if other.lab <= lab)
         self._unjudged = self._named | self._symptoms
+        if self._unjudged & _LOST_WRITES:  # A wrong index is reported in the place of those.
+            self._unjudged.add(Raft.PREVIOUS_INDEX)
 
     def passes_over(self, finding: Finding) -> bool:
         """Tell whether a finding does not count. If so, neither will its consequences."""

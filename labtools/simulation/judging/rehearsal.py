@@ -3,11 +3,12 @@
 import re
 from typing import Any
 
+from labtools.rules.messages import agrees, stated_result
 from labtools.rules.start_advice import Start, with_details
 from labtools.rules.startup import CONFIG
 from labtools.rules.task import APPEND, SIGNATURES, VOTE
 from labtools.rules.violations import Requirement, Violation
-from labtools.simulation.cluster.calls import Call
+from labtools.simulation.cluster.calls import Call, is_followed
 from labtools.simulation.cluster.lab import FIRST_PORT, Habits
 from labtools.simulation.judging import findings
 from labtools.simulation.judging.run import Run
@@ -75,6 +76,19 @@ class Rehearsal(Run):
         mistake = wiring.mistake()
         return self._with_advice(*mistake) if mistake else ""
 
+    def _unreadable_reply(self) -> str:
+        """A cluster may only seem to stand still, if its replies say "ok" in some other way."""
+        if not (self.finding and self.finding.is_standstill):
+            return ""
+        for name in APPEND, "SetVal":
+            calls = [call for call in self.calls.of.values() if call.name == name and call.reply]
+            if calls and not any(map(_has_readable_reply, calls)):
+                return with_details(
+                    f"the reply of {calls[0].method.name} has no bool that tells of its success",
+                    f"Give it these fields: `{SIGNATURES[name]}`. Further fields may follow.",
+                )
+        return ""
+
     def _with_advice(self, headline: str, *facts: str) -> str:
         script = self.world.program.home / self.world.program.script
         command = f"{script.name} {self.plan.habits.form.format(id='ID')}"
@@ -90,7 +104,7 @@ class Rehearsal(Run):
     @property
     def habits(self) -> Habits:
         reads_config = all(port in self._given_ports for port in self._listening.values())
-        votes = (call for call in self.calls.of.values() if call.name == VOTE)
+        votes = [call for call in self.calls.of.values() if call.name == VOTE]
         asks_itself = any(call.sender == call.receiver for call in votes)
         tried = self.plan.habits
         deletes = self._clients.deletes is not False
@@ -101,7 +115,8 @@ class Rehearsal(Run):
             asks_itself,
             self.scheduler.now,
             deletes,
-            wrong_start=self._wrong_start(reads_config),
+            first_term=votes[0].term if votes else 0,
+            obstacle=self._wrong_start(reads_config) or self._unreadable_reply(),
         )
 
     @property
@@ -123,16 +138,10 @@ class Rehearsal(Run):
 
     def called(self, rpc: Rpc) -> None:
         member = self._members[rpc.sender]
-        if member.first_channels is None:
-            member.first_channels = set(rpc.sender.targets)
         method = self._methods.get(rpc.path)
         if method and method.name in (VOTE, APPEND):
             member.called.add(rpc.port)
-
-    def _see_reply(self, call: Call) -> None:
-        if call.sender == call.receiver and call.name in (VOTE, APPEND):
-            self._members[self.cluster.servers[call.sender]].own_answers += 1
-        super()._see_reply(call)
+            member.call_count += 1
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if line.strip() and process in self._members and not self.scheduler.is_stopped:
@@ -181,3 +190,8 @@ class Rehearsal(Run):
         for port, listener in self.world.network.listeners.items():
             self._listening[listener.process.name] = port
             self._members[listener.process].ports.add(port)
+
+
+def _has_readable_reply(call: Call) -> bool:
+    has_succeeded = is_followed(call) if call.name == APPEND else agrees(call.reply)
+    return has_succeeded or stated_result(call.reply) is not None

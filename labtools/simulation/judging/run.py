@@ -94,7 +94,7 @@ class Run(Observer, Router):
         self.judge = Judge(task, plan.mix.size, is_exact=True, on_claim=self._see_claim)
         if plan.habits.asks_itself:
             self.judge.allow_self_calls()
-        self.judge.numbering.is_distrusted = bool(plan.habits.wrong_index)
+        self.judge.numbering.expect(plan.habits.wrong_index)
         self.calls = Calls(self.world, methods, self.judge, self._violate)
         self.leaders: list[tuple[float, str, int]] = []  # each with its first heartbeat and term
         self.cluster = Cluster(self.world, self.faults, plan.mix.size, plan.habits, self._prepare)

@@ -12,7 +12,7 @@ from labtools.simulation.world.process import Process
 
 __all__ = ["Member", "Wiring"]
 
-_ROUNDS = 3  # of calls, after which a server has called each peer that it knows
+_ENOUGH_CALLS = 4  # two rounds, after which a server has called each peer that it knows
 _LEADS = re.compile(r"(\b(am|is|now|as|bec[ao]m\w+|elected)|->)\W+((a|the|new) )*leader\b", re.I)
 
 
@@ -23,8 +23,7 @@ class Member:
     process: Process
     ports: set[int] = field(default_factory=set)  # on which it has listened
     called: set[int] = field(default_factory=set)  # the ports of its RequestVote and AppendEntries
-    own_answers: int = 0  # how many of those calls it has answered itself
-    first_channels: set[int] | None = None  # the ports of its channels at its first call
+    call_count: int = 0  # of those two RPCs
     last_line: str = ""
     claim: str = ""  # a printed line that says that it leads
     ending: str = ""  # how its main thread has ended, as the predicate of a sentence
@@ -37,8 +36,7 @@ class Member:
     @property
     def has_all_channels(self) -> bool:
         """Whether its channels show its whole list of peers. Some open one only for a call."""
-        opens_all_at_once = self.first_channels in (None, set(self.process.targets))
-        return opens_all_at_once or self.own_answers >= _ROUNDS
+        return not self.call_count or self.call_count >= _ENOUGH_CALLS
 
     def has_channel_to(self, other: "Member") -> bool:
         return not other.ports.isdisjoint(self.process.targets)

@@ -99,9 +99,9 @@ class Runner:
         habits = replace(habits, timing=timing)
         return replace(habits, wrong_index=self._wrong_index(Plan(seed, Mix(), habits)))
 
-    def _wrong_index(self, plan: Plan) -> str:
+    def _wrong_index(self, plan: Plan) -> str | None:
         if plan.habits.lab == "6":
-            return ""
+            return None
         with self._played(NumberingProbe, plan) as probe:
             return probe.judge.numbering.mistake
 

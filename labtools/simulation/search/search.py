@@ -90,14 +90,14 @@ class Search:
     def plan_without_faults(self, size: int = USUAL_SIZE) -> Plan:
         return Plan(Seed(0), Mix(size=size), self.habits, ignored=self._ignored)
 
-    def check_start(self) -> None:
-        """Refuse to search servers that are not one cluster. A single run may still show them."""
-        if self.habits.wrong_start:
-            raise CannotSimulate(self.habits.wrong_start)
+    def check_for_obstacle(self) -> None:
+        """Refuse to search servers that would be blamed wrongly. A single run may show them."""
+        if self.habits.obstacle:
+            raise CannotSimulate(self.habits.obstacle)
 
     def find(self, first: int, goes_on: Callable[[], bool]) -> Result | None:
         """Play the seeds from this one on, until one has a finding or `goes_on` returns False."""
-        self.check_start()
+        self.check_for_obstacle()
         numbers = itertools.count(first)
 
         def next_plan() -> Plan | None:
