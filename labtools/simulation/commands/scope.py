@@ -75,7 +75,7 @@ def remark_on_old_state(search: Search) -> str:
     if term <= _LATEST_FIRST_TERM:
         return ""
     return (
-        f"The first election is for term {term}. If the servers load files of an earlier run,"
+        f"A new server already stands in term {term}. If the servers load files of an earlier run,"
         " delete those: the rules assume a new cluster."
     )
 
