@@ -54,7 +54,9 @@ class Replication:
         self._commits = Commits(size, coverage)
         self._own_copies = OwnCopies(self._commits, coverage)
         self._reads = Reads(size, self._commits, coverage)
-        self._store = Store(self._entries, self._logs, self._commits, self._sessions, coverage)
+        self._store = Store(
+            self._entries, self._logs, self._commits, self._sessions, coverage, task.has_own_read
+        )
         self._order = Order(self._sessions, coverage)
 
     def restart(self, lane: str, forgets: bool) -> None:

@@ -30,11 +30,18 @@ _ONLY_WHEN_COMMITTED = "SetVal returns True only when its entry is committed"
 
 
 class Store:
-    """The writes and reads of all clients."""
+    """The writes and reads of all clients. For `has_own_read`, see `Task`."""
 
     def __init__(
-        self, entries: Entries, logs: Logs, commits: Commits, sessions: Sessions, coverage: Coverage
+        self,
+        entries: Entries,
+        logs: Logs,
+        commits: Commits,
+        sessions: Sessions,
+        coverage: Coverage,
+        has_own_read: bool,
     ) -> None:
+        self._has_own_read = has_own_read
         self._entries = entries
         self._coverage = coverage
         self._writes = entries.by_write
@@ -197,6 +204,8 @@ class Store:
         if value in ("", "None") and (key, value) not in self._writes:
             value = None
         entries = None if value is None else self._writes.get((key, value))
+        if self._has_own_read and all(value != written for _, written in self._writes):
+            return  # That may mean "ask the leader", or be its word for a missing key.
         cannot_judge = not flags or key in self._uncovered_keys or entries == []
         self._skipped = key if cannot_judge else ""
         if self._skipped or key in self._uncovered_keys or self._logs.has_lost:

@@ -44,6 +44,7 @@ class Task(NamedTuple):
 
     lab: str  # "6", "6b" or "6c"
     names: dict[MethodDescriptor, str]  # the task's name for each RPC that lab 6b has too
+    has_own_read: bool = False  # Its GetVal was not written for the task, and may refuse to answer.
 
 
 def task_of(methods: list[MethodDescriptor], sources: Iterable[Path]) -> Task:

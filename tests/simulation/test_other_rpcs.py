@@ -5,7 +5,7 @@ import pytest
 from labtools.simulation.commands.preparing import prepare
 from tests.simulation.planted import edited, options_in, simulate, story
 from tests.simulation.stepped import function_in
-from tests.support.marks import next_stage, one_row_now
+from tests.support.marks import next_stage, one_row_now, some_in_ci
 from tests.support.releases import LATEST, unpacked
 
 MESSAGES = """
@@ -17,6 +17,17 @@ message Done { bool ok = 1; string error = 2; }
 message Redirect { bool wrong_leader = 1; }
 message Value { string value = 1; bool found = 2; }
 """
+LOOKUP = "value = self.values.get(request.key)"
+READ = "pb.GetValReply:\n"
+FORWARD = """\
+        if leader := self.peers.get(self.leader_id):
+            return leader.Get(request, 1)
+"""
+RIGHT_READS = {
+    "only at the leader": (LOOKUP, f"{LOOKUP} if self.state == 'leader' else None"),
+    "a word for a missing key": (LOOKUP, f"{LOOKUP} or 'NOT_FOUND'"),
+    "passed on to the leader": (READ, READ + FORWARD),
+}
 ANY_LOG = "server.py", "(request.last_log_term, request.last_log_index) < own", "False"
 
 
@@ -78,3 +89,19 @@ def test_a_released_seed_still_knows_rpcs_only_by_their_names(tmp_path, names):
     released = simulate(*arguments, cwd=unpacked(LATEST))
     assert "RequestVote" in released.stdout
     assert simulate(*arguments).stdout == released.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", some_in_ci(RIGHT_READS, "only at the leader"))
+def test_a_read_of_another_course_need_not_answer_as_getval_does(tmp_path, name):
+    folder = renamed(tmp_path, ("server.py", *RIGHT_READS[name]), GetVal="Get")
+    done = simulate(folder, "--runs", 30)
+    assert done.returncode == 0, done.stdout
+    assert "Remark: Get may be meant only for the leader" in done.stdout
+
+
+@pytest.mark.slow
+def test_a_read_of_another_name_still_shows_an_entry_that_is_applied_too_soon(tmp_path):
+    at_once = "server.py", "min(request.leader_commit, ", "min(len(self.log), "
+    folder = renamed(tmp_path, at_once, GetVal="Lookup")
+    assert "of lab 6b" in simulate(folder, "--runs", 30).stdout.splitlines()[0]

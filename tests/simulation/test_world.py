@@ -134,7 +134,7 @@ def test_what_would_escape_is_refused_with_its_place_even_if_it_is_caught(output
     """)
     assert refusal.startswith(f"main.py:4 {action}")
     is_one_line = "flood" not in action
-    assert refusal.endswith("the first such line, so there may be more.") == is_one_line
+    assert ("the first such line, so there may be more." in refusal) == is_one_line
 
 
 def test_to_import_what_is_not_simulated_is_harmless(output):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from google.protobuf.descriptor import MethodDescriptor
 
-from labtools.records.methods import load_methods
+from labtools.records.methods import load_methods, plain_name
 from labtools.rules.task import Task
 from labtools.simulation.cluster.timing import Timing
 from labtools.simulation.world.watchdog import HANG
@@ -30,7 +30,7 @@ class Lab:
     forms: list[str]  # the arguments that the server may take, the task's first
     lack: str  # of a .proto that is nearly one of lab 6c
     is_fitted: bool  # Its runs follow the program's own timers and RPCs; see `prepare`.
-    has_rpcs_by_fields: bool  # So `rpcs` has more than it would by the names alone.
+    rpcs_by_fields: int  # how many of `rpcs` their names would not have given
 
     @property
     def methods(self) -> list[MethodDescriptor]:
@@ -38,7 +38,18 @@ class Lab:
 
     def task(self, name: str) -> Task:
         named = [method for method in self.methods if method.full_name in self.rpcs]
-        return Task(name, {method: self.rpcs[method.full_name] for method in named})
+        names = {method: self.rpcs[method.full_name] for method in named}
+        return Task(name, names, self.has_own_read)
+
+    @property
+    def has_own_read(self) -> bool:
+        read = plain_name(self.own_name("GetVal"))
+        return self.is_fitted and bool(read) and "getval" not in read
+
+    @property
+    def has_own_rpcs(self) -> bool:
+        """Whether fitting has changed which RPCs are called, or how they are judged."""
+        return bool(self.rpcs_by_fields) or self.has_own_read
 
     def own_name(self, name: str) -> str:
         """Return the program's name for an RPC of the task, or nothing if it lacks that RPC."""

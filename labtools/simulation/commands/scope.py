@@ -8,17 +8,17 @@ from labtools.simulation.search.search import Search
 _NO_WRITE = (
     "Only elections were tested, and not the log, since no RPC is known to be the write. Give your"
     f" server `{SIGNATURES['SetVal']}`, which replies once its entry is committed, and"
-    f" `{SIGNATURES['GetVal']}`."
+    f" `{SIGNATURES['GetVal']}`, which each server answers from its own copy."
 )
 _NO_READ = (
-    "No value was read back, since no RPC is known to be the read. Give your server"
-    f" `{SIGNATURES['GetVal']}`."
+    f"No read was judged. That takes `{SIGNATURES['GetVal']}`, which each server answers from its"
+    " own copy."
 )
 _NO_COMMIT = (
-    "No commit was judged. If a longer search judges none either, make sure that each log begins"
-    " empty, and that AppendEntries has the numbers term, leader_id, prev_log_index, prev_log_term"
-    " and leader_commit."
+    "No commit was judged. That takes logs that begin empty, and five numbers in AppendEntries:"
+    " term, leader_id (such as 1, not node1), prev_log_index, prev_log_term and leader_commit."
 )
+_FEW_RUNS = 5  # may judge no commit or no read by chance
 _LATEST_FIRST_TERM = 2  # Some servers start in term 1.
 
 
@@ -65,9 +65,16 @@ def remark_on_rpcs(search: Search) -> str:
         return _NO_WRITE
     if search.habits.lab == "6":
         return ""
-    if not search.tally.coverage.commits:
-        return _NO_COMMIT
-    return "" if search.lab.own_name("GetVal") else _NO_READ
+    coverage = search.tally.coverage
+    if search.tally.runs > _FEW_RUNS and not (coverage.commits and coverage.reads):
+        return _NO_READ if coverage.commits else _NO_COMMIT
+    if search.lab.has_own_read:
+        return (
+            f"{search.lab.own_name('GetVal')} may be meant only for the leader, so its replies"
+            " without a written value were not judged. If each server answers it from its own copy,"
+            " name it GetVal."
+        )
+    return ""
 
 
 def remark_on_old_state(search: Search) -> str:

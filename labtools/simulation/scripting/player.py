@@ -131,7 +131,7 @@ class Player(Stepper):
     def _transcribed(self, plan: Plan, recording: _Recording) -> Script | None:
         """Return a script without the seed and without time, if one breaks the same rule."""
         # A test without a seed knows the RPCs only by their names.
-        if not recording.events or self._lab.has_rpcs_by_fields:
+        if not recording.events or self._lab.has_own_rpcs:
             return None
         unseeded = replace(plan, seed=Seed(0), mix=Mix(size=plan.mix.size), allowed=None)
 

@@ -80,7 +80,7 @@ class Search:
 
     def seed(self, number: int) -> Seed:
         """A seed says whether it is fitted, so that it means the same run in every command."""
-        is_fitted = self.stretch > 1 or self.lab.has_rpcs_by_fields
+        is_fitted = self.stretch > 1 or self.lab.has_own_rpcs
         return Seed(f"{number}x{self.stretch}" if is_fitted else number)
 
     def plan(self, seed: Seed, allowed: list[str] | int | None = None) -> Plan:

@@ -226,6 +226,7 @@ class Process:
         """End the run, because the running thread does what is not supported."""
         self.end_run(
             f"{action}. The simulation stops at the first such line, so there may be more."
+            " Leave that out, or do it in plain Python."
         )
 
     def end_run(self, action: str) -> NoReturn:
