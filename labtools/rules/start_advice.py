@@ -109,7 +109,8 @@ def _beginning(path: Path) -> str:
 
 def with_details(headline: str, *details: str) -> str:
     """Return a line, and below it an indented paragraph for each detail."""
-    return "\n".join([headline, *map(_wrapped, details)])
+    sentence = f"{headline.removesuffix('.')}."  # A table shows it all in one line.
+    return "\n".join([sentence, *map(_wrapped, details)])
 
 
 def _wrapped(text: str) -> str:
