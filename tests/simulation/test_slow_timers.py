@@ -3,6 +3,7 @@
 import json
 import re
 from dataclasses import replace
+from operator import methodcaller
 
 import pytest
 
@@ -153,3 +154,10 @@ def test_a_run_that_grows_too_large_is_played_again_without_its_stretch(tmp_path
         [result] = search.play_all(lambda: next(plans, None))
     assert (str(result.plan.seed), result.rule) == ("6x1", "")
     assert "flood of threads" in result.remarks[-1]
+
+
+@pytest.mark.slow
+def test_the_sleep_of_a_slow_loop_is_not_taken_for_the_election_timer(tmp_path):
+    with searching(slow_6b(tmp_path), tmp_path / "spare") as search:
+        known = search._workers.do(methodcaller("raft_variables", search.plan(search.seed(1))))
+    assert known.timer == ("deadline",)

@@ -73,7 +73,8 @@ class TimerSurvey:
     """Compares the predictions with the times at which servers begin to ask for votes."""
 
     def __init__(self, stretch: int) -> None:
-        self._latest_hit = _LATE * stretch  # s after a prediction
+        self._stretch = stretch
+        self._looks: Counter[str] = Counter()  # by lane
         self._latest: dict[str, dict[Source, float]] = {}  # by lane
         self._last_requests: dict[str, float] = {}  # by lane
         self._elections = 0
@@ -81,8 +82,11 @@ class TimerSurvey:
         self._errors: dict[Source, float] = {}  # s, of all its hits
 
     def predict(self, variables: Variables, process: Process) -> None:
-        """Call this at least once in each election timeout."""
-        self._latest[process.name] = predictions(variables, process)
+        """Call this at least once in each election timeout of the task."""
+        # Just before an election, the sleep of a loop that polls would predict it best.
+        if self._looks[process.name] % self._stretch == 0:
+            self._latest[process.name] = predictions(variables, process)
+        self._looks[process.name] += 1
 
     def see_request(self, lane: str, now: float) -> None:
         """Take a request for a vote, or for a pre-vote."""
@@ -92,7 +96,7 @@ class TimerSurvey:
             return
         self._elections += 1
         for source, predicted in self._latest[lane].items():
-            if -_EARLY <= now - predicted <= self._latest_hit:
+            if -_EARLY <= now - predicted <= _LATE * self._stretch:
                 self._hits[source] += 1
                 self._errors[source] = self._errors.get(source, 0) + abs(now - predicted)
 

@@ -30,6 +30,7 @@ class Setting(NamedTuple):
     judged: list[str]
     form: RequestForm
     has_log: bool
+    slowness: int  # of the election timers
 
 
 class _Subject(NamedTuple):
@@ -57,6 +58,7 @@ class FramePage(Page):
         self.is_live = is_live
         self.form = setting.form
         self.has_log = setting.has_log
+        self.slowness = setting.slowness
         self.circle = Circle(self.frame)
         self.findings = self.frame.findings
         self.fault_texts = self.frame.faults

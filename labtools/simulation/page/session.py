@@ -39,7 +39,9 @@ class Session:
     ) -> None:
         task = lab.task(history.plan.habits.lab)
         form = RequestForm(requests_of(task, lab.methods))
-        self._setting = pages.Setting(lab.home.name, judged_in(task.lab), form, task.lab != "6")
+        slowness = history.plan.habits.timing.slowness
+        has_log = task.lab != "6"
+        self._setting = pages.Setting(lab.home.name, judged_in(task.lab), form, has_log, slowness)
         self._history = history
         self._lab = lab
         self._spare = spare
