@@ -39,7 +39,7 @@ class Store:
         commits: Commits,
         sessions: Sessions,
         coverage: Coverage,
-        has_own_read: bool,
+        has_own_read: bool = False,
     ) -> None:
         self._has_own_read = has_own_read
         self._entries = entries
