@@ -15,11 +15,16 @@ NUMBERS = UNSIGNED | {
 }
 
 
+def fields_in_order(descriptor: Any) -> list[Any]:
+    """Return the fields of a kind of message, sorted by their numbers."""
+    return sorted(descriptor.fields, key=lambda field: field.number)
+
+
 def fill(descriptor: Any, values: Iterable[object]) -> Any:
     """Return a message; each value goes to the first free field of its type."""
     message = message_factory.GetMessageClass(descriptor)()
     left = list(values)
-    for field in sorted(descriptor.fields, key=lambda field: field.number):
+    for field in fields_in_order(descriptor):
         for place, value in enumerate(left):
             if (fitting := _fitting(field, value)) is not None:
                 setattr(message, field.name, fitting)
@@ -52,7 +57,7 @@ def is_repeated(field: Any) -> bool:
 def unfold(message: Any) -> list[object]:
     """Return a message's values in the order of its fields, and inner messages as lists."""
     found: list[object] = []
-    for field in sorted(message.DESCRIPTOR.fields, key=lambda field: field.number):
+    for field in fields_in_order(message.DESCRIPTOR):
         value = getattr(message, field.name)
         if field.message_type and field.message_type.GetOptions().map_entry:
             inner = field.message_type.fields_by_name["value"]
@@ -83,7 +88,7 @@ def flat(values: list) -> list[object]:
 
 def show(message: Any) -> str:
     """Return a message in one line, with the submission's own names: term=3 result=False."""
-    fields = sorted(message.DESCRIPTOR.fields, key=lambda field: field.number)
+    fields = fields_in_order(message.DESCRIPTOR)
     return " ".join(
         f"{field.name}={_shortened(repr(value))}"
         for field, value in zip(fields, unfold(message), strict=True)

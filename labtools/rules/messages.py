@@ -12,7 +12,7 @@ from google.protobuf import message_factory, text_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
-from labtools.records.messages import UNSIGNED, flat, unfold
+from labtools.records.messages import UNSIGNED, fields_in_order, flat, unfold
 
 _WHOLE = re.compile(r"-?\d+")
 Slot = tuple[Message, FieldDescriptor]  # a field, and the message that holds it
@@ -41,8 +41,7 @@ def _layout(message: Any) -> _Layout:
 
 def _single_values(message: Message, prefix: str = "") -> Iterator[_Place]:
     """Yield the single values in order. Some wrap the first ones in a message of their own."""
-    fields = cast(Descriptor, message.DESCRIPTOR).fields
-    for place, field in enumerate(sorted(fields, key=lambda field: field.number)):
+    for place, field in enumerate(fields_in_order(message.DESCRIPTOR)):
         value = getattr(message, field.name)
         if isinstance(value, int | float | str):
             yield prefix + field.name, field

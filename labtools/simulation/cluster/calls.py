@@ -3,15 +3,16 @@
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 from google.protobuf import message_factory
-from google.protobuf.descriptor import Descriptor, MethodDescriptor
+from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import DecodeError, Message
 from grpc import StatusCode
 
 from labtools.records import calls as records
 from labtools.records.batch import CLIENT, Batch
+from labtools.records.messages import fields_in_order
 from labtools.records.methods import path_of
 from labtools.rules.messages import agrees, numbers, stated_term
 from labtools.rules.raft import Judge
@@ -170,7 +171,7 @@ def display_name(lane: str) -> str:
 def brief(message: Message, sender: str = "") -> str:
     """Return a message in one line. A request, which has a sender, leaves out what says nothing."""
     is_set = {field.name for field, _ in message.ListFields()}
-    fields = sorted(cast(Descriptor, message.DESCRIPTOR).fields, key=lambda field: field.number)
+    fields = fields_in_order(message.DESCRIPTOR)
     # Some count entries from 0, and then that index comes with a term.
     entry_terms = is_set & {field.name for field in fields[2:] if "term" in field.name.lower()}
     parts = []

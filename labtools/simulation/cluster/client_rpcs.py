@@ -4,11 +4,10 @@ A wrong choice would get a right program accused, so any doubt leaves an RPC out
 """
 
 import re
-from operator import attrgetter
 
-from google.protobuf.descriptor import Descriptor, FieldDescriptor, MethodDescriptor
+from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
 
-from labtools.records.messages import is_repeated
+from labtools.records.messages import fields_in_order, is_repeated
 from labtools.records.methods import plain_name
 
 _KEY = re.compile("key|^k$|^name$")
@@ -45,18 +44,20 @@ def _may_be_for_clients(method: MethodDescriptor) -> bool:
 
 def _is_write(method: MethodDescriptor) -> bool:
     """A further field, such as an operation or a sequence number, would need the right value."""
-    return _are_texts(_fields(method.input_type), _KEY, _VALUE) and _tells_success(method)
+    return _are_texts(fields_in_order(method.input_type), _KEY, _VALUE) and _tells_success(method)
 
 
 def _is_read(method: MethodDescriptor) -> bool:
-    values = [field for field in _fields(method.output_type) if field.type != field.TYPE_BOOL]
-    takes_a_key = _are_texts(_fields(method.input_type), _KEY)
+    reply_fields = fields_in_order(method.output_type)
+    values = [field for field in reply_fields if field.type != field.TYPE_BOOL]
+    takes_a_key = _are_texts(fields_in_order(method.input_type), _KEY)
     return takes_a_key and _are_texts(values[:1], _VALUE) and _tells_success(method)
 
 
 def _tells_success(method: MethodDescriptor) -> bool:
     """The rules take the first flag of a reply for that, which `wrong_leader` is not."""
-    flags = [field for field in _fields(method.output_type) if field.type == field.TYPE_BOOL]
+    reply_fields = fields_in_order(method.output_type)
+    flags = [field for field in reply_fields if field.type == field.TYPE_BOOL]
     return bool(flags and _SUCCESS.match(plain_name(flags[0].name)))
 
 
@@ -67,7 +68,3 @@ def _are_texts(fields: list[FieldDescriptor], *names: re.Pattern[str]) -> bool:
 def _is_text(field: FieldDescriptor, name: re.Pattern[str]) -> bool:
     is_text = field.type in (field.TYPE_STRING, field.TYPE_BYTES) and not is_repeated(field)
     return is_text and bool(name.search(plain_name(field.name)))
-
-
-def _fields(kind: Descriptor) -> list[FieldDescriptor]:
-    return sorted(kind.fields, key=attrgetter("number"))

@@ -30,7 +30,7 @@ class Lab:
     forms: list[str]  # the arguments that the server may take, the task's first
     lack: str  # of a .proto that is nearly one of lab 6c
     is_fitted: bool  # Its runs follow the program's own timers and RPCs; see `prepare`.
-    rpcs_by_fields: int  # how many of `rpcs` their names would not have given
+    has_rpcs_by_fields: bool  # So `rpcs` has more than it would by the names alone.
 
     @property
     def methods(self) -> list[MethodDescriptor]:
@@ -49,7 +49,7 @@ class Lab:
     @property
     def has_own_rpcs(self) -> bool:
         """Whether fitting has changed which RPCs are called, or how they are judged."""
-        return bool(self.rpcs_by_fields) or self.has_own_read
+        return self.has_rpcs_by_fields or self.has_own_read
 
     def own_name(self, name: str) -> str:
         """Return the program's name for an RPC of the task, or nothing if it lacks that RPC."""

@@ -39,7 +39,7 @@ def find_server(folder: Path, lab: int) -> Found:
 
 def _is_only_a_part(found: Found, top: Path) -> bool:
     """A folder such as tests/, or a module such as grpc_server.py, may have the right words too."""
-    if _has_proto(top) and not _has_proto(found.folder):
+    if not _has_proto(found.folder) and _has_proto(top):
         return True
     script = found.folder / found.scripts["server"]
     is_no_server = bool(_OF_TESTS.search(script.name)) or not _is_script(script)

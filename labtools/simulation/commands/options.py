@@ -17,9 +17,7 @@ from labtools.simulation.world.chance import NAME_LENGTH, Seed
 
 LABS = "6", "6b", "6c"
 SECONDS = 20  # of a search, by default
-MEASURED_RUNS = (
-    200  # that find two in three of the held-out bugs; see tests/benchmarks/enough_runs.py
-)
+MEASURED_RUNS = 200  # that find two in three held-out bugs; see tests/benchmarks/enough_runs.py
 _NO_FAULTS = "none"
 _ALL_FAULTS = "all"
 _MASK = "0"  # begins a set of faults in base64; no name has this digit

@@ -73,7 +73,7 @@ def prepare(folder: Path, spare: Path, name: str | None = None, is_fitted: bool 
         forms=_forms(scene.folder / found.scripts["server"]),
         lack=lack if is_nearly_6c and not name else "",
         is_fitted=is_fitted,
-        rpcs_by_fields=len(by_fields),
+        has_rpcs_by_fields=bool(by_fields),
     )
 
 

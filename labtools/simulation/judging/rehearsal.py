@@ -140,8 +140,7 @@ class Rehearsal(Run):
         member = self._members[rpc.sender]
         method = self._methods.get(rpc.path)
         if method and method.name in (VOTE, APPEND):
-            member.called.add(rpc.port)
-            member.call_count += 1
+            member.called.append(rpc.port)
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if line.strip() and process in self._members and not self.scheduler.is_stopped:

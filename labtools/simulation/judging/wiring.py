@@ -22,8 +22,7 @@ class Member:
 
     process: Process
     ports: set[int] = field(default_factory=set)  # on which it has listened
-    called: set[int] = field(default_factory=set)  # the ports of its RequestVote and AppendEntries
-    call_count: int = 0  # of those two RPCs
+    called: list[int] = field(default_factory=list)  # the port of each of its calls of Raft
     last_line: str = ""
     claim: str = ""  # a printed line that says that it leads
     ending: str = ""  # how its main thread has ended, as the predicate of a sentence
@@ -36,7 +35,7 @@ class Member:
     @property
     def has_all_channels(self) -> bool:
         """Whether its channels show its whole list of peers. Some open one only for a call."""
-        return not self.call_count or self.call_count >= _ENOUGH_CALLS
+        return not self.called or len(self.called) >= _ENOUGH_CALLS
 
     def has_channel_to(self, other: "Member") -> bool:
         return not other.ports.isdisjoint(self.process.targets)
