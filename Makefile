@@ -36,15 +36,17 @@ test-ci: $(VENV)/dask
 	$(RUN) -m pytest -m "slow and ci and alone" -n 0
 	$(RUN) -m pytest -m "((further and not slow) or (slow and ci)) and not alone" -n 6
 
-## Before a release: all that .ci/run leaves out
+PARTS :=
+## All that .ci/run leaves out, or PARTS="labs grading"
 test-release:
-	@bash .ci/run release
+	@bash .ci/run release $(PARTS)
 
 # Many of these tests compute, so six at once would starve the labs' timers.
 MARKS := slow
-## All slow tests
+FOLDERS :=
+## All slow tests, or those in FOLDERS=tests/lab05
 test-slow: $(VENV)/dask
-	$(RUN) -m pytest -m "$(MARKS)" -n 3
+	$(RUN) -m pytest -m "$(MARKS)" -n 3 $(FOLDERS)
 
 $(VENV)/dask: $(VENV)/ready
 	@$(ADD) tests/grading/requirements.txt
