@@ -3,7 +3,8 @@
 A step depends on those that have written what it reads, on the results of what it calls, on the
 conditions that have let it run, and on its caller. All of that is far too much to show, so the
 search is for the nearest steps. The distance counts the steps through which the wrong value has
-come. One that only hands it on, as `inbox.put(event)` does, is not counted and not shown.
+come. One that only hands it on, as `inbox.put(event)` does, is not counted and not shown. A value
+is also followed across queues, futures, callbacks and tasks.
 
 After a change, measure how many screens show the faulty line: python -m tests.benchmarks.findings
 """
