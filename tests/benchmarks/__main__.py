@@ -4,6 +4,11 @@ Each module lab0N.py, grader.py and simulate.py has a generator `rows(stack)`, w
 to measure. It also runs for the rows that --only leaves out, so it must start nothing itself: it
 wraps its servers in a Lazy or a Peer, and ends them after their last row. Servers for the whole lab
 go onto the stack. The table and the charts go to bench-results/.
+
+A failure of ours makes the exit status 1, but the run goes on. A row is marked FAILED if one of our
+programs fails in any round, or if its servers do not start. A failure outside a row, such as in an
+import or a tear-down, gets a FAILED line of its own, and can skip the remaining rows of that lab.
+If no row matches --only, the exit status is 2, and bench-results/ stays as it is.
 """
 
 import argparse
