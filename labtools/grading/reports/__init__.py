@@ -1,6 +1,17 @@
 """The reports: for the student, for the teacher, and for other programs.
 
-docs/teachers/reports.md describes them.
+docs/teachers/reports.md describes them. This module writes their files.
+
+marks        applies the teacher's overrides to the grader's results
+console      the report on a terminal
+pages        fills the HTML and Markdown files of templates/
+formats      Gradescope's JSON, JUnit XML and CSV
+review       what the teacher should see before the marks are released
+words        the wording that all reports share
+own_lines    shows the student's code behind a failure
+diagram      lays out a check's sequence diagram; pictures lays out the state above it
+packages     describes what a program cannot import
+simulations  describes the results of `labs grade --simulate`
 """
 
 import json

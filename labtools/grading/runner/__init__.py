@@ -8,5 +8,6 @@ stacks      gets the stack traces of a crash or a timeout
 lines       finds the wrong step of a traced run; line_log reads that, and excerpts shows its causes
 simulating  runs the search of `labs grade --simulate` in a sandbox, in place of a check
 attached    runs a check with a server that the student has started
+lacks       tells whether the machine, and not the student's program, has caused a failure
 crashes     explains why a program in another language has ended
 """

@@ -1,6 +1,19 @@
 """Sandboxes for untrusted programs: one check runs in each, and all its processes end with it.
 
 The grader takes the first kind that works on its machine; docs/teachers/sandbox.md compares them.
+
+plain       what every sandbox has: a copy of the submission, and a way to start its programs
+limited     what the sandboxes of Linux share: an unprivileged user, and limits
+namespaces  the full sandbox; mounts sets up its files and its loopback
+jail        the sandbox of root in a plain container
+python      the Python that the programs get, with only the labs' packages
+needs       a program that tests whether the machine has what correct solutions need
+
+These run inside a student's program:
+
+startup     its sitecustomize, which offers the labs' packages
+stacks      logs the stack traces of a program that may hang
+tracer      logs the student's statements in the second run of a failed check
 """
 
 NAMESPACES = "namespaces"  # Linux: its own network, processes and view of the files

@@ -1,6 +1,15 @@
 """What the grader reads: submissions in any packaging, and the teacher's rubric and overrides.
 
 `collect` splits a class into submissions, `unpack` makes a folder of one, `find` locates its labs.
+
+roster       splits a download into submissions; exports knows the downloads of each LMS
+archives     unpacks untrusted zip and tar files
+finding      chooses the folder of each lab; folders rates how well one folder fits a lab
+own_modules  recognises a module that cannot be imported as a file of the lab, and not a package
+tasks        finds out which edition of the task a student had
+rubrics      reads a rubric; titles finds a check by its function's name or its title
+overrides    reads the teacher's decisions: where a lab is, how to start it, and what it is worth
+tables       reads the teacher's files as Excel and Notepad save them
 """
 
 from labtools.grading.common.files import Unusable, digest

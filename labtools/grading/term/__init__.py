@@ -11,7 +11,11 @@ copies       of the teacher's files; saved_settings has the options that name th
 guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show
 migration    takes the results of earlier releases into the record
+restoring    restores intact records that an older grader has set aside as damaged
+upgrades     keeps the marks of unchanged work after an upgrade
+notices      tells the teacher if the marks of one lab were not all given by the same rules
 class_lists  reads the LMS's list of the class; students finds a submission's students
+classroom    finds the accounts of a class by their logins; clones finds a folder's owner
 identity     tells whether an id, an email address or a login names one person
 groups       keeps a group's submission with those who have handed it in
 downloads    looks into the submissions; intake enters them
