@@ -5,22 +5,30 @@ on:
   workflow_dispatch:
 jobs:
   release:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The parts of .ci/run, except `windows`. That one needs Wine, and test.yml has a real Windows.
+        part: [installs, labs, compatibility, grading, simulation, tools, mac, zoo]
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    timeout-minutes: 150 # after the limit of a stage in .ci/run, which names the tests that hang
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests run earlier releases
-      - uses: actions/setup-python@v7
+      - name: Install the further Pythons for the short suite
+        if: matrix.part == 'installs'
+        uses: actions/setup-python@v7
         with:
-          # The last one runs the suite, and each of them the short suite.
           python-version: |
             3.10
             3.11
             3.13
             3.14
             3.15
-            3.12
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.12"
       - name: Allow the user namespaces of the grader's sandbox
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make test-release
+      - run: make test-release PARTS=${{ matrix.part }}

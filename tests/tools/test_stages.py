@@ -1,6 +1,7 @@
 """Which tests plain `pytest`, `make test-ci` and the release stage run."""
 
 import collections
+import os
 import re
 import shlex
 import subprocess
@@ -26,6 +27,26 @@ def options_of_pytest(*make_arguments):
     return [shlex.split(options) for options in re.findall(r"(?m) -m pytest(.*)$", plan)]
 
 
+@pytest.fixture
+def release(tmp_path):
+    """Run `.ci/run release` with a make that only prints its arguments."""
+    make = tmp_path / "make"
+    make.write_text('#!/bin/sh\nshift\nprintf called:\nprintf \' "%s"\' "$@"\necho\n')
+    make.chmod(0o755)
+    environment = {**os.environ, "PATH": f"{tmp_path}{os.pathsep}{os.environ['PATH']}"}
+
+    def run(*parts):
+        command = ["bash", ROOT / ".ci/run", "release", *parts]
+        return subprocess.run(command, env=environment, capture_output=True, text=True)
+
+    return run
+
+
+def calls_of_make(done):
+    assert done.returncode == 0, done.stdout + done.stderr
+    return [shlex.split(line) for line in re.findall(r"(?m)^called:(.*)", done.stdout)]
+
+
 @next_stage
 def test_plain_pytest_has_the_labs_and_the_commands():
     folders = {test.split("/")[1] for test in collect()}
@@ -33,10 +54,28 @@ def test_plain_pytest_has_the_labs_and_the_commands():
 
 
 @pytest.mark.slow
-@needs_programs("make")
-def test_each_test_is_in_exactly_one_stage():
-    script = (ROOT / ".ci/run").read_text("utf-8")
-    release = shlex.split(re.search(r"stage (test-slow .*)", script)[1])
-    runs = options_of_pytest("test", "test-ci", *release)
+@needs_programs("make", "bash")
+def test_each_test_is_in_exactly_one_stage(release):
+    runs = options_of_pytest("test", "test-ci")
+    for arguments in calls_of_make(release()):
+        if arguments[0] == "test-slow":
+            runs += options_of_pytest(*arguments)
     stages = collections.Counter(test for options in runs for test in collect(*options))
     assert stages == collections.Counter(collect("-m", "slow or not slow"))
+
+
+@next_stage
+@needs_programs("bash")
+def test_the_workflow_has_a_job_for_each_part_that_needs_no_wine(release):
+    workflow = (ROOT / ".github/workflows/release.yml").read_text("utf-8")
+    jobs = re.search(r"part: \[(.*)\]", workflow)[1].split(", ")
+    calls = [call for part in (*jobs, "windows") for call in calls_of_make(release(part))]
+    assert ["zoo"] in calls
+    assert sorted(calls) == sorted(calls_of_make(release()))
+
+
+@needs_programs("bash")
+def test_a_mistyped_part_is_refused_before_any_part_runs(release):
+    done = release("labs", "gradng")
+    assert (done.returncode, done.stdout) == (2, "")
+    assert " grading " in done.stderr
