@@ -6,6 +6,7 @@ Ctrl-C, and `...` stands for any output. Free ports replace the ports of the REA
 and ports of clients may differ.
 """
 
+import ast
 import collections
 import re
 import shlex
@@ -63,9 +64,14 @@ def found_in_readmes(expression: str) -> list[tuple[str, ...]]:
     return sorted(found)
 
 
-def blocks(path: Path) -> list[str]:
-    """Return the indented blocks of a README; an empty line before a `$` also ends a block."""
-    found = re.findall(r"(?:^    .*\n|(?<=\n)\n(?=    ))+", path.read_text(), re.MULTILINE)
+def section(page: Path, title: str) -> str:
+    """Return the text between the heading that begins with this title and the next heading."""
+    return re.search(rf"(?ms)^#+ {title}.*?(?=^#)", page.read_text("utf-8"))[0]
+
+
+def blocks(text: str) -> list[str]:
+    """Return the indented blocks of a text; an empty line before a `$` also ends a block."""
+    found = re.findall(r"(?:^    .*\n|(?<=\n)\n(?=    ))+", text, re.MULTILINE)
     plain = [re.sub("^    ", "", block, flags=re.MULTILINE) for block in found]
     return [part.strip("\n") for block in plain for part in re.split(r"\n\n(?=\$ )", block)]
 
@@ -133,7 +139,7 @@ def play_client(lines: list[str], spawn, folder: Path) -> None:
 def check_kinds_of_lines(terminals: list[list[str]], servers: list) -> None:
     """Compare the lines without their numbers and order: each election goes another way."""
     kinds = {re.sub(r"\d+", "#", line) for server in servers for line in server.lines}
-    shown = [line for lines in terminals for line in lines[1:]]
+    shown = [line for lines in terminals for line in lines[1:] if line != "..."]
     assert shown
     for line in shown:
         assert re.sub(r"\d+", "#", line) in kinds, line
@@ -145,11 +151,10 @@ def start(line: str, folder: Path) -> list:
     return [folder / script, *arguments]
 
 
-@pytest.mark.parametrize("lab", one_now(*LABS))
-def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
-    folder = copy_to_edit(ROOT / lab, tmp_path / lab)
+def play_text(text: str, spawn, folder: Path) -> None:
+    """Play the session that a text shows, on free ports."""
     ports = collections.defaultdict(
-        lambda: str(free_port(socket.SOCK_DGRAM if "udp" in lab else socket.SOCK_STREAM))
+        lambda: str(free_port(socket.SOCK_DGRAM if "udp" in folder.name else socket.SOCK_STREAM))
     )
 
     def with_free_ports(text: str) -> str:
@@ -157,7 +162,7 @@ def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
 
     for config in folder.glob("config.conf"):
         config.write_text(with_free_ports(config.read_text()))
-    found = [block for block in blocks(ROOT / lab / "README.md") if START.search(block)]
+    found = [block for block in blocks(text) if START.search(block)]
     session = [
         [with_free_ports(line) for line in each] for block in found for each in terminals(block)
     ]
@@ -168,7 +173,48 @@ def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
     play(session, spawn, folder)
 
 
-@pytest.mark.parametrize("page, script, text", found_in_readmes(COMMAND_LINE))
+@pytest.mark.parametrize("lab", one_now(*LABS))
+def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
+    folder = copy_to_edit(ROOT / lab, tmp_path / lab)
+    play_text((folder / "README.md").read_text("utf-8"), spawn, folder)
+
+
+@pytest.mark.parametrize("number", one_now(1, 2, 3, 4, 5, 6))
+def test_a_lab_runs_as_the_projects_readme_shows(spawn, tmp_path, number):
+    text = section(ROOT / "README.md", f"Lab {number}:")
+    lab = re.search(rf"`(lab0{number}_\w+)`", text)[1]
+    play_text(text, spawn, copy_to_edit(ROOT / lab, tmp_path / lab))
+
+
+def functions_in(file: Path) -> set[str]:
+    """Return the names of a module's functions, and of its methods as in `Class.method`."""
+    kinds = ast.FunctionDef, ast.AsyncFunctionDef
+    names = set()
+    for node in ast.parse(file.read_bytes()).body:
+        if isinstance(node, kinds):
+            names.add(node.name)
+        elif isinstance(node, ast.ClassDef):
+            methods = [member for member in node.body if isinstance(member, kinds)]
+            names.update(f"{node.name}.{method.name}" for method in methods)
+    return names
+
+
+@pytest.mark.parametrize("lab, title", [("lab05_chord", "One save"), ("lab06_raft", "One write")])
+def test_each_step_through_the_code_names_functions_that_are_in_their_files(lab, title):
+    _, *steps = re.split(r"(?m)^\d+\. ", section(ROOT / lab / "README.md", title))
+    assert steps
+    for step in steps:
+        named = re.findall(r"`([\w.]+)`\s+in\s+`(\w+\.py)`", step)
+        assert named, step
+        for function, file in named:
+            assert function in functions_in(ROOT / lab / file), file
+
+
+# The project's README has scripts of the same name from several labs, and a test above runs them.
+COMMAND_LINES = [found for found in found_in_readmes(COMMAND_LINE) if found[0] != "README.md"]
+
+
+@pytest.mark.parametrize("page, script, text", COMMAND_LINES)
 def test_a_command_line_in_a_readme_is_one_that_its_script_takes(
     page, script, text, tmp_path, monkeypatch
 ):
