@@ -216,7 +216,7 @@ async def leave(host: AsyncioHost, member: Member) -> None:
         if keys := await count_keys(host, member):
             cli.complain(f"the last node of the ring; keys that go with it: {keys}")
     elif member.place.registry_lost:
-        reason = f"its ring has no registry at {member.registry} and misses this node later"
+        reason = f"its ring has no registry at {member.registry} to tell that this node leaves"
         cli.complain(f"{reason}; its keys are with its successors")
 
 
