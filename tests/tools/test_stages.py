@@ -13,6 +13,13 @@ from tests.support.machine import needs_programs
 from tests.support.marks import next_stage
 from tests.tools.commands import python
 
+PRINTING_MAKE = """#!/bin/sh
+shift # --no-print-directory
+printf called:
+printf ' "%s"' "$@"
+echo
+"""
+
 
 def collect(*options):
     done = python("-m", "pytest", "-p", "no:cacheprovider", "--collect-only", "-q", *options)
@@ -31,7 +38,7 @@ def options_of_pytest(*make_arguments):
 def release(tmp_path):
     """Run `.ci/run release` with a make that only prints its arguments."""
     make = tmp_path / "make"
-    make.write_text('#!/bin/sh\nshift\nprintf called:\nprintf \' "%s"\' "$@"\necho\n')
+    make.write_text(PRINTING_MAKE)
     make.chmod(0o755)
     environment = {**os.environ, "PATH": f"{tmp_path}{os.pathsep}{os.environ['PATH']}"}
 
