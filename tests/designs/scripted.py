@@ -28,7 +28,11 @@ from labtools.common.ports import free_port
 from labtools.common.processes import Script
 from labtools.common.waiting import PATIENCE, wait_until
 
-_CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.max_reconnect_backoff_ms", 100)]
+_CHANNEL_OPTIONS = [
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.max_reconnect_backoff_ms", 100),
+    ("grpc.use_local_subchannel_pool", 1),  # Otherwise channels to one address share a connection.
+]
 
 
 class ScriptedCluster(contextlib.ExitStack):
@@ -52,13 +56,14 @@ class ScriptedCluster(contextlib.ExitStack):
         for peer in range(1, len(self._addresses)):
             self._serve(peer)
         self.callback(setattr, self, "_is_over", True)
-        self._channel = grpc.insecure_channel(self._addresses[0], _CHANNEL_OPTIONS)
-        self.enter_context(self._channel)
         self.start()
         return self
 
     def start(self):
         """Start the server, also after `kill`. Calls to it wait until it listens."""
+        # The old channel may not have noticed the kill yet, and would call on its dead connection.
+        self._channel = grpc.insecure_channel(self._addresses[0], _CHANNEL_OPTIONS)
+        self.enter_context(self._channel)
         self.server = Script(self.folder / "server.py", 0)
         self.callback(self.server.stop)
 
