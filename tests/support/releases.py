@@ -29,6 +29,7 @@ RELEASES = {
     "4203d1b4": "1.9.0",
     "9ee315ae": "1.10.0",
     "eb4ea1c9": "1.11.0",
+    "ba208116": "1.12.0",
 }
 LATEST = list(RELEASES)[-1]
 # These store the same format of rubrics and OUT folders as the release before each.

@@ -55,9 +55,10 @@ def test_the_stored_fields_change_only_with_the_format_s_number():
 
 
 @pytest.mark.slow
-# formats 4 to 10
+# formats 4 to 11
 @pytest.mark.parametrize(
-    "commit", ["a9f6c2b", "d73d7a6", "b9e0069", "1255a9c", "4203d1b4", "9ee315ae", "eb4ea1c9"]
+    "commit",
+    ["a9f6c2b", "d73d7a6", "b9e0069", "1255a9c", "4203d1b4", "9ee315ae", "eb4ea1c9", "ba208116"],
 )
 def test_a_record_of_an_earlier_format_is_continued(teacher, commit):
     teacher.download("week1.zip", canvas("ann_1", 10, 1, 60))
