@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 
 import cli
 from _commands import CommandFailed
+from _peer_checks import PeerChecks
 from _version_words import older_words, read_older, read_upgraded, upgraded_words
 from _versions import Versions
 from guard import Guard, OtherCluster, OtherHistory
@@ -95,6 +96,7 @@ class Node:
         self.peers = peers
         self.waiting = Waiting(raft, self.step)
         self.versions = Versions(raft)
+        self.checks = PeerChecks(raft, peers)
         self.suspended = False
         self.watchers: tuple = ()  # see reports.py
         self._guard = guard
@@ -123,6 +125,7 @@ class Node:
         self._announce(state._replace(role=None), state)
         self.raft.restart_timer(self.loop.time())
         self._arm_timer()
+        self.checks.tick()
 
     def step(self, action: Callable, *args):
         """Call a method of the core; save and announce the change, and make the core's calls."""
@@ -201,6 +204,10 @@ class Node:
     def _tick(self, now: float) -> None:
         if self.is_recovering:
             self._warn(_RECOVERING)
+        if self.checks.trust.should_stand_back():
+            self.raft.resign(now)
+            self.raft.restart_timer(now)
+            return
         for call in (self._guard or self.raft).tick(now) or ():
             self._make(call)
 
@@ -312,6 +319,7 @@ class Node:
                 self._earliest_election = now + (HEARTBEAT_INTERVAL if late < longest else longest)
         self._timer = None
         self._has_had_leader |= self.raft.leader_id is not None
+        self.checks.tick()
         hangs = self._is_saving and now - self._save_began > LONGEST_SAVE
         if hangs and self.raft.leadership and self.peers:  # alone, none could take over
             self.step(self.raft.resign, now)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from _commands import UnknownCommand
+from _peer_checks import MISDELIVERED, NOT_A_PEER
 from _version_words import as_text, upgraded_words
 from google.protobuf.message import DecodeError
 from node import Node
@@ -30,6 +31,17 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         if self.node.suspended:
             await context.abort(grpc.StatusCode.UNAVAILABLE, "suspended")
 
+    async def _check_addressee(self, request: Message, context: Context) -> None:
+        """Abort the call if it is meant for another process."""
+        if request.HasField("addressee") and not self.node.checks.trust.is_own(request.addressee):
+            await context.abort(MISDELIVERED, "this call is meant for another server")
+
+    async def _check_ends(self, request: Message, context: Context) -> None:
+        """Abort the call if it is meant for another process, or comes from the wrong one."""
+        await self._check_addressee(request, context)
+        if request.HasField("sender") and not self.node.checks.admits(request.sender):
+            await context.abort(NOT_A_PEER, "the caller is not the peer that has its id here")
+
     async def _check_peer(
         self, context: Context, sender: int, term: int, log_terms: list[int], index: int = 0
     ) -> None:
@@ -50,10 +62,12 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
     async def RequestVote(self, request: Message, context: Context) -> Message:
+        await self._check_ends(request, context)
         await self._check_peer(context, request.candidate_id, request.term, [request.last_log_term])
         return await self._answer(context, self.raft.request_vote, request)
 
     async def AppendEntries(self, request: Message, context: Context) -> Message:
+        await self._check_ends(request, context)
         terms = [request.prev_log_term, *(entry.term for entry in request.entries)]
         await self._check_peer(context, request.leader_id, request.term, terms)
         if request.term >= self.raft.current_term:
@@ -61,12 +75,14 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
+        await self._check_ends(request, context)
         index = request.last_included_index
         terms = [request.last_included_term]
         await self._check_peer(context, request.leader_id, request.term, terms, index)
         return await self._answer(context, self.raft.install_snapshot, request)
 
     async def SendPart(self, part: Message, context: Context) -> Message:
+        await self._check_addressee(part, context)
         await self._check_peer(context, part.leader_id, part.term, [0])
         if part.term < self.raft.current_term:
             await context.abort(grpc.StatusCode.ABORTED, "the term is over")
@@ -99,6 +115,7 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
             await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
         reply = to_message(await self.node.answer(receive, request))
         await self._check(context)
+        reply.sender.CopyFrom(self.node.checks.identity)
         reply.directories = self.node.directories()
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived

@@ -1,4 +1,4 @@
-"""The other servers: their channels, and the core's values as messages of raft.proto and back."""
+"""The other servers: the calls to them, and the core's values as messages and back."""
 
 import asyncio
 import contextlib
@@ -7,52 +7,30 @@ import itertools
 import logging
 from typing import Any
 
-import proto_stubs
 import protocol
 import rpc
 from _encoding import decode, encode
+from _link import Link, messages, services  # noqa: F401  (the last is for the other modules)
 from _version_words import as_text
 from parts import APPEND_TIMEOUT, SLOWEST_LINK, Pace
 from raft import ELECTION_TIMEOUT_RANGE
 from rpc import grpc  # not `import grpc`: rpc first silences its log
-
-with proto_stubs.up_to_date("raft.proto"):
-    import raft_pb2 as messages
-    import raft_pb2_grpc as services
 
 logger = logging.getLogger(__name__)
 
 VOTE_TIMEOUT = ELECTION_TIMEOUT_RANGE[1]  # s: a later vote does not count any more
 
 LARGE = 32_000  # bytes: such messages have a connection of their own, and delay no heartbeat
-LARGE_OPTIONS = [
-    *rpc.CHANNEL_OPTIONS,
-    ("grpc.enable_retries", 0),  # the core itself asks again, with what is true then
-]
-PING_INTERVAL = 200  # ms without a byte from the peer until a ping asks for one
-PING_TIMEOUT = 350  # ms from the ping until the connection counts as dead
-# So a dead connection for heartbeats is closed after the sum of both. A leader that can send but
-# not receive falls silent then, and the others elect a new one. The idle connections between
-# followers are closed too, because the next candidate asks for votes over them. That takes longer:
-# on an idle connection gRPC sends one ping a second.
-SMALL_OPTIONS = {
-    **dict(LARGE_OPTIONS),
-    "grpc.keepalive_time_ms": PING_INTERVAL,
-    "grpc.keepalive_timeout_ms": PING_TIMEOUT,
-    "grpc.http2.ping_timeout_ms": PING_TIMEOUT,
-    "grpc.http2.bdp_probe": 0,  # more pings, to adapt the window to messages that are large
-}
 # A peer pings an idle connection once a second, the shortest interval that rpc.py allows. So a ping
 # that comes slightly early must not close the connection.
 SERVER_OPTIONS = [*rpc.SERVER_OPTIONS, ("grpc.http2.max_ping_strikes", 0)]
 
 
 class Peer:
-    """The two channels to another server: for small messages, and for large ones."""
+    """The calls to another server."""
 
     def __init__(self, address: str):
-        small = grpc.aio.insecure_channel(rpc.target(address), options=[*SMALL_OPTIONS.items()])
-        large = grpc.aio.insecure_channel(rpc.target(address), options=LARGE_OPTIONS)
+        self.link: Any = Link(address)  # A node replaces it by a checked one, see _peer_checks.py.
         self.is_muted = False  # while this server is suspended, no further part goes out
         self.slowdown = 1.0  # of this server: it stretches the calls' timeouts, see node.py
         # Versions: node.py sets all_* for each AppendEntries, and reads is_upgraded, its_upgraded.
@@ -62,7 +40,6 @@ class Peer:
         self._request_ids = itertools.count()
         self._address = address
         self._answers = True  # whether the last call got a reply
-        self._small, self._large = services.RaftStub(small), services.RaftStub(large)
 
     async def ask(self, request, directories: str = "", digest: str = ""):
         """Send a request of the core; return its reply, None if none has come.
@@ -71,12 +48,12 @@ class Peer:
         """
         if is_append := isinstance(request, protocol.AppendEntriesRequest):
             versions = self.all_upgraded, self.all_older
-            message = _append_message(request, versions, directories, digest)
+            message = _copy(_append_message(request, versions, directories, digest))
         else:
             message = to_message(request)
             message.directories = directories
         if isinstance(request, protocol.RequestVoteRequest):
-            call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT * self.slowdown)
+            call = self.link.call("RequestVote", message, VOTE_TIMEOUT * self.slowdown)
         else:
             send = self._send if self._pace.fits(message.ByteSize()) else self._send_in_parts
             call = send("AppendEntries" if is_append else "InstallSnapshot", message)
@@ -94,20 +71,20 @@ class Peer:
         """Pass a client's SetVal, CompareAndSet or Delete on; return the reply, or None."""
         message = type(request)(forwarded=True)
         message.MergeFrom(request)
-        stub = self._large if message.ByteSize() > LARGE else self._small
-        method = getattr(stub, type(request).__name__.removesuffix("Request"))
-        return await self._answer(method(message, timeout=timeout))
+        method = type(request).__name__.removesuffix("Request")
+        is_large = message.ByteSize() > LARGE
+        return await self._answer(self.link.call(method, message, timeout, is_large))
 
     async def get_value(self, request: Any, timeout: float) -> Any:
         """Pass a client's GetVal on; return the reply, which may be large, or None."""
-        return await self._answer(self._large.GetVal(request, timeout=timeout))
+        return await self._answer(self.link.call("GetVal", _copy(request), timeout, is_large=True))
 
     async def get_process(self, timeout: float) -> int:
         """Return the id of the peer's process, or 0 if it tells none."""
         request = messages.StatusRequest(at_once=True)
         reply = None
         with contextlib.suppress(grpc.aio.AioRpcError):
-            reply = await self._small.Status(request, timeout=timeout)
+            reply = await self.link.call("Status", request, timeout)
         return reply.process if reply else 0
 
     async def _send(self, method: str, message):
@@ -115,10 +92,9 @@ class Peer:
         if self.is_muted:
             return None
         size, now = message.ByteSize(), asyncio.get_running_loop().time
-        stub = self._large if size > LARGE else self._small
         begun, timeout = now(), APPEND_TIMEOUT * self.slowdown + size / SLOWEST_LINK
         try:
-            reply = await getattr(stub, method)(message, timeout=timeout)
+            reply = await self.link.call(method, message, timeout, is_large=size > LARGE)
         except grpc.aio.AioRpcError:
             self._pace.failed()
             raise
@@ -195,6 +171,17 @@ def _append_message(request: tuple, versions: tuple, directories: str, digest: s
     return message
 
 
+def _copy(message: Any) -> Any:
+    """Return a message for one call, since the link writes its addressee into it."""
+    copy = type(message)()
+    copy.CopyFrom(message)
+    return copy
+
+
 def _session(session: Any) -> tuple[int, int] | tuple[int, int, bytes]:
     fields = session.client_id, session.sequence
     return (*fields, session.results) if session.results else fields
+
+
+# Not used here: programs written against earlier versions import these names from this module.
+from _link import LARGE_OPTIONS, PING_INTERVAL, PING_TIMEOUT, SMALL_OPTIONS  # noqa: E402, F401

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import cli
 import rpc
+from _loopback import warn_of_loopback
 from config import add_config, members_of, parse_id
 from data_dir import new_id
 from guard import Guard
@@ -59,6 +60,8 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     await server.start()
     cli.report_ready(f"The server starts at {addresses[args.id]}")
     node.start()
+    # In a thread, since a name may take long to resolve.
+    threading.Thread(target=warn_of_loopback, args=(args.id, args.members), daemon=True).start()
     if isinstance(store, Disk):
         await look_after(store, saver, printer, raft)
     await server.wait_for_termination()

@@ -34,7 +34,6 @@ class RaftServicer(PeerServicer):
         super().__init__(node)
         self.addresses = addresses
         self.printer = printer
-        self._process = secrets.randbits(62) + 1
         self._listing_turn = asyncio.Lock()
         self._last_forwarded = 0  # index of the latest write that a leader has committed for it
 
@@ -98,6 +97,7 @@ class RaftServicer(PeerServicer):
 
     async def _write_one(self, request: Message, entry: AnyEntry, context: Context) -> Message:
         """Answer a request with one command, which a follower passes on to the leader."""
+        await self._check_addressee(request, context)
         if has_result(entry) and not request.client_id:  # Only a session keeps a result.
             request.client_id = secrets.randbits(62) + 1
             request.sequence = 1
@@ -249,6 +249,7 @@ class RaftServicer(PeerServicer):
 
     async def GetVal(self, request: Message, context: Context) -> Message:
         await self._check(context)
+        await self._check_addressee(request, context)
         logger.info("%s: getval %s", context.peer(), request.key)
         leads = bool(self.raft.leadership)
         if not leads and self.raft.commit_index < self._last_forwarded:
@@ -305,16 +306,14 @@ class RaftServicer(PeerServicer):
         yield page
 
     async def Status(self, request: Message, context: Context) -> Message:
+        await self._check(context)
         reply = messages.StatusReply(
             id=self.raft.node_id,
             state=state_of(self.node),
             recovering=self.node.is_recovering,
             addresses=self.addresses,
-            process=self._process,
         )
-        if request.HasField("peer_id") and request.peer_id in self.node.peers:
-            await self._check(context)
-            reply.peer_process = await self.node.peers[request.peer_id].get_process(READ_TIMEOUT)
+        await self.node.checks.answer(request, reply)
         if not (self.raft.leadership or request.at_once):
             await self.node.saved()  # A follower has not caught up before its disk has.
         await self._check(context)

@@ -281,7 +281,8 @@ def test_large_messages_have_a_connection_of_their_own_and_more_time(size, used,
 
     async def ask(value: str) -> None:
         peer = peers.Peer("127.0.0.1:1")  # never connects
-        peer._small, peer._large = stub("small"), stub("large")
+        channels = peer.link._channels
+        channels.small_stub, channels.large_stub = stub("small"), stub("large")
         peer._pace.part_size = 10**6  # as on a fast link
         entries = (protocol.Entry(1, "a", value),)
         await peer.ask(protocol.AppendEntriesRequest(1, 0, 0, 0, entries, 0))

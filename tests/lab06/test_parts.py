@@ -67,7 +67,8 @@ def calls_of(cluster):
     carry = cluster.network.carry
 
     def note_and_carry(call):
-        calls.append(call)
+        if not call.path.endswith("Status"):  # The leader's checks of its peers carry no entries.
+            calls.append(call)
         carry(call)
 
     cluster.network.carry = note_and_carry

@@ -4,9 +4,13 @@ Each message may be lost, late, doubled or overtaken, and a large one takes long
 in gRPC: with the reply, with UNAVAILABLE if its server dies or does not run, or with
 DEADLINE_EXCEEDED; then the server's method is cancelled. All calls but SetVal and GetVal may be
 doubled. gRPC does not do that, but the core must tolerate it.
+
+An address need not lead to its server. A detour takes calls to another one, and a firewall keeps
+the calls of servers out, but lets the replies to the calls of the server behind it in.
 """
 
 import asyncio
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -37,6 +41,15 @@ class Line:
     bandwidth: float = 1e9  # bytes/s of each connection
 
 
+@dataclass
+class Detour:
+    """Where the calls for an address go instead."""
+
+    target: str
+    # Only channels that were opened before this time take it, as those with a stale IP address.
+    opened_before: float = math.inf
+
+
 class Context:
     """What a method sees of its call."""
 
@@ -54,6 +67,8 @@ class Network:
         self.world = world
         self.line = Line()
         self.cut: set[tuple[str, str]] = set()  # (from, to): what is sent this way is lost
+        self.detours: dict[tuple[str, str], Detour] = {}  # by (caller, address)
+        self.firewalls: dict[str, float] = {}  # by address: s until a server's call to it fails
         self.names: dict[Loop, str] = {world.outside: "clients"}  # the address of each process
         self._listening: dict[str, tuple[Loop, Callable]] = {}
         self._nodes: dict[str, server.Node] = {}
@@ -103,12 +118,21 @@ class Network:
         """What `grpc.aio.insecure_channel` is in a simulated process."""
         return Channel(self, asyncio.get_running_loop(), address.removeprefix("dns:///"))
 
+    def target_of(self, channel: "Channel") -> str:
+        """Return the address of the server to which a channel leads."""
+        detour = self.detours.get((self.names[channel.loop], channel.target))
+        is_taken = detour and channel.opened_at < detour.opened_before
+        return detour.target if is_taken else channel.target
+
     # Messages
 
     def carry(self, call: "Call") -> None:
         """Bring a call to its server, perhaps twice."""
         if self._is_suspended(call.source):
             self.world.errors.append(f"{call.source}, which is suspended, calls {call.path}")
+        if call.target in self.firewalls and call.loop is not self.world.outside:
+            self.world.after(self.firewalls[call.target], call.fail, UNAVAILABLE)
+            return
         self._calls.setdefault(call.target, {})[call] = None
         arrive = partial(self._arrive, call)
         self._send(call.source, call.target, len(call.data), arrive, line=call.channel)
@@ -201,7 +225,11 @@ class Channel:
         self.network = network
         self.loop = loop
         self.target = target
+        self.opened_at = network.world.now
         self.free = 0.0  # when the last message will have gone out
+
+    async def close(self) -> None:
+        """Do nothing: a channel in memory holds no connection."""
 
     def unary_unary(self, path, request_serializer, response_deserializer, *_, **__) -> Callable:
         def start(message, timeout: float) -> asyncio.Future:
@@ -229,7 +257,7 @@ class Call:
         self.network = channel.network
         self.loop = channel.loop
         self.source = self.network.names[self.loop]
-        self.target = channel.target
+        self.target = self.network.target_of(channel)
         self.may_be_doubled = not path.endswith("Val")
         self.served: list[tuple[Loop, asyncio.Task]] = []  # where a method was called for it
         self.future = self.loop.create_future()

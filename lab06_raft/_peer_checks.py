@@ -1,0 +1,254 @@
+"""Makes the checks of _trust.py on the network, and warns of what they find.
+
+A server checks all its peers when it starts. They call it back, see a new process, and check it in
+turn. So the checks are done before an election needs them. After that, an address is checked every
+second only while it has a problem, or while this server leads or is a candidate.
+"""
+
+import asyncio
+import math
+import secrets
+from typing import Any
+
+import cli
+from _link import Link, messages
+from _peer_warnings import Warnings
+from _trust import Message, Trust, Verdict
+from raft import Raft
+from rpc import grpc
+
+MISDELIVERED = grpc.StatusCode.NOT_FOUND  # how a server refuses a call for another process
+NOT_A_PEER = grpc.StatusCode.PERMISSION_DENIED  # and one from the wrong process
+_UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
+_TIMED_OUT = grpc.StatusCode.DEADLINE_EXCEEDED
+
+CHECK_INTERVAL = 1.0  # s
+_CALL_BACK_TIMEOUT = 1.0  # s for each of two attempts
+_CHECK_TIMEOUT = 2.5  # s; it covers the call back
+_OVERDUE = 0.5  # s after which a check may have been lost, and a waiting call begins another one
+_WITH_SENDER = "RequestVote", "AppendEntries", "InstallSnapshot"  # in request and reply
+
+
+class CheckedLink:
+    """Carries calls only to the process that counts as a certain peer.
+
+    Args:
+        peer: its Peer, which says whether this server is suspended or overloaded.
+    """
+
+    def __init__(self, checks: "PeerChecks", peer_id: int, peer: Any) -> None:
+        self._checks = checks
+        self._trust = checks.trust
+        self._peer_id = peer_id
+        self._peer = peer
+        self._link: Link = peer.link
+        self._now = asyncio.get_running_loop().time
+        self._running: list[asyncio.Task[None]] = []  # the checks in flight
+        self._latest: asyncio.Task[None] | None = None  # the check that began last
+        self._last_begun = -math.inf  # and when
+        self._last_judged = -math.inf  # when that check began whose result counts
+        self._next_reopening = -math.inf  # no check tries new channels before this time
+        self.address = self._link.address
+        self.finding = checks.trust.findings[peer_id]
+        self.checked_at = -math.inf  # when the last check ended
+
+    async def call(
+        self, method: str, message: Message, timeout: float, is_large: bool = False
+    ) -> Message:
+        """Do as Link.call, but return None unless the right process is there, and has replied."""
+        if self.finding.verdict is Verdict.UNKNOWN:
+            deadline = self._now() + timeout
+            self.begin_check(unless_younger_than=_OVERDUE)
+            await asyncio.wait(self._running, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+            timeout = deadline - self._now()
+            if timeout <= 0 or self._peer.is_muted:
+                return None
+        if not self.finding.counts or (method == "RequestVote" and self._trust.should_stand_back()):
+            return None
+        addressee = messages.Identity(id=self._peer_id, process=self.finding.process)
+        if method != "Status":
+            message.addressee.CopyFrom(addressee)
+        if method in _WITH_SENDER:
+            message.sender.CopyFrom(self._checks.identity)
+        try:
+            reply = await self._link.call(method, message, timeout, is_large)
+        except grpc.aio.AioRpcError as error:
+            if error.code() is MISDELIVERED:
+                await self._start_over()
+            elif error.code() in (_UNAVAILABLE, NOT_A_PEER):
+                self._trust.doubt(self._peer_id)
+            raise
+        whole_reply = _whole_reply(method, reply)
+        if whole_reply and not self._trust.is_reply_of(addressee, whole_reply):
+            await self._start_over()
+            return None
+        return reply
+
+    async def _start_over(self) -> None:
+        self._trust.doubt(self._peer_id)
+        await self._link.reopen()
+
+    # This server checks the peer
+
+    def begin_check(self, unless_younger_than: float = math.inf) -> None:
+        """Begin a check, unless the last one is in flight and younger than so many seconds."""
+        is_in_flight = self._latest and not self._latest.done()
+        if is_in_flight and self._now() - self._last_begun < unless_younger_than:
+            return
+        self._last_begun = self._now()
+        check = asyncio.create_task(self._run_check(self._last_begun))
+        check.add_done_callback(self._running.remove)
+        check.add_done_callback(cli.report_crash)
+        self._running.append(check)
+        self._latest = check
+
+    async def _run_check(self, begun: float) -> None:
+        if self._peer.is_muted:
+            return
+        # A leader checks a dead peer at each heartbeat, which is too often for a name server.
+        may_reopen = self._now() >= self._next_reopening
+        if may_reopen:
+            self._next_reopening = self._now() + CHECK_INTERVAL
+        timeout = _CHECK_TIMEOUT * self._peer.slowdown
+        status = await self._status(self._checks.question, timeout, may_reopen)
+        self.checked_at = self._now()
+        if status is _TIMED_OUT or begun < self._last_judged:
+            return  # A slow peer is still the same process, and a later check knows better.
+        self._last_judged = begun
+        if status is _UNAVAILABLE:
+            self._trust.doubt(self._peer_id)
+            return
+        self._trust.note_status(self._peer_id, status, self._now())
+        self._checks.warnings.about_peer(self._peer_id, self.address, status)
+        if not self.finding.counts:
+            await self._link.reopen()
+
+    # The peer, or a client, asks which process this server reaches
+
+    async def call_back(self) -> int | None:
+        """Return the peer's process; 0 if it is slow or tells none, None if it cannot be called."""
+        request = messages.StatusRequest(at_once=True)
+        status = await self._status(request, _CALL_BACK_TIMEOUT, may_reopen=True)
+        if status is _TIMED_OUT:
+            return 0
+        if status is _UNAVAILABLE or self._has_wrong_id(status):
+            if self.finding.counts:
+                self._trust.doubt(self._peer_id)
+            return None
+        if status.process != self.finding.process:
+            self._trust.doubt(self._peer_id)
+        if self.finding.verdict is Verdict.UNKNOWN:
+            self.begin_check()
+        return status.process
+
+    async def _status(self, request: Message, timeout: float, may_reopen: bool) -> Message:
+        """Return a StatusReply, which is empty for a server without Status, or why there is none.
+
+        If the peer is not found, try new channels too. The old ones may have a stale IP address,
+        or still back off from the time before the peer started.
+        """
+        status = await _status_or_code(self._link.call("Status", request, timeout))
+        if status is _TIMED_OUT or not may_reopen or self._peer.is_muted:
+            return status
+        if status is _UNAVAILABLE or self._has_wrong_id(status):
+            return await _status_or_code(self._link.call_anew("Status", request, timeout))
+        return status
+
+    def _has_wrong_id(self, status: Message) -> bool:
+        return bool(status.addresses) and status.id != self._peer_id
+
+
+async def _status_or_code(call: Any) -> Message:
+    try:
+        return await call or messages.StatusReply()
+    except grpc.aio.AioRpcError as error:
+        if error.code() is _TIMED_OUT:
+            return _TIMED_OUT
+        if error.code() in (_UNAVAILABLE, grpc.StatusCode.CANCELLED, grpc.StatusCode.INTERNAL):
+            return _UNAVAILABLE
+        return messages.StatusReply()
+
+
+def _whole_reply(method: str, reply: Message) -> Message:
+    """Return the message within a reply that may name its sender, or None."""
+    if reply and method == "SendPart":
+        kind = reply.WhichOneof("reply")
+        return getattr(reply, kind) if kind else None
+    return reply if method in _WITH_SENDER else None
+
+
+class PeerChecks:
+    """The checks of one server. It puts a CheckedLink in place of each peer's link.
+
+    Args:
+        raft: the core. peers: the Peer of each other server, by id.
+    """
+
+    def __init__(self, raft: Raft, peers: dict[int, Any]) -> None:
+        self._raft = raft
+        self._peers = peers
+        self._now = asyncio.get_running_loop().time
+        self.trust = Trust(raft, process=secrets.randbits(62) + 1)
+        self.warnings = Warnings(raft, self.trust, _complain)
+        self.identity = messages.Identity(id=raft.node_id, process=self.trust.process)
+        self.question = messages.StatusRequest(
+            at_once=True,
+            peer_id=raft.node_id,
+            ids=[raft.node_id, *raft.peers],
+            sender=self.identity,
+        )
+        self._links: dict[int, CheckedLink] = {}
+        for peer_id, peer in peers.items():
+            # A program written against an earlier release may have its own channels.
+            if isinstance(getattr(peer, "link", None), Link):
+                peer.link = CheckedLink(self, peer_id, peer)
+                self._links[peer_id] = peer.link
+
+    def tick(self) -> None:
+        """Begin the checks that are due."""
+        wants_to_lead = self._raft.known_leader() == self._raft.node_id
+        for link in self._links.values():
+            is_due = self._now() >= link.checked_at + CHECK_INTERVAL
+            if is_due and (wants_to_lead or not link.finding.is_settled):
+                link.begin_check()
+
+    def admits(self, sender: Message) -> bool:
+        """Tell whether a request may come from a peer. If not, check whether that has restarted."""
+        is_admitted = self.trust.admits(sender)
+        if not is_admitted and sender.id in self._links:
+            self._links[sender.id].begin_check()
+        return is_admitted
+
+    async def answer(self, request: Message, reply: Message) -> None:
+        """Fill in what a StatusReply says of this process, and of the peer that is asked about."""
+        if request.ids:
+            self.warnings.about_ids(request.sender.id, request.ids)
+        if request.HasField("peer_id"):
+            await self._call_back(request, reply)
+        reply.process = self.trust.process
+        reply.partners.update(self.trust.partners())
+        reply.names_sender = True
+
+    async def _call_back(self, request: Message, reply: Message) -> None:
+        peer_id = request.peer_id
+        link = self._links.get(peer_id)
+        if not link:
+            if peer_id in self._peers:
+                reply.peer_process = await self._peers[peer_id].get_process(_CALL_BACK_TIMEOUT)
+            return
+        process = await link.call_back()
+        if request.HasField("sender"):
+            self.warnings.about_caller(request.sender, link.address, process, self._now())
+        # A foreign process is named only to itself, so that a wrong verdict can be taken back.
+        if (
+            process
+            and process != request.sender.process
+            and self.trust.is_foreign(peer_id, process)
+        ):
+            process = None
+        reply.peer_process = process or 0
+        reply.peer_is_unreachable = process is None
+
+
+def _complain(line: str) -> None:
+    cli.complain(cli.printable(line))

@@ -1,0 +1,169 @@
+"""Which process counts as which peer. Raft itself assumes that an address settles this.
+
+It does not. Containers swap IP addresses, two clusters may name one port, and a firewall may let a
+server call out but not be called. So each process draws a random id at its start, and before a
+server calls an address, it checks the way there and back with Status:
+
+    server 0 ---- who are you, and which process is your server 0? ----> the address of server 1
+    server 0 <--- who are you? ------------------------------------------ whichever is there
+
+1. The process must have the right id, and must not reach another process in place of this one.
+2. Each later call names that process, and no other acts on it. Each reply names its sender.
+3. After a lost connection the address is checked again before the next call.
+4. A peer that cannot call back proves nothing, and counts. It is still exposed as foreign if it
+   works with other processes than this server's partners.
+5. A server that cannot be called is a bad leader, since no follower can pass a write to it. And it
+   hears no heartbeat, so it would depose every other leader. It therefore stands back, but only
+   while a peer has a majority without it.
+
+Older and plain servers cannot answer these questions, and count as they are.
+
+Like raft.py, this has no clock, network or disk. _peer_checks.py drives it.
+"""
+
+import enum
+from dataclasses import dataclass
+from typing import Any, TypeAlias
+
+from raft import Raft
+
+Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
+
+LASTING = 1.0  # s after which a problem that is seen again is more than a restart or a lost packet
+
+
+class Verdict(enum.Enum):
+    """What the last check of an address has found."""
+
+    UNKNOWN = enum.auto()  # nothing has answered, or the connection was lost since
+    PARTNER = enum.auto()  # the right id, and it reaches this process
+    ONE_WAY = enum.auto()  # the right id, but it cannot call this server
+    UNPROVEN = enum.auto()  # the right id; its call back was slow, or it does not say why it failed
+    OLDER = enum.auto()  # it tells no process id
+    WRONG_ID = enum.auto()
+    FOREIGN = enum.auto()  # the right id, but among other servers than ours
+
+
+_NOT_COUNTED = Verdict.UNKNOWN, Verdict.WRONG_ID, Verdict.FOREIGN
+
+
+@dataclass
+class Finding:
+    """What this server knows of the process at one peer's address."""
+
+    verdict: Verdict = Verdict.UNKNOWN
+    since: float = 0.0  # when a check first had this verdict
+    is_lasting: bool = False  # a check has had it again, LASTING s later
+    process: int = 0
+    names_sender: bool = False
+    is_recovering: bool = False
+    could_lead: bool = False  # it and its partners are a majority
+
+    @property
+    def counts(self) -> bool:
+        return self.verdict not in _NOT_COUNTED
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether a further check could tell nothing new while the connection lasts."""
+        return self.verdict in (Verdict.PARTNER, Verdict.OLDER) and not self.is_recovering
+
+
+class Trust:
+    """The findings about all peers of one server.
+
+    Args:
+        raft: the core. process: the id of this process.
+    """
+
+    def __init__(self, raft: Raft, process: int) -> None:
+        self._raft = raft
+        self.process = process
+        self.findings = {peer_id: Finding() for peer_id in raft.peers}
+        self._foreign: dict[int, int] = {}  # by id, the process that has last proved foreign
+
+    # Checks
+
+    def note_status(self, peer_id: int, status: Message, now: float) -> None:
+        """Judge the StatusReply from a peer's address."""
+        finding = self.findings[peer_id]
+        verdict = self._judge(peer_id, status)
+        if (verdict, status.process) != (finding.verdict, finding.process):
+            finding.since = now
+        finding.verdict = verdict
+        finding.is_lasting = now - finding.since >= LASTING
+        finding.process = status.process
+        finding.names_sender = status.names_sender
+        finding.is_recovering = status.recovering
+        has_majority = len(status.partners) + 1 > len(status.addresses) // 2
+        finding.could_lead = status.names_sender and has_majority and not status.recovering
+        if verdict is Verdict.FOREIGN:
+            self._foreign[peer_id] = status.process
+        elif self.is_foreign(peer_id, status.process):
+            del self._foreign[peer_id]
+
+    def _judge(self, peer_id: int, status: Message) -> Verdict:
+        if status.addresses and status.id != peer_id:
+            return Verdict.WRONG_ID
+        if not (status.addresses and status.process):
+            return Verdict.OLDER
+        if status.peer_process == self.process:
+            return Verdict.PARTNER
+        ours = self.partners()
+        if status.peer_process:
+            # A server of 1.12.0 reports whichever process answers, also one with another id.
+            return Verdict.ONE_WAY if status.peer_process in ours.values() else Verdict.FOREIGN
+        shared_ids = ours.keys() & status.partners.keys()
+        if status.peer_is_unreachable and shared_ids:
+            is_ours = any(ours[member] == status.partners[member] for member in shared_ids)
+            return Verdict.ONE_WAY if is_ours else Verdict.FOREIGN
+        if self.is_foreign(peer_id, status.process):
+            return Verdict.FOREIGN  # The servers that have proved it may be down by now.
+        return Verdict.ONE_WAY if status.peer_is_unreachable else Verdict.UNPROVEN
+
+    def doubt(self, peer_id: int) -> None:
+        """Note that another process may have a peer's address by now."""
+        self.findings[peer_id].verdict = Verdict.UNKNOWN
+
+    def is_foreign(self, peer_id: int, process: int) -> bool:
+        return self._foreign.get(peer_id) == process
+
+    def partners(self) -> dict[int, int]:
+        """Return by id the processes that this server calls, that call it, and that vote."""
+        return {
+            peer_id: finding.process
+            for peer_id, finding in self.findings.items()
+            if finding.verdict is Verdict.PARTNER and not finding.is_recovering
+        }
+
+    # Calls
+
+    def is_own(self, addressee: Message) -> bool:
+        """Tell whether a request's addressee is this process."""
+        return addressee.id == self._raft.node_id and addressee.process in (0, self.process)
+
+    def admits(self, sender: Message) -> bool:
+        """Tell whether a request may come from the peer that has its sender's id."""
+        finding = self.findings.get(sender.id)
+        if finding and finding.verdict is Verdict.PARTNER:
+            return finding.process == sender.process
+        return not self.is_foreign(sender.id, sender.process)
+
+    def is_reply_of(self, addressee: Message, reply: Message) -> bool:
+        """Tell whether a reply comes from the addressee of its request."""
+        if not reply.HasField("sender"):
+            return not self.findings[addressee.id].names_sender
+        return reply.sender.id == addressee.id and addressee.process in (0, reply.sender.process)
+
+    # Leading
+
+    def should_stand_back(self) -> bool:
+        """Tell whether this server should leave the lead to others; see rule 5."""
+        counted = [finding for finding in self.findings.values() if finding.counts]
+        one_way = [finding for finding in counted if finding.verdict is Verdict.ONE_WAY]
+        may_call_back = len(counted) - len(one_way)
+        if not one_way or may_call_back + 1 >= self._raft.quorum:
+            return False
+        if self._raft.leadership and not any(finding.is_lasting for finding in one_way):
+            return False  # One failed call is no reason to resign.
+        return any(finding.could_lead for finding in counted)

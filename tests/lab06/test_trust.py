@@ -1,0 +1,127 @@
+"""Lab 6, the core: which process counts as which peer."""
+
+import pytest
+
+from labtools.catalog import ROOT
+from tests.lab06.cluster import messages
+from tests.lab06.core import leader, server
+from tests.support.harness import load
+
+rules = load(ROOT / "lab06_raft/_trust.py")
+Verdict, Identity = rules.Verdict, messages.Identity
+
+OWN, FIRST, SECOND, STRANGER = 100, 101, 102, 999  # processes; the first three are servers 0 to 2
+ADDRESSES = {member: f"host:{member}" for member in range(3)}
+
+
+def status(member=2, **fields):
+    usual = {"id": member, "process": OWN + member, "addresses": ADDRESSES, "names_sender": True}
+    return messages.StatusReply(**usual | fields)
+
+
+def with_partner_1(raft=None):
+    trust = rules.Trust(raft or server(), OWN)
+    trust.note_status(1, status(1, peer_process=OWN), 0.0)
+    return trust
+
+
+def verdict_after(*replies):
+    trust = with_partner_1()
+    for reply in replies:
+        trust.note_status(2, reply, 0.0)
+    return trust.findings[2].verdict
+
+
+@pytest.mark.parametrize(
+    "reply, verdict",
+    [
+        (status(peer_process=OWN), Verdict.PARTNER),
+        (status(1, peer_process=OWN), Verdict.WRONG_ID),
+        (status(peer_process=STRANGER), Verdict.FOREIGN),
+        (status(peer_is_unreachable=True), Verdict.ONE_WAY),
+        (status(peer_is_unreachable=True, partners={1: FIRST}), Verdict.ONE_WAY),
+        (status(peer_is_unreachable=True, partners={1: STRANGER}), Verdict.FOREIGN),
+        (status(partners={1: STRANGER}), Verdict.UNPROVEN),  # It is slow, and may be out of date.
+        (status(peer_process=FIRST, names_sender=False), Verdict.ONE_WAY),
+        (status(process=0, names_sender=False), Verdict.OLDER),
+        (status(1, process=0, names_sender=False), Verdict.WRONG_ID),
+        (messages.StatusReply(), Verdict.OLDER),
+    ],
+)
+def test_a_peer_is_judged_by_its_id_and_by_the_processes_that_it_reaches(reply, verdict):
+    assert verdict_after(reply) is verdict
+
+
+@pytest.mark.parametrize(
+    "later, verdict",
+    [
+        (status(peer_is_unreachable=True), Verdict.FOREIGN),
+        (status(), Verdict.FOREIGN),
+        (status(peer_process=OWN), Verdict.PARTNER),
+        (status(peer_is_unreachable=True, process=SECOND + 1), Verdict.ONE_WAY),
+    ],
+)
+def test_a_foreign_process_stays_so_until_it_proves_the_opposite(later, verdict):
+    assert verdict_after(status(peer_process=STRANGER), later) is verdict
+
+
+def test_a_request_counts_only_at_its_addressee():
+    trust = with_partner_1()
+    named = [(0, OWN), (0, 0), (0, STRANGER), (1, OWN), (1, 0)]
+    own = [trust.is_own(Identity(id=member, process=process)) for member, process in named]
+    assert own == [True, True, False, False, False]
+
+
+def test_a_request_does_not_count_from_a_foreign_process_or_a_partner_s_double():
+    trust = with_partner_1()
+    assert trust.admits(Identity(id=1, process=FIRST))
+    assert not trust.admits(Identity(id=1, process=STRANGER))
+    assert trust.admits(Identity(id=2, process=SECOND))  # It may be behind a firewall.
+    trust.note_status(2, status(peer_process=STRANGER), 0.0)
+    trust.doubt(2)
+    assert not trust.admits(Identity(id=2, process=SECOND))
+
+
+def test_a_reply_must_name_the_addressee_unless_that_is_too_old():
+    trust = with_partner_1()
+    addressee = Identity(id=1, process=FIRST)
+    senders = [addressee, Identity(id=1, process=STRANGER), Identity(id=2, process=FIRST), None]
+    replies = [messages.AppendEntriesReply(sender=sender) for sender in senders]
+    assert [trust.is_reply_of(addressee, reply) for reply in replies] == [True, False, False, False]
+    trust.note_status(1, messages.StatusReply(), 0.0)
+    assert trust.is_reply_of(Identity(id=1), messages.AppendEntriesReply())
+
+
+def uncallable(raft, now=0.0, trust=None, **fields):
+    """Return the trust of a server whose two peers call each other, but not it."""
+    trust = trust or rules.Trust(raft, OWN)
+    for member, other in (1, 2), (2, 1):
+        usual = {"peer_is_unreachable": True, "partners": {other: OWN + other}}
+        trust.note_status(member, status(member, **usual | fields), now)
+    return trust
+
+
+@pytest.mark.parametrize(
+    "fields, stands_back",
+    [
+        ({}, True),
+        ({"partners": {}}, False),
+        ({"recovering": True}, False),
+        ({"peer_is_unreachable": False}, False),  # They are only slow.
+    ],
+)
+def test_a_server_that_cannot_be_called_stands_back_if_others_can_lead(fields, stands_back):
+    assert uncallable(server(), **fields).should_stand_back() == stands_back
+
+
+def test_a_server_that_a_majority_can_call_does_not_stand_back():
+    trust = uncallable(server())
+    trust.note_status(1, status(1, peer_process=OWN, partners={2: SECOND}), 0.0)
+    assert not trust.should_stand_back()
+
+
+def test_a_leader_stands_back_only_if_it_still_cannot_be_called_a_second_later():
+    raft, _ = leader()
+    trust = uncallable(raft)
+    assert not trust.should_stand_back()
+    assert uncallable(raft, rules.LASTING, trust).should_stand_back()
