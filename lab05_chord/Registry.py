@@ -91,9 +91,9 @@ async def drop_the_silent(host: AsyncioHost, membership: Membership) -> None:
     while True:
         for node in membership.tick():
             log.info("node %d is dropped", node.id)
-            cli.say(
-                f"node {node.id} at {cli.printable(node.address)} is silent, it is out", "stderr"
-            )
+            reason = "cannot be called" if node in membership.call_backs.uncallable else "is silent"
+            address = cli.printable(node.address)
+            cli.say(f"node {node.id} at {address} {reason}, it is out", "stderr")
         await host.sleep(TICK)
 
 

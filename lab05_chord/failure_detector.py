@@ -28,7 +28,7 @@ from dataclasses import replace
 
 import messages
 from chord import Node, View
-from host import Host
+from host import Host, call_node
 
 # s without a heartbeat. If several nodes are cut off at once, their last heartbeats came at most
 # one interval apart. So when the first of them is silent, all are late. Half an interval is slack.
@@ -141,7 +141,7 @@ class FailureDetector:
     async def _call(self, node: Node) -> None:
         view = self.view
         try:
-            await self.host.call(node.address, "install", view, messages.CALL_TIMEOUT)
+            await call_node(self.host, node, "install", view)
             if view.by_id.get(node.id) != node:
                 self.dropped.discard(node)  # it knows now
         except messages.Refused:

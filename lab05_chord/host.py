@@ -7,7 +7,7 @@ from collections.abc import Awaitable
 from typing import Any, Protocol, TypeVar
 
 from chord import Node, View
-from messages import CALL_TIMEOUT, Unreachable
+from messages import CALL_TIMEOUT, Unreachable, WrongNode
 
 T = TypeVar("T")
 
@@ -37,6 +37,12 @@ class Host(Protocol):
         A call may get more time, as long as the peer answers other calls.
         """
 
+    def reconnect(self, address: str) -> None:
+        """Let further calls to an address use new connections, and look its name up again."""
+
+    async def can_connect(self, address: str, timeout: float) -> bool:
+        """Tell whether a server takes a new connection in time, however slow it is to reply."""
+
     async def gather(self, *awaitables: Awaitable[T]) -> list[T]:
         """Await all at the same time; if some fail, raise what one of them raised."""
 
@@ -47,11 +53,31 @@ class Host(Protocol):
         """Take note that this node has got its place in the ring."""
 
 
+def reconnect(host: Host, address: str) -> None:
+    """Call Host.reconnect, which the host of a program for an earlier release lacks."""
+    if hasattr(host, "reconnect"):
+        host.reconnect(address)
+
+
+async def call_node(
+    host: Host, node: Node, method: str, request: Any, timeout: float = CALL_TIMEOUT
+) -> Any:
+    """Call a node; raise Unreachable unless the reply comes from that very node.
+
+    When containers swap their IP addresses, a connection under one's name leads to the other.
+    """
+    reply = await host.call(node.address, method, request, timeout)
+    if getattr(reply, "sender", "") not in ("", node.address):
+        reconnect(host, node.address)
+        raise WrongNode(node.address)
+    return reply
+
+
 async def try_call(
     host: Host, node: Node, method: str, request: Any, timeout: float = CALL_TIMEOUT
 ) -> Any:
     """Call a node; return None if it cannot be reached."""
     try:
-        return await host.call(node.address, method, request, timeout)
+        return await call_node(host, node, method, request, timeout)
     except Unreachable:
         return None

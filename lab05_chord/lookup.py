@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 import messages
 from chord import Node, key_id, next_hop
-from host import try_call
+from host import call_node, try_call
 from pace import SMALLEST_PIECE
 from transfer import transfer_time
 
@@ -156,12 +156,12 @@ class Lookup:
         hop = operation._replace(ring=view.ring)
         if not is_owner and _is_long(operation):  # only the owner needs the text
             find = hop._replace(kind=messages.Kind.FIND, text="")
-            outcome = await self.host.call(node.address, "route", find, FORWARD_TIMEOUT)
+            outcome = await call_node(self.host, node, "route", find, FORWARD_TIMEOUT)
             if outcome.status != messages.Status.DONE:
                 return outcome
         elif not is_owner:
             timeout = FORWARD_TIMEOUT + transfer_time(operation.text)
-        return await self.host.call(node.address, "route", hop, timeout)
+        return await call_node(self.host, node, "route", hop, timeout)
 
     def _end(self, outcome: messages.Outcome) -> messages.Outcome | None:
         if outcome.status != messages.Status.DONE:

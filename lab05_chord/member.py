@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import messages
 from chord import REPLICAS, Node, View
-from host import Host, try_call
+from host import Host, call_node, try_call
 from lookup import Lookup
 from place import Contact, Entry, Exit, Place
 from replication import Replication
@@ -217,12 +217,11 @@ class Member:
         Return how many there are, if all of them give it; None if one does not.
         """
         place, grants = self.place, 0
-        request = messages.LeaseRequest(place.view.epoch, place.view.ring)
-        for node in place.view.next_nodes(place.id, len(place.view.members)):
+        view = place.view
+        for node in view.next_nodes(place.id, len(view.members)):
+            request = messages.LeaseRequest(view.epoch, view.ring, node.address)
             try:
-                reply = await self.host.call(
-                    node.address, "grant_lease", request, LEASE_CALL_TIMEOUT
-                )
+                reply = await call_node(self.host, node, "grant_lease", request, LEASE_CALL_TIMEOUT)
             except messages.Refused:
                 continue  # a dead node owns nothing
             except messages.Unreachable:
@@ -334,24 +333,24 @@ class Member:
         if not self.place.joining:  # else the registry of its next ring may call it
             self.place.check_ring(view.ring)
         self.adopt(view)
-        return messages.Ack(True, process=self.process)
+        return self._signed(messages.Ack(True, process=self.process))
 
     async def probe(self, request: messages.Probe) -> messages.Ack:
         """Tell the registry which process answers this node at an address, see _reachability.py."""
         empty = View(ring=request.ring)  # To install it changes nothing, but checks the ring.
         self.install(empty)
         reply = await try_call(self.host, Node(-1, request.address), "install", empty)
-        return reply or messages.Ack(False)
+        return self._signed(reply or messages.Ack(False))
 
     def grant_lease(self, request: messages.LeaseRequest) -> messages.Ack:
         """Let a predecessor serve, see place.py."""
         self.place.check_ring(request.ring)
-        return self.place.grant_lease(request)
+        return self._signed(self.place.grant_lease(request))
 
     def digest(self, request: messages.DigestRequest) -> messages.Digest:
         """List the versions on an arc, in the caller's view if it is the newest."""
         self.install(request.view)
-        return self.sync.digest(request)
+        return self._signed(self.sync.digest(request))
 
     def fetch(self, request: messages.FetchRequest) -> messages.Copies:
         """Return the first of the records asked for, as many as go into one message."""
@@ -359,17 +358,21 @@ class Member:
         records = self.store.records
         found = (records[key] for key in request.keys if key in records)
         batch = next(batches(found, request.size), ())
-        return messages.Copies(self.place.id, self.place.view.epoch, batch)
+        return self._signed(messages.Copies(self.place.id, self.place.view.epoch, batch))
 
     def replicate(self, copies: messages.Copies) -> messages.Ack:
         """Keep copies of records, see replication.py."""
         self.place.check_ring(copies.ring)
-        return self.replication.replicate(copies)
+        return self._signed(self.replication.replicate(copies))
 
     async def route(self, operation: messages.Operation) -> messages.Outcome:
         """Carry an operation out, or name the next node, see lookup.py."""
         self.place.check_ring(operation.ring)
-        return await self.lookup.route(operation)
+        return self._signed(await self.lookup.route(operation))
+
+    def _signed(self, reply):
+        """Name this node in a reply, so that the caller notices if it has meant another one."""
+        return reply._replace(sender=self.place.address)
 
 
 # Not used here: programs written against version 1.0.0 import these names from this module.

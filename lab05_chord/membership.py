@@ -5,7 +5,8 @@ Changes
     its address, can work with the members (_reachability.py), and all nodes that the last change
     affected are in sync. So the records of an arc are never more than one change away from where
     they are looked for. A node that is silent for SILENCE_TIMEOUT is dropped, if that is safe:
-    failure_detector.py decides.
+    failure_detector.py decides. A node that can no longer be called counts as silent, although its
+    heartbeats arrive (_call_backs.py).
 
 A registry that is restarted
     Nodes serve on without it (see place.py) and tell a new one the newest view. It gives no lease
@@ -21,10 +22,11 @@ A registry that is restarted
 from collections.abc import Iterable
 
 import messages
+from _call_backs import CallBacks
 from _reachability import Reachability
 from chord import MAX_EPOCH, Node, View
 from failure_detector import FailureDetector
-from host import Host, try_call
+from host import Host, reconnect, try_call
 
 RESERVATION_TIMEOUT = 60.0  # s for which an id is kept for a newcomer that copies its records
 QUEUE_TIMEOUT = 14.0  # s in the queue of newcomers; after 15 s a node asks anew
@@ -51,6 +53,7 @@ class Membership:
         self.in_sync: dict[int, int] = {}  # id -> the epoch in which it says it is in sync
         self.left: list[Node] = []  # the last that left, until a node joins at their address
         self.detector = FailureDetector(host, self.view)
+        self.call_backs = CallBacks(host, self.detector)
         self.open = False  # it only listens yet, for nodes of an earlier ring
         self.opens_at = messages.LISTEN_TIMEOUT  # in self.detector.time
 
@@ -66,6 +69,7 @@ class Membership:
                 self._open()
         if not self.open:
             return []
+        self.call_backs.tick()
         if dropped := self.detector.drop():
             self._change(node for node in self.view.members if node not in dropped)
         self.detector.call_needed()
@@ -82,6 +86,8 @@ class Membership:
     async def register(self, request: messages.Registration) -> messages.Registered:
         """Admit a node, after all that came before it, into a ring that is in sync."""
         address = f"{request.ipaddr}:{request.port}"
+        if request.prepare:
+            reconnect(self.host, address)  # Its name may have had another IP address before.
         if not request.process and await self._is_outdated(address):
             reason = "this Node.py is too old to exchange keys with this ring: update it"
             return messages.Registered(-1, reason=reason)
@@ -247,7 +253,9 @@ class Membership:
         node = view.by_id.get(id)
         known = node is not None and request.address in ("", node.address)
         known = known and request.ring in (0, view.ring)  # ids and addresses repeat in other rings
-        if known and request.address:
+        is_heartbeat = known and bool(request.address)
+        is_ignored = is_heartbeat and node in self.call_backs.uncallable
+        if is_heartbeat and not is_ignored:
             self.detector.hear(id)
             if request.epoch <= view.epoch:  # else this registry has to hear its view first
                 self.in_sync[id] = max(self.in_sync.get(id, 0), request.in_sync_epoch)
@@ -255,7 +263,8 @@ class Membership:
             predecessor=view.predecessor(id) if known else None,
             finger_table=tuple(view.fingers(id)) if known else (),
             known=known,
-            epoch=view.epoch if self.open else -1,  # lower than any: the node then calls restore
+            # -1 is lower than any epoch: the node then takes no lease, and calls restore.
+            epoch=view.epoch if self.open and not is_ignored else -1,
             all_in_sync=self.all_in_sync(),
             view=view if (request.epoch, request.ring) != (view.epoch, view.ring) else None,
         )

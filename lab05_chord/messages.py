@@ -39,6 +39,10 @@ class WrongRing(Unreachable):
     """The node at this address is of another ring."""
 
 
+class WrongNode(Unreachable):
+    """Another node has answered than the one that was called."""
+
+
 class Kind(enum.IntEnum):
     FIND = 0
     GET = 1
@@ -156,6 +160,7 @@ class Outcome(NamedTuple):
     untouched: bool = False  # with RETRY: this attempt has had no effect
     ticket: int | None = None  # with RETRY: the owner may have forgotten an earlier attempt
     busy: bool = False  # with `untouched`: the owner works, but has too many operations
+    sender: str = ""  # as in Ack
 
 
 class Record(NamedTuple):
@@ -190,6 +195,7 @@ class Digest(NamedTuple):
     generation: int = 0
     since: int = 0
     more: bool = False
+    sender: str = ""  # as in Ack
 
 
 class FetchRequest(NamedTuple):
@@ -207,6 +213,7 @@ class Copies(NamedTuple):
     epoch: int = 0
     records: tuple[Record, ...] | None = None
     ring: int = 0
+    sender: str = ""  # in the reply to fetch; as in Ack
 
 
 class Ack(NamedTuple):
@@ -215,6 +222,7 @@ class Ack(NamedTuple):
     accepted: bool = False
     view: View | None = None
     process: int = 0  # in the reply to install: that of the node
+    sender: str = ""  # the address of the node that replies; empty before 1.13.0
 
 
 class LeaseRequest(NamedTuple):
@@ -222,6 +230,7 @@ class LeaseRequest(NamedTuple):
 
     epoch: int = 0
     ring: int = 0
+    addressee: str = ""  # the address of the node that is asked; no other one grants it
 
 
 # --- Not part of the lab: you can stop reading here ---

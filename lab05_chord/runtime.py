@@ -17,8 +17,8 @@ import cli
 from chord import REPLICAS, View
 from codec import from_message, protobuf, to_message
 from lookup import OPERATION_TIMEOUT
-from messages import Kind, Operation, Refused, Unreachable, WrongRing
-from rpc import SERVER_OPTIONS, bind, grpc, is_refused, own_addresses
+from messages import CALL_TIMEOUT, Kind, Operation, Refused, Unreachable, WrongRing
+from rpc import SERVER_OPTIONS, bind, connect_timeout, grpc, is_refused, own_addresses
 from transfer import LARGE_REPLY_TIMEOUT, RETRY_INTERVAL, slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk, is_one_large_value
 
@@ -115,18 +115,36 @@ class AsyncioHost:
             other_ring = error.code() is grpc.StatusCode.FAILED_PRECONDITION
             if other_ring or is_refused(error) or await will_be_refused(address):
                 self.channels.forget(channel)
+                if other_ring and channel.has_answered:
+                    # The channel may have a stale IP address. The next call will tell.
+                    raise Unreachable(address) from None
                 if other_ring or await _is_vacant(address, timeout):
                     raise Refused(address) from None
-            if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
-                self.channels.replace_silent(channel)
+            # Its connection may have died, or its name may have another IP address by now.
+            self.channels.replace_silent(channel)
             raise Unreachable(address) from None
         finally:
             channel.calls -= 1
         channel.heard = time.monotonic()
+        channel.has_answered = True
         try:
             return from_message(reply)
         except ValueError as error:  # it is no node or registry
             raise Unreachable(f"{address}: {error}") from None
+
+    def reconnect(self, address: str) -> None:
+        self.channels.forget_all_to(address)
+
+    async def can_connect(self, address: str, timeout: float) -> bool:
+        channel = Channel(address, False, grpc.aio.insecure_channel, connect_timeout(timeout))
+        try:
+            # It outlasts the attempt to connect, so it times out only on a connection that stands.
+            await channel.node.get_finger_table(protobuf.Empty(), timeout=timeout + CALL_TIMEOUT)
+        except grpc.RpcError as error:
+            return error.code() is not grpc.StatusCode.UNAVAILABLE
+        finally:
+            await channel.close()
+        return True
 
     async def _while_peer_answers(
         self, call: Awaitable[T], channel: Channel, ring: int, interval: float

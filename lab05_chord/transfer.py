@@ -18,7 +18,7 @@ from functools import partial
 from itertools import accumulate
 
 from chord import REPLICAS, Node, View
-from host import Host, try_call
+from host import Host, call_node, try_call
 from messages import Copies, Digest, DigestRequest, FetchRequest, Record, Refused, Unreachable
 from pace import Pace
 from store import (
@@ -123,7 +123,7 @@ class Transfer:
             size = size_of(request)
             try:
                 allowed = timeout + size / TRANSFER_RATE
-                reply = await self.host.call(node.address, method, request, allowed)
+                reply = await call_node(self.host, node, method, request, allowed)
             except Refused:
                 raise
             except Unreachable:

@@ -70,6 +70,7 @@ class Channel:
         self.stream = Stream(channel, codec.protobuf.DESCRIPTOR)  # for small calls that overlap
         self.key = address, bulk
         self.calls = 0  # in flight
+        self.has_answered = False
         self.used = self.heard = time.monotonic()
 
 
@@ -115,6 +116,12 @@ class Channels:
         with self._lock:
             if self._current.get(channel.key) is channel:
                 self._retire(self._current.pop(channel.key))
+
+    def forget_all_to(self, address: str) -> None:
+        """Take other channels for the next calls to an address."""
+        for bulk in (False, True):
+            if channel := self._current.get((address, bulk)):
+                self.forget(channel)
 
     def replace_silent(self, channel: Channel) -> None:
         """Take another channel for the next call, if this one has brought nothing for a while."""

@@ -19,6 +19,7 @@ pytestmark = pytest.mark.in_a_row  # `imports` then parses each file once
 CORES = [
     "lab01_udp/messages.py",
     "lab01_udp/stop_and_wait.py",
+    "lab05_chord/_call_backs.py",
     "lab05_chord/_reachability.py",
     "lab05_chord/chord.py",
     "lab05_chord/failure_detector.py",
@@ -34,6 +35,8 @@ CORES = [
     "lab05_chord/sync.py",
     "lab05_chord/transfer.py",
     "lab06_raft/_contract.py",
+    "lab06_raft/_trust.py",
+    "lab06_raft/_peer_warnings.py",
     "lab06_raft/_version_words.py",
     "lab06_raft/_versions.py",
     "lab06_raft/_commands.py",

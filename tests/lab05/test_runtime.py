@@ -158,7 +158,7 @@ def test_background_work_reports_all_but_an_unreachable_peer(loop, caplog, error
     "file, line, ends",
     [
         pytest.param("sync.py", "self.running = True", False, marks=NEXT_STAGE),  # a task
-        ("member.py", "return messages.Ack(True, process=self.process)", False),  # a handler
+        ("member.py", "messages.Ack(True, process=self.process)", False),  # a handler
         pytest.param("member.py", "place.start_joining()", True, marks=NEXT_STAGE),
     ],
 )
