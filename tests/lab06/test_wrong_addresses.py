@@ -1,0 +1,216 @@
+"""Real servers of lab 6 whose addresses lead to the wrong process, or to none."""
+
+import re
+import sys
+import textwrap
+
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.common.ports import free_port
+from labtools.common.waiting import pass_time, wait_until
+from tests.lab06.cluster import CLIENT, SERVER, Cluster, messages, wait_for_followers
+from tests.lab06.test_operators import await_catch_up, fill, has, stop
+from tests.support.marks import next_stage, some_in_ci
+from tests.support.namespaces import with_file
+from tests.support.plain import compiled
+from tests.support.releases import unpacked
+
+
+class Apart(Cluster):
+    """Servers that the test starts, each with a config.conf of its own; `ports` are the usual."""
+
+    def __init__(self, spawn, folder, ports):
+        self.spawn, self.folder, self.ports = spawn, folder, ports
+        self.servers = [None] * len(ports)
+        folder.mkdir(exist_ok=True)
+
+    def start(self, n, ports=None, script=SERVER):
+        folder = self.folder / str(n)
+        folder.mkdir(exist_ok=True)
+        lines = [f"{member} 127.0.0.1 {port}\n" for member, port in enumerate(ports or self.ports)]
+        (folder / "config.conf").write_text("".join(lines))
+        self.servers[n] = self.spawn(script, n, cwd=folder)
+        self.servers[n].expect("The server starts")
+        return self.servers[n]
+
+
+@pytest.fixture
+def apart(spawn, tmp_path):
+    return Apart(spawn, tmp_path, [free_port() for _ in range(3)])
+
+
+def test_a_call_for_another_process_changes_nothing(apart):
+    server = apart.start(0)
+    process = apart.call(0, "Status", messages.StatusRequest()).process
+    others = [messages.Identity(id=1), messages.Identity(id=0, process=process + 1)]
+    for addressee in others:
+        for method, request in {
+            "RequestVote": messages.RequestVoteRequest(term=9999, candidate_id=1),
+            "AppendEntries": messages.AppendEntriesRequest(term=9999, leader_id=1),
+            "InstallSnapshot": messages.InstallSnapshotRequest(term=9999, leader_id=1),
+            "SendPart": messages.Part(term=9999, leader_id=1),
+            "SetVal": messages.SetValRequest(key="a", forwarded=True),
+            "GetVal": messages.GetValRequest(key="a"),
+        }.items():
+            request.addressee.CopyFrom(addressee)
+            assert apart.call(0, method, request) is None, method
+    own = messages.Identity(id=0, process=process)
+    request = messages.RequestVoteRequest(term=5000, candidate_id=1, addressee=own)
+    reply = apart.call(0, "RequestVote", request)
+    assert (reply.term, reply.sender) == (5000, own)
+    assert server.err == ""
+
+
+@next_stage
+def test_two_of_five_are_no_majority_although_one_gets_the_calls_for_three(start, relay):
+    cluster = start(5, relay=relay)
+    leader, (heir, *others) = cluster.roles()
+    stop(cluster, *others)
+    for caller in leader, heir:
+        receiver = heir if caller == leader else leader
+        for other in others:
+            cluster.relays[caller, other].server = cluster.address(receiver)
+    cluster.servers[leader].expect_err(f"but server {heir} answers there")
+    assert not cluster.setval(leader, "key", "value")
+
+
+@next_stage
+def test_servers_find_each_other_after_two_have_swapped_their_ip_addresses(
+    network, spawn, tmp_path
+):
+    """As with containers, the name of a stopped server does not resolve."""
+    host = network.host()
+    hosts_file, switch = tmp_path / "hosts", tmp_path / "nsswitch.conf"
+    switch.write_text("hosts: files\n")
+    mounts = [*with_file(hosts_file, "/etc/hosts"), *with_file(switch, "/etc/nsswitch.conf")]
+    options = {"cwd": tmp_path, "interpreter": [*host.enter, *mounts, sys.executable]}
+    (tmp_path / "config.conf").write_text("".join(f"{n} raft{n} 50000\n" for n in range(3)))
+
+    def publish(ips):
+        hosts_file.write_text("".join(f"127.0.0.{ip} raft{n}\n" for n, ip in ips.items()))
+
+    publish({n: 10 + n for n in range(3)})
+    servers = [spawn(SERVER, n, **options) for n in range(3)]
+    leader = wait_for_followers(servers)
+    first, second = {0, 1, 2} - {leader}
+    publish({leader: 10 + leader})
+    servers[first].kill()
+    servers[second].kill()
+    pass_time(2)  # so that gRPC fails to look the names up, and backs off
+    publish({leader: 10 + leader, first: 10 + second, second: 10 + first})
+    for n in first, second:
+        servers[n] = spawn(SERVER, n, **options)
+
+    def is_fine():
+        commands = "-c", f"connect raft{leader}:50000", "-c", "setval a b", "-c", "status"
+        return spawn(CLIENT, *commands, **options).wait() == 0
+
+    wait_until(is_fine, "a write, and a good status")
+
+
+@next_stage
+def test_a_server_that_cannot_be_called_leads_until_the_others_can(apart):
+    expected_port = apart.ports[2]
+    own_ports = [*apart.ports[:2], free_port()]
+    uncallable = apart.start(2, own_ports)
+    apart.start(0)
+    apart.ports = own_ports
+    apart.write("first", "1", through=[2])
+    apart.start(1, [*own_ports[:2], expected_port])
+    for member in 0, 1:
+        apart.write("second", "2", through=[member])
+        apart.servers[member].expect_err(f"cannot be called at 127.0.0.1:{expected_port}")
+        uncallable.expect_err(
+            f"server {member} at .* cannot call this server at .*:{expected_port}"
+        )
+    wait_until(lambda: apart.value(1, "first") == "1", "the first write at server 1")
+    assert [len(server.err.splitlines()) for server in apart.servers] == [1, 1, 2]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("their_others", some_in_ci(["0 1", "0", "1"], "1"))
+def test_two_clusters_that_share_a_port_do_not_mix(apart, spawn, tmp_path, their_others):
+    """Cluster `apart` runs without its server 2, whose port that of the other cluster has."""
+    other = Apart(spawn, tmp_path / "other", [free_port(), free_port(), apart.ports[2]])
+    their_members = [*map(int, their_others.split()), 2]
+    for member in their_members:
+        other.start(member)
+    other.write("city", "theirs", through=[2])
+    ours = [apart.start(member) for member in (0, 1)]
+    apart.write("city", "ours", through=[0, 1])
+    for server in ours:
+        server.expect_err(f"ignoring server 2 at 127.0.0.1:{apart.ports[2]}, .* another cluster")
+    stop(other, *their_members[:-1])  # Now nothing shows that their server 2 is foreign.
+    apart.write("city", "still ours", through=[0, 1])
+    pass_time(2.5)  # two more checks
+    assert other.value(2, "city") == "theirs"
+    assert [len(server.err.splitlines()) for server in ours] == [1, 1]
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_servers_with_different_sets_of_ids_both_say_so_and_go_on(apart, size):
+    smaller = apart.start(0, apart.ports[:size])
+    larger = apart.start(2)
+    fewer = " ".join(map(str, range(size)))
+    smaller.expect_err(
+        f"server 2 has the ids 0 1 2 in its config.conf, but this server has {fewer}"
+    )
+    larger.expect_err(f"server 0 has the ids {fewer} in its config.conf, but this server has 0 1 2")
+    assert apart.answers(0) and apart.answers(2)
+
+
+@next_stage
+@pytest.mark.parametrize("own_ip, warns", [("127.0.1.1", True), ("0.0.0.0", False)])
+def test_a_server_warns_if_its_name_means_the_loopback_and_its_peers_are_elsewhere(
+    network, spawn, tmp_path, own_ip, warns
+):
+    here, there = network.host(), network.host()
+    (tmp_path / "hosts").write_text(f"{own_ip} here\n{there.address} there\n")
+    (tmp_path / "config.conf").write_text("0 here 50000\n1 there 50000\n")
+    interpreter = [*here.enter, *with_file(tmp_path / "hosts", "/etc/hosts"), sys.executable]
+    server = spawn(SERVER, 0, cwd=tmp_path, interpreter=interpreter)
+    server.expect("I am a candidate. Term: 3")
+    assert ("only on the loopback (here is 127.0.1.1 here)" in server.err) == warns
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("peers", some_in_ci(["ba208116", "eb4ea1c9", "8452a99", "plain"], "plain"))
+def test_peers_that_cannot_answer_the_checks_count_as_before(apart, tmp_path, peers):
+    if peers == "plain":
+        script = compiled("6b", tmp_path) / "server.py"
+    else:
+        script = unpacked(peers) / SERVER
+    today = apart.start(0)
+    older = apart.start(1, script=script)
+    apart.write("city", "Kazan", through=[0])
+    older.kill()
+    apart.start(1, script=script)
+    apart.write("city", "Perm", through=[0])
+    assert today.err == ""
+
+
+@next_stage
+def test_the_manual_s_steps_move_the_data_to_a_cluster_of_another_size(start, spawn, tmp_path):
+    section = (ROOT / "docs/labs/raft.md").read_text("utf-8").partition("### Another size")[2]
+    save, load = re.findall(r"(?m)(?:^ {7}.*\n)+", section.partition("\n## ")[0])
+
+    def run(program, cluster):
+        source = textwrap.dedent(program).replace("50000", str(cluster.ports[0]))
+        path = f"import sys; sys.path.append({str(ROOT / 'lab06_raft')!r})\n"
+        (tmp_path / "step.py").write_text(path + source)
+        step = spawn(tmp_path / "step.py", cwd=tmp_path)
+        assert step.wait() == 0
+        return step.out
+
+    values = {"city": "Казань", "a key": "two\nlines", "empty": "", "large": "x" * 500_000}
+    three = start(3, "--data-dir", "data")
+    fill(three, values)
+    run(save, three)
+    stop(three, 0, 1, 2)
+    (tmp_path / "new").mkdir()
+    five = Cluster(spawn, tmp_path / "new", 5, "--data-dir", "data")
+    assert run(load, five) == "True\n"
+    await_catch_up(five)
+    stop(five, 0, 1)
+    assert has(five, values)
