@@ -126,6 +126,72 @@ def cut_off_registry(ring):
     ring.run(ring.sim.now + ring.random.choice([0, 8]))
 
 
+def misdeliver(ring):
+    """Cut off an owner and its second successor, which gets the owner's calls for the first."""
+    nodes = ring.nodes()
+    if len(nodes) > 4 and ring.is_whole():
+        owner = ring.random.choice(nodes)
+        first, second = owner.rules.place.view.next_nodes(owner.rules.place.id)
+        apart = {owner.address, second.address}
+        ring.detours[owner.address, first.address] = second.address
+        ring.net.partition(apart, {ring.registry.address, *addresses_of(nodes)} - apart)
+        ring.run(ring.sim.now + ring.random.uniform(0, 10))
+        ring.detours.clear()
+        ring.net.heal()
+    ring.run(ring.sim.now + 8)
+
+
+def addresses_of(processes):
+    return [process.address for process in processes]
+
+
+def swap_addresses(ring):
+    """Let two nodes swap their IP addresses for good. Only new connections know the new ones."""
+    nodes = ring.nodes()
+    if len(nodes) > 2 and ring.is_whole():
+        first, second = addresses_of(ring.random.sample(nodes, 2))
+        for caller in addresses_of([ring.registry, *nodes]):
+            ring.stale[caller, first] = second
+            ring.stale[caller, second] = first
+        ring.check_service(nodes, f"{first} and {second} have swapped their addresses")
+    ring.run(ring.sim.now + 2)
+
+
+def take_no_calls(ring):
+    """Keep one node or two from being called, until the others have shown that they go on.
+
+    A firewall stops the calls, or they reach another node. The victims' own calls arrive.
+    """
+    nodes = ring.nodes()
+    if len(nodes) > 3 and ring.is_whole():
+        victims = ring.random.sample(nodes, ring.random.randint(1, 2))
+        healthy = [process for process in nodes if process not in victims]
+        for victim in addresses_of(victims):
+            if ring.random.random() < 0.5:
+                ring.firewalled.add(victim)
+            else:
+                heir = ring.random.choice(healthy).address
+                callers = addresses_of([ring.registry, *nodes])
+                ring.detours.update({(caller, victim): heir for caller in callers})
+        ring.run(ring.sim.now + 15)
+        ring.check_service(healthy, f"{addresses_of(victims)} cannot be called")
+        ring.firewalled.clear()
+        ring.detours.clear()
+    ring.run(ring.sim.now + 8)
+
+
+def firewall(ring):
+    """Keep any number of nodes from being called, for a while; even all copies of a key."""
+    nodes = ring.nodes()
+    if nodes and ring.is_whole():
+        for victim in ring.random.sample(nodes, ring.random.randint(1, len(nodes))):
+            ring.firewalled.add(victim.address)
+            ring.run(ring.sim.now + ring.random.choice([0, 0, 3, 12]) * ring.random.random())
+        ring.run(ring.sim.now + ring.random.uniform(0, 20))
+        ring.firewalled.clear()
+    ring.run(ring.sim.now + 8)
+
+
 def take_over_a_port(ring):
     """Start a node on the port of a node of another ring that was killed."""
     others = [other for other in ring.rings if other is not ring]

@@ -113,15 +113,29 @@ class Process:
         self.ring.sim.after(seconds, lambda: self.run(future.finish))
         return future
 
+    def reconnect(self, address):
+        self.ring.stale.pop((self.address, address), None)
+
+    async def can_connect(self, address, timeout):
+        target = self.ring.processes.get(self.ring.detours.get((self.address, address), address))
+        is_linked = target and self.ring.net.connects(self.address, target.address)
+        is_open = is_linked and target.alive and target.address not in self.ring.firewalled
+        await self.sleep(0.001 if is_open or self.ring.rejects else timeout)
+        return is_open
+
     def call(self, address, method, request, timeout):
+        name, address = address, self.ring.target_of(self.address, address)
         self.serial += 1
         number = self.serial
         future = Future()
+        # As in runtime.py, a connection on which a call has failed is replaced.
+        future.then.append(lambda: future.error and self.reconnect(name))
         self.calls[number] = address, future
         target = self.ring.processes.get(address)
         is_alive = target and target.alive
         is_linked = self.ring.net.connects(self.address, address)
-        if self.ring.rejects and not (is_alive and is_linked):  # The two refusals look the same.
+        is_rejected = self.ring.rejects and not (is_alive and is_linked)
+        if is_rejected or address in self.ring.firewalled:  # All these refusals look the same.
             self.ring.sim.after(0.001, lambda: self.run(self.fail, number))
         elif is_alive:
             self.send(address, ("request", self.address, number, method, request))

@@ -30,6 +30,10 @@ class Ring:
         self.name = "" if beside is None else f" {len(self.rings)}"
         self.delay_of_each = delay_of_each
         self.rejects = rejects
+        # By (caller, address): where its calls go instead; those in `stale` until it reconnects.
+        self.detours: dict[tuple[str, str], str] = {}
+        self.stale: dict[tuple[str, str], str] = {}
+        self.firewalled: set[str] = set()  # addresses that take no calls, but replies
         self.started_nodes: list[Process] = []
         self.told_to_leave: set[Process] = set()
         self.history: list[Operation] = []
@@ -46,6 +50,10 @@ class Ring:
         self.numbers = itertools.count(1)  # for ports and for texts
         self.registry = None
         self.start_registry()
+
+    def target_of(self, caller, address):
+        """Return the address of the process that gets a caller's calls to an address."""
+        return self.stale.get((caller, address)) or self.detours.get((caller, address), address)
 
     def start_registry(self):
         """Start the registry, for the first time or again, if there is none."""
@@ -126,10 +134,11 @@ class Ring:
 
         start(run())
 
-    async def operate(self, process, kind, key):
-        nodes = self.nodes()
+    async def operate(self, process, kind, key, nodes=None):
+        """Ask one of these nodes, or any; return the Operation, or None if there is no node."""
+        nodes = nodes or self.nodes()
         if not nodes:
-            return
+            return None
         entry = self.random.choice(nodes)
         operation = Operation(kind, key, f"text {next(self.numbers)}", self.sim.now)
         self.history.append(operation)
@@ -137,9 +146,10 @@ class Ring:
             request = (kind, key, operation.text)
             outcome = await process.call(entry.address, "operate", request, 10)
         except messages.Unreachable:
-            return
+            return operation
         if outcome is not None:
             operation.answer(outcome, self.sim.now)
+        return operation
 
     def run(self, until):
         """Let time pass, checking after every event that no key has two owners."""
@@ -277,6 +287,18 @@ class Ring:
                     id = other.place.id
                     if id in nodes:
                         assert other.store.records.get(key) == record, f"{where}: {key} on {id}"
+
+    def check_service(self, nodes, fault):
+        """While a fault stays, a save through these nodes must be answered for every id."""
+        process = Process(self, f"client:{len(self.processes)}")
+        saves = [
+            start(self.operate(process, messages.Kind.SAVE, key, nodes))
+            for key in self.key_of.values()
+        ]
+        while not all(save.done for save in saves):
+            self.run(self.sim.now + 0.2)
+        failed = sum(save.value.success is None for save in saves)
+        assert not failed, f"seed {self.seed}: {failed} saves fail while {fault}"
 
     def check_history(self, keys):
         """Ask for every key three times, at random nodes, then compare all with a dictionary."""

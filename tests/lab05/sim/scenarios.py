@@ -9,6 +9,7 @@ from tests.lab05.sim.faults import (
     crash_two,
     cut,
     cut_off_registry,
+    firewall,
     hang,
     hang_owner,
     join,
@@ -18,8 +19,11 @@ from tests.lab05.sim.faults import (
     leave,
     leave_and_crash,
     leave_together,
+    misdeliver,
     nothing,
     storm,
+    swap_addresses,
+    take_no_calls,
     take_over_a_port,
 )
 from tests.lab05.sim.ring import Ring
@@ -54,12 +58,14 @@ def play(
     pause=0.3,
     rings=1,
     peace=5.0,
+    nodes_die=True,
     look=lambda ring: None,
 ):
     """Run rings under clients, with a random one of `faults` every so often; then check all.
 
     `look` is given the first ring before anything happens. `peace` is the time in seconds in which
-    each node does what its heartbeats ask of it, before the checks.
+    each node does what its heartbeats ask of it, before the checks. Unless `nodes_die`, no key may
+    be lost, however many nodes the registry drops.
     """
     first = Ring(seed, m, **network)
     look(first)
@@ -80,7 +86,7 @@ def play(
         first.end_faults(peace)
         for ring in first.rings:
             ring.check_ring()
-            if not ring.lost_too_many:
+            if not (nodes_die and ring.lost_too_many):
                 ring.check_history(keys)
     finally:
         for ring in first.rings:
@@ -116,6 +122,14 @@ SCENARIOS: dict[str, tuple[list, dict]] = {
     "links that reject": (
         [cut, cut, cut_off_registry, crash_two, kill_registry, join, leave],
         {"network": {**QUIET, "rejects": True}, "nodes": 7, "every": 0.6, "length": 40},
+    ),
+    "misdelivered calls": ([misdeliver], {"network": QUIET}),
+    "swapped addresses": ([swap_addresses, swap_addresses, join, leave], {"network": QUIET}),
+    "nodes that take no calls": ([take_no_calls], {"network": QUIET}),
+    "firewalls": (
+        [firewall, firewall, join],
+        # Each operation without an answer doubles the work of the oracle, so there are few.
+        {"network": QUIET, "length": 40, "clients": 2, "pause": 1.0, "nodes_die": False},
     ),
     "slow transfers": (
         [join, leave, crash_two, hang],

@@ -13,6 +13,7 @@ Figure 3 are checked. faults.py has what goes wrong.
 
 import contextlib
 import os
+import secrets
 from collections.abc import Callable
 from unittest import mock
 
@@ -34,14 +35,15 @@ class Cluster:
     """Servers, their disks and their clients. There are no faults but those of faults.py.
 
     Args:
-        seed: decides everything.
+        seed: decides everything. size: how many servers, if the seed should not decide that.
     """
 
-    def __init__(self, seed: int):
+    def __init__(self, seed: int, size: int = 0):
         self.world = World(seed)
         self.random = self.world.random
         self.network = Network(self.world)
-        self.addresses = {member: f"server-{member}" for member in range(self.pick(3, 3, 5))}
+        size = size or self.pick(3, 3, 5)
+        self.addresses = {member: f"server-{member}" for member in range(size)}
         self.limits = replica.Limits(
             batch_entries=self.pick(1, 3, 1000),
             batch_size=self.pick(4, 1000, 250_000),
@@ -95,9 +97,10 @@ class Cluster:
 
     @contextlib.contextmanager
     def simulated(self):
-        """Replace gRPC and the exit of a process; kill all processes in the end."""
+        """Replace gRPC, random ids and the exit of a process; kill all processes in the end."""
         with (
             mock.patch.object(grpc.aio, "insecure_channel", self.network.channel),
+            mock.patch.object(secrets, "randbits", self.random.getrandbits),
             mock.patch.object(os, "_exit", self._exit),
             mock.patch.object(server.cli, "complain", self.complaints.append),
         ):
@@ -139,6 +142,8 @@ class Cluster:
         """End every fault."""
         self.network.line = Line()
         self.network.cut.clear()
+        self.network.detours.clear()
+        self.network.firewalls.clear()
         for member, disk in self.disks.items():
             disk.slowest = SYNC_TIME
             disk.fails = False

@@ -1,7 +1,7 @@
 """The faults around lab 6's servers, and a whole run: a time with faults, then one without.
 
 In the end all servers must follow one leader and take commands, and all answers that clients got
-must be those of one register.
+must be those of one register. Some runs then get a fault that stays (lasting.py).
 """
 
 import itertools
@@ -9,9 +9,10 @@ from collections.abc import Callable
 from functools import partial
 
 from tests.lab06.sim_core.properties import Violation
+from tests.lab06.sim_servers import lasting
 from tests.lab06.sim_servers.clients import KEYS
 from tests.lab06.sim_servers.cluster import Cluster
-from tests.lab06.sim_servers.network import Line, grpc, messages
+from tests.lab06.sim_servers.network import Detour, Line, grpc, messages
 from tests.lab06.sim_servers.server import Process
 
 FAULTY = 4.0  # s of virtual time with faults
@@ -59,6 +60,7 @@ class Faults:
             member = self.pick(*leading)
         kinds = [self._crash] * 3 + [self._stop, self._isolate, self._lose_disk] * 2
         kinds += [self._suspend, self._partition, self._cut, self._slow_down, self._break_disk]
+        kinds += [self._misdeliver, self._misdeliver, self._firewall]
         fault = self.pick(*kinds, self._send_invalid_vote_request)
         fault(member)
         self._again()
@@ -126,6 +128,27 @@ class Faults:
         self.network.cut.update(pairs)
         heal = partial(self.network.cut.difference_update, pairs)
         self.world.after(self.random.uniform(0, 1.5), heal)
+
+    def _misdeliver(self, member: int) -> None:
+        """Let one peer get a server's calls to the others, which may not reach these two."""
+        own = self.addresses[member]
+        others = [address for address in self.addresses.values() if address != own]
+        receiver = self.pick(*others)
+        others.remove(receiver)
+        for other in others:
+            self.network.detours[own, other] = Detour(receiver)
+            self.world.after(self.random.uniform(0, 1.5), self._end_detour, own, other)
+        if self.random.random() < 0.5:
+            pairs = list(itertools.product(others, (own, receiver)))
+            self._lose(pairs + [pair[::-1] for pair in pairs])
+
+    def _end_detour(self, caller: str, address: str) -> None:
+        self.network.detours.pop((caller, address), None)
+
+    def _firewall(self, member: int) -> None:
+        address = self.addresses[member]
+        self.network.firewalls[address] = self.pick(*lasting.FIREWALL_DELAYS)
+        self.world.after(self.random.uniform(0, 3.0), self.network.firewalls.pop, address, None)
 
     def _slow_down(self, member: int) -> None:
         self.cluster.disks[member].slowest = 0.5
@@ -195,6 +218,8 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
             raise Violation("Liveness: a write or read after all faults takes too long")
         cluster.wait(cluster.is_idle, RECOVERY, "a request waits although all clients have gone")
         cluster.wait(cluster.agreed, QUIET, "no agreement without a fault")
+        if cluster.random.random() < 0.3:
+            lasting.endure(cluster, cluster.pick(*lasting.FAULTS))
     cluster.check_answers()
     return cluster
 

@@ -6,9 +6,9 @@ from tests.lab06.sim_servers.cluster import Cluster
 
 
 @contextlib.contextmanager
-def led(seed: int, **limits):
+def led(seed: int, size: int = 0, **limits):
     """Yield a cluster with a leader that all follow, and the leader's id."""
-    cluster = Cluster(seed)
+    cluster = Cluster(seed, size)
     cluster.limits = cluster.limits._replace(waiting_entries=100, **limits)
     with cluster.simulated():
         cluster.begin(clients=6, until=0.0)
