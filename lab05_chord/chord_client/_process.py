@@ -34,10 +34,12 @@ _GREEN_THREADS = (
     "gevent, eventlet or a similar library has replaced the threads of this process, and gRPC "
     "would hang: use Client and AsyncClient in a process whose threads are not patched"
 )
-_THREAD_EXIT = 0.05  # s for the thread of grpc.aio to end; its shutdown does not always wait
+_THREAD_EXIT = 0.05  # s for which a fork waits for a thread that is about to end
+_CLOSING = "closing client"  # the name of a closed client's thread, by which both libraries find it
 _TICK = 0.25  # s between two checks that the event loop runs
 _IDLE_TICKS = 40  # after the last reading of the clock; then the checks end
 _grpc_pid: int | None = None  # of the process in which grpc.aio was running at the last fork
+_grpc_objects: weakref.WeakSet[object] = weakref.WeakSet()  # found by an earlier fork
 
 
 def _grpc_threads() -> list[threading.Thread]:
@@ -46,6 +48,15 @@ def _grpc_threads() -> list[threading.Thread]:
     gRPC has no public way to ask. A count of our channels would miss those of the program.
     """
     return [thread for thread in threading.enumerate() if "_poll_wrapper" in thread.name]
+
+
+def _has_grpc_objects() -> bool:
+    """Tell whether a channel or a server of grpc.aio exists, whichever code has made it."""
+    if not _grpc_objects:  # The search visits every object of the program.
+        kinds = (*grpc.aio.Channel.__subclasses__(), *grpc.aio.Server.__subclasses__())
+        referrers = gc.get_referrers(*kinds)
+        _grpc_objects.update(referrer for referrer in referrers if type(referrer) in kinds)
+    return bool(_grpc_objects)
 
 
 def _has_green_threads() -> bool:
@@ -57,14 +68,29 @@ def _has_green_threads() -> bool:
     return threading.get_native_id() in native_ids
 
 
+def _join(threads: list[threading.Thread]) -> None:
+    for thread in threads:
+        with contextlib.suppress(RuntimeError):  # It is just being started, or it is this thread.
+            thread.join(_THREAD_EXIT)
+
+
+def _let_grpc_end() -> None:
+    """Wait for the thread of grpc.aio to end, unless something still keeps it running."""
+    gc.collect()  # Cancelled calls keep their closed channels in reference cycles.
+    # A client that was dropped without close() frees its channels in its own thread.
+    closing = [thread for thread in threading.enumerate() if thread.name == _CLOSING]
+    if closing:
+        _join(closing)
+        gc.collect()
+    if not _has_grpc_objects():
+        _join(_grpc_threads())  # gRPC's shutdown does not always wait for its thread.
+
+
 def _before_fork() -> None:
     global _grpc_pid
     if _grpc_pid in (None, os.getpid()):
         if _grpc_threads():
-            gc.collect()  # Cancelled calls keep their closed channels in reference cycles.
-        for thread in _grpc_threads():
-            with contextlib.suppress(RuntimeError):  # Another thread is just starting it.
-                thread.join(_THREAD_EXIT)
+            _let_grpc_end()
         _grpc_pid = os.getpid() if _grpc_threads() else None
 
 
@@ -194,6 +220,8 @@ class Background:
             return  # The thread runs neither in a child process nor while Python exits.
         with self._lock:
             was_closed, self._is_closed = self._is_closed, True
+        if self._thread:
+            self._thread.name = _CLOSING
         if not was_closed:
             self._last.set_result(last)
         if wait and self._thread and self._thread is not threading.current_thread():

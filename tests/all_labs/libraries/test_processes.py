@@ -49,6 +49,55 @@ def test_a_fork_beside_a_client_in_use_is_told_the_remedy_and_the_remedy_works(r
 
 
 @pytest.mark.ci
+def test_a_fork_waits_for_no_thread_while_a_client_or_another_channel_is_open(run):
+    assert run("""
+        import os
+        def joins_of_a_fork():
+            joined = []
+            join = threading.Thread.join
+            threading.Thread.join = lambda thread, timeout=None: joined.append(thread)
+            if not os.fork():
+                os._exit(0)
+            os.wait()
+            threading.Thread.join = join
+            return len(joined)
+        async def main():
+            async with library.AsyncClient(address) as client:
+                await client.get("key")
+                print(joins_of_a_fork())
+            async with grpc.aio.insecure_channel(address):
+                print(joins_of_a_fork())
+        with library.Client(address) as client:
+            client.get("key")
+            print(joins_of_a_fork())
+        asyncio.run(main())
+    """) == ["0", "0", "0"]
+
+
+def test_a_fork_waits_for_the_threads_that_end_after_the_last_client(run):
+    assert (
+        run("""
+        import time
+        for each in clients.chord_client, clients.raft_client:
+            each._process._THREAD_EXIT = 10  # so that a busy machine does not fail the test
+        run_thread = threading.Thread.run
+        def end_late(thread):
+            run_thread(thread)
+            time.sleep(0.2)
+        threading.Thread.run = end_late
+        def read():
+            with library.Client(address) as client:
+                print(client.get("absent"))
+        read()
+        in_child(read)
+        library.Client(address).get("absent")
+        in_child(read)
+    """)
+        == ["None"] * 3
+    )
+
+
+@pytest.mark.ci
 def test_threads_make_their_first_clients_at_once(run):
     assert run("""
         from concurrent.futures import ThreadPoolExecutor
