@@ -195,6 +195,8 @@ class _Operation:
                         await self._back_off(attempts)
                     elif outcome.status == DONE:
                         least_load = 0.0
+                    elif self._is_from_another_node(address, outcome):
+                        await self._connections.drop(address)
                     return outcome
                 finally:
                     load = (now() - began) / (ATTEMPT_TIMEOUT / 2)
@@ -220,6 +222,18 @@ class _Operation:
             attempts.may_be_done = not request.fresh
         attempts.problem = f"{address}: it cannot serve the key now"
         return outcome
+
+    def _is_from_another_node(self, address: str, outcome: Message) -> bool:
+        """Tell whether a connection leads to the wrong node, as after a swap of IP addresses.
+
+        No node names itself as the next hop, and none passes on a key that it owns in its view.
+        """
+        if outcome.status != NEXT:
+            return False
+        if outcome.node.address == address:
+            return True
+        is_owner = self._node == self._ring.owner(self._request.key)
+        return is_owner and outcome.epoch == self._ring.view.epoch
 
     async def _back_off(self, attempts: Attempts) -> None:
         """Pause for a busy node. Its queue moves, so the timeouts restart."""

@@ -173,11 +173,12 @@ class Connection:
     """The link to one server: a stream, and a second channel so that no large call blocks it."""
 
     def __init__(self, address: str, proto: FileDescriptor) -> None:
-        self._channels = open_channel(address), open_channel(address)
-        self.channel = self._channels[1]  # for the calls that are not on the stream
+        self._address = address
+        self._stream_channel = open_channel(address)
+        self.channel = open_channel(address)  # for the calls that are not on the stream
         services = proto.services_by_name.values()
         self._methods = {method.name: method for service in services for method in service.methods}
-        self.stream = Stream(self._channels[0], proto)
+        self.stream = Stream(self._stream_channel, proto)
         self._bulk = asyncio.Semaphore(1)
         self._large = asyncio.Semaphore(MAX_LARGE)
         self.users = 0
@@ -198,6 +199,10 @@ class Connection:
         self.silent_since = math.inf
         return reply
 
+    async def call_alone(self, name: str, request: Message, attempts: Attempts) -> Message:
+        """Make a small call on the second channel, which otherwise has only the large ones."""
+        return await within(attempts.countdown(), self._call_alone(name, request, size=0))
+
     async def _call_alone(self, name: str, request: Message, size: int) -> Message:
         turn: contextlib.AbstractAsyncContextManager[None]
         if size > BULK_SIZE:
@@ -217,11 +222,17 @@ class Connection:
             )
             return await send(request)
 
+    async def reopen_channel(self) -> None:
+        """Replace the second channel, whose calls fail; the stream stays."""
+        old_channel = self.channel
+        self.channel = open_channel(self._address)
+        await old_channel.close()
+
     async def close(self) -> None:
         self.is_closed = True
         await self.stream.close()
-        for channel in self._channels:
-            await channel.close()
+        await self._stream_channel.close()
+        await self.channel.close()
 
 
 class Connections:
@@ -250,7 +261,7 @@ class Connections:
         self.is_closed = False
 
     def is_current(self, address: str, connection: Connection) -> bool:
-        """Tell whether no call has failed on a connection."""
+        """Tell whether a connection is neither dropped, nor has had a call that failed."""
         return self._current.get(address) is connection
 
     @contextlib.contextmanager
@@ -326,9 +337,26 @@ class Connections:
             raise
         finally:
             connection.users -= 1
-            if not connection.users and not self.is_current(address, connection):
-                await connection.close()
-                self._open.discard(connection)
+            await self._close_if_unused(address, connection)
+
+    async def drop(self, address: str) -> None:
+        """Have the next attempt at an address connect anew; the calls in flight go on.
+
+        This is for a connection that works, but leads to the wrong server. gRPC keeps the IP
+        address that a name had, also when it reconnects, whereas a new channel looks the name up.
+        """
+        if connection := self._current.pop(address, None):
+            await self._close_if_unused(address, connection)
+
+    async def reopen_channel(self, address: str) -> None:
+        """Do as `drop`, but only for the calls that are not on the stream."""
+        if connection := self._current.get(address):
+            await connection.reopen_channel()
+
+    async def _close_if_unused(self, address: str, connection: Connection) -> None:
+        if not connection.users and not self.is_current(address, connection):
+            await connection.close()
+            self._open.discard(connection)
 
     async def close(self) -> None:
         """Close all; operations that are in flight fail."""

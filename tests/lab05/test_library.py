@@ -1,6 +1,7 @@
 """Lab 5's client library, and Client.py --pipeline, with real nodes."""
 
 import asyncio
+import contextlib
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
@@ -11,6 +12,8 @@ from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring
+from tests.support.balancers import Balancer
+from tests.support.marks import next_stage
 from tests.support.readers import read_across
 from tests.support.relays import TcpRelay
 from tests.support.releases import unpacked
@@ -108,6 +111,23 @@ def test_a_client_with_a_stale_view_finds_the_owners_without_the_registry(spawn,
         wait_until(lambda: len(epochs()) == 1, "all to have the last view")
         ring.registry.kill()
         assert [client.get(key) for key in KEYS] == KEYS
+
+
+@next_stage
+def test_a_client_connects_anew_where_an_owner_s_name_has_led_to_another_node(spawn):
+    ring = Ring(spawn, 0)
+    ports = [free_port() for _ in range(4)]
+    with contextlib.ExitStack() as stack:
+        names = [stack.enter_context(Balancer(port)) for port in ports]
+        for port, name in zip(ports, names, strict=True):
+            addresses = ring.address, f"127.0.0.1:{port}", f"--announce={name.address}"
+            spawn("lab05_chord/Node.py", *addresses).expect("assigned")
+        with chord_client.Client(ring.address, timeout=30) as client:
+            assert all(client.save(key, key) for key in KEYS)
+        for name, other_port in zip(names, reversed(ports), strict=True):
+            name.divert(other_port)
+        with chord_client.Client(ring.address) as client:
+            assert [client.get(key) for key in KEYS] == KEYS
 
 
 def typed(spawn, node, lines, *options):

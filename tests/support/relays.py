@@ -60,6 +60,9 @@ class TcpRelay:
         self._carriers.add(carrier)
         carrier.add_done_callback(self._carriers.discard)
 
+    def _next_server(self) -> tuple[str, int]:
+        return self.server
+
     async def _carry(self, near: socket.socket, passing: asyncio.Event) -> None:
         """Carry one connection until its end; when cancelled, reset it."""
         pumps = []
@@ -69,7 +72,7 @@ class TcpRelay:
                     sock.setblocking(False)
                     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 await passing.wait()
-                await self._loop.sock_connect(far, self.server)
+                await self._loop.sock_connect(far, self._next_server())
                 ways = [(UP, near, far, [passing]), (DOWN, far, near, [passing, self._answering])]
                 pumps += [self._loop.create_task(self._pump(*way)) for way in ways]
                 await asyncio.gather(*pumps)
