@@ -184,6 +184,15 @@ async def _ask_all(
 
 async def _ask(connections: Connections, address: str, attempts: Attempts) -> Message:
     """Return a server's StatusReply, or None."""
+    reply = await _ask_once(connections, address, attempts)
+    if reply and any(address == peer_address for _, peer_address in _peers(reply)):
+        # The connection may be from a time when this name meant the server that has answered.
+        await connections.drop(address)
+        return await _ask_once(connections, address, attempts)
+    return reply
+
+
+async def _ask_once(connections: Connections, address: str, attempts: Attempts) -> Message:
     messages = connections.messages
     try:
         async with connections.to(address, attempts) as server:
