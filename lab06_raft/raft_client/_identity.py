@@ -51,6 +51,17 @@ async def identify(
     return Server(address, status or connections.messages.StatusReply())
 
 
+async def is_balanced(connections: Connections, ours: Server, attempts: Attempts) -> bool:
+    """Tell whether the second channel to an address leads to another server than its stream."""
+    request = connections.messages.StatusRequest(at_once=True)
+    try:
+        async with connections.to(ours.address, attempts) as server:
+            status = await server.call_alone("Status", request, attempts)
+    except grpc.aio.AioRpcError:
+        return False
+    return status.id != ours.status.id
+
+
 async def is_peer(
     connections: Connections, ours: Server, other: Server, attempts: Attempts, needs_proof: bool
 ) -> bool:

@@ -3,24 +3,38 @@
 A follower names the leader by its address in config.conf. The client may know that server under
 another address, such as that of a tunnel. So it looks among the addresses that it was given,
 and takes a new one only if that leads to the same cluster (see _identity.py).
+
+An address may also lead to more than one server. A load balancer chooses one for each connection,
+and a connection outlasts a change in the meaning of a name, as when containers swap IP addresses.
+So the client connects anew where a connection has not led to the leader that it expects.
 """
 
 import asyncio
 import contextlib
 from collections import deque
 from collections.abc import Coroutine
+from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 import grpc
 
-from ._batches import Message
 from ._calls import Attempts, Connections, check_address
-from ._identity import Server, identify, is_peer
+from ._identity import Server, identify, is_balanced, is_peer
 
 T = TypeVar("T")
 
 TUNNEL_ADVICE = "If you use a tunnel, forward the leader's port too, and give the client that one"
 _STALE_HINT = 0.5  # s for which followers may still name a leader that has died
+_HINT_INTERVAL = 0.25  # s between two checks that a follower still names the leader being sought
+
+
+@dataclass
+class _Hint:
+    """The leader that a server has named."""
+
+    leader_id: int
+    address: str  # as that server knows it
+    problem: str = field(default="", compare=False)  # why the client cannot use that address
 
 
 class Leader:
@@ -90,35 +104,65 @@ class Leader:
         attempts.timed_out = timed_out
         self._problems.pop(follower, None)
         hint = await self._ask_hint(follower, attempts)
-        found = await self._locate(hint, follower, attempts) if hint else ""
-        self._problems.pop(found, None)
-        if found in ("", follower):
-            found = self._next_after(follower)
-        elif found not in self._known:
-            self._known.append(found)
-        self.address = found
+        if not hint:
+            self.address = self._next_after(follower)
+            return
+        # A leader that hangs is silent for seconds, but the others elect a new one much sooner.
+        locating = self._spawn(self._locate(hint, follower, attempts))
+        watching = self._spawn(self._watch_hint(hint, follower, attempts, locating))
+        await asyncio.wait([locating, watching], return_when=asyncio.FIRST_COMPLETED)
+        if not locating.done():
+            return  # The next attempt goes to the same server, which knows the new leader.
+        if found := locating.result():
+            self._adopt(found)
+            return
+        self.address = self._next_after(follower)
+        if hint.problem:
+            self._problems[follower] = hint.problem
+            await self._connections.drop(follower)  # A new connection may lead to the leader.
 
-    async def _ask_hint(self, address: str, attempts: Attempts) -> Message:
-        """Return a server's GetLeaderReply, or None if it names no leader."""
+    def _adopt(self, address: str) -> None:
+        self._problems.pop(address, None)
+        if address not in self._known:
+            self._known.append(address)
+        self.address = address
+
+    async def _watch_hint(
+        self, hint: _Hint, follower: str, attempts: Attempts, locating: asyncio.Task[str]
+    ) -> None:
+        """Return when the follower names another leader, or when `locating` has ended."""
+        while True:
+            await asyncio.wait([locating], timeout=_HINT_INTERVAL)
+            if locating.done():
+                return
+            latest = await self._ask_hint(follower, attempts)
+            if latest and latest != hint:
+                return
+
+    async def _ask_hint(self, address: str, attempts: Attempts) -> _Hint | None:
+        """Return the leader that a server names, or None."""
         request = self._connections.messages.GetLeaderRequest()
         with contextlib.suppress(grpc.aio.AioRpcError, ValueError):
             async with self._connections.to(address, attempts) as server:
                 reply = await server.call("GetLeader", request, attempts)
-                check_address(reply.address)
-                return reply
+                return _Hint(reply.leader_id, check_address(reply.address))
         return None
 
-    async def _locate(self, hint: Message, follower: str, attempts: Attempts) -> str:
+    async def _locate(self, hint: _Hint, follower: str, attempts: Attempts) -> str:
         """Return the client's address of the leader that a follower has named, or ""."""
-        if hint.address in self._known:
+        if hint.address in self._known and hint.address != follower:
             return hint.address
         ours = await identify(self._connections, follower, attempts)
         if not ours:
             return ""
+        if ours.status.addresses and hint.leader_id == ours.status.id:
+            return await self._locate_behind_balancer(hint, ours, attempts)
+        if hint.address == follower:
+            # The connection may be from a time when the leader's name meant another server.
+            await self._connections.drop(follower)
+            return ""
         if not ours.status.addresses:
             return await self._locate_unchecked(hint, follower, attempts)
-        if hint.leader_id == ours.status.id:
-            return ""
         questions = self._ask_given(hint.leader_id, attempts)
         if len(self._given) < len(ours.status.addresses):
             check = self._spawn(self._check_hint(hint, ours, attempts, needs_proof=False))
@@ -128,8 +172,23 @@ class Leader:
         # The client has enough addresses, but a server may have moved.
         return await self._check_hint(hint, ours, attempts, needs_proof=True)
 
+    async def _locate_behind_balancer(self, hint: _Hint, ours: Server, attempts: Attempts) -> str:
+        """Do as `_locate` for a server that names itself: the failed call may have got to another.
+
+        Listings and large values go by a second channel, for which a load balancer chooses anew.
+        """
+        if not await is_balanced(self._connections, ours, attempts):
+            return ""  # The leader itself has failed, as it does without a majority.
+        await self._connections.reopen_channel(ours.address)
+        has_all_addresses = len(self._given) >= len(ours.status.addresses)
+        if has_all_addresses or hint.address == ours.address:
+            return ours.address
+        # A balancer that prefers idle servers would never choose the leader for that channel.
+        direct = await self._check_hint(hint, ours, attempts, needs_proof=False)
+        return direct or ours.address
+
     async def _check_hint(
-        self, hint: Message, ours: Server, attempts: Attempts, needs_proof: bool
+        self, hint: _Hint, ours: Server, attempts: Attempts, needs_proof: bool
     ) -> str:
         """Return the address of a hint if it leads to the cluster of `ours`; else note why not."""
         reason = "no server answers there"
@@ -138,12 +197,10 @@ class Leader:
             if has_its_id and await is_peer(self._connections, ours, other, attempts, needs_proof):
                 return hint.address
             reason = "the server there may be of another cluster"
-        self._problems[ours.address] = (
-            f"it names the leader {hint.address}, but {reason}. {TUNNEL_ADVICE}"
-        )
+        hint.problem = f"it names the leader {hint.address}, but {reason}. {TUNNEL_ADVICE}"
         return ""
 
-    async def _locate_unchecked(self, hint: Message, follower: str, attempts: Attempts) -> str:
+    async def _locate_unchecked(self, hint: _Hint, follower: str, attempts: Attempts) -> str:
         """Do as `_locate` for servers without Status, which cannot tell how many they are."""
         if len(self._given) == 1:
             return hint.address
