@@ -19,7 +19,8 @@ from failure_detector import FailureDetector
 from host import Host, call_node, try_call
 from messages import CALL_TIMEOUT, SILENCE_TIMEOUT, Probe, Refused, Unreachable, WrongNode
 
-_INTERVAL = 2.0  # s between two tests of a member
+_INTERVAL = 3.0  # s between two tests of a member
+_RETEST_INTERVAL = 1.0  # s for an uncallable one, which may yet recover before it is dropped
 _CONNECT_TIMEOUT = SILENCE_TIMEOUT + 1.0  # s; a node that is slower still is dropped as silent
 _PROBES = 3  # by each neighbour, which must all fail
 _PROBE_INTERVAL = 0.5  # s
@@ -49,7 +50,7 @@ class CallBacks:
         return self._detector.view.by_id.get(node.id) is node
 
     async def _test(self, node: Node) -> None:
-        await self._host.sleep(_INTERVAL)
+        await self._host.sleep(_RETEST_INTERVAL if node in self.uncallable else _INTERVAL)
         is_heard = node not in self._detector.late or node in self.uncallable
         if is_heard and await self._is_uncallable(node) and self._is_member(node):
             self.uncallable.add(node)

@@ -4,8 +4,7 @@ A channel keeps the IP address of a host name for as long as some server answers
 for a name that has failed to resolve only after up to two minutes. A new channel asks at once.
 """
 
-import contextlib
-from collections.abc import AsyncIterator
+import asyncio
 from typing import Any
 
 import proto_stubs
@@ -46,6 +45,12 @@ class _Channels:
         self.large_stub = services.RaftStub(self.large)
         self.calls = 0  # in flight
 
+    async def close_if_unused(self) -> None:
+        """Close both, unless that would cancel a call; the last one then closes them."""
+        if not self.calls:
+            await self.small.close()
+            await self.large.close()
+
 
 class Link:
     """Carries calls to whichever process answers at an address."""
@@ -56,36 +61,35 @@ class Link:
 
     async def call(self, method: str, message: Any, timeout: float, is_large: bool = False) -> Any:
         """Return the reply, or None if it cannot be read; raise AioRpcError if there is none."""
-        async with self._using(self._channels) as channels:
-            stub = channels.large_stub if is_large else channels.small_stub
+        channels = self._channels
+        stub = channels.large_stub if is_large else channels.small_stub
+        channels.calls += 1
+        try:
             return await getattr(stub, method)(message, timeout=timeout)
+        finally:
+            channels.calls -= 1
+            if channels is not self._channels:
+                await channels.close_if_unused()
 
     async def call_anew(self, method: str, message: Any, timeout: float) -> Any:
         """Do as `call` on new channels, which replace the old ones if a server replies.
 
         Until then the old ones stay, since they know an IP address even if the name server is down.
         """
-        async with self._using(_Channels(self.address)) as channels:
+        channels = _Channels(self.address)
+        try:
             reply = await getattr(channels.small_stub, method)(message, timeout=timeout)
-            await self._replace(channels)
-            return reply
+        except (grpc.aio.AioRpcError, asyncio.CancelledError):
+            await channels.close_if_unused()
+            raise
+        await self._replace(channels)
+        return reply
 
     async def reopen(self) -> None:
         """Give up the channels, because one of them leads to the wrong process."""
         await self._replace(_Channels(self.address))
 
     async def _replace(self, new: _Channels) -> None:
-        async with self._using(self._channels):
-            self._channels = new
-
-    @contextlib.asynccontextmanager
-    async def _using(self, channels: _Channels) -> AsyncIterator[_Channels]:
-        """Close channels that are not the link's after their last call; before, it would fail."""
-        channels.calls += 1
-        try:
-            yield channels
-        finally:
-            channels.calls -= 1
-            if not channels.calls and channels is not self._channels:
-                await channels.small.close()
-                await channels.large.close()
+        old = self._channels
+        self._channels = new
+        await old.close_if_unused()

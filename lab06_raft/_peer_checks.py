@@ -43,6 +43,7 @@ class CheckedLink:
         self._peer = peer
         self._link: Link = peer.link
         self._now = asyncio.get_running_loop().time
+        self._addressee = messages.Identity(id=peer_id)  # as the last check has found it
         self._running: list[asyncio.Task[None]] = []  # the checks in flight
         self._latest: asyncio.Task[None] | None = None  # the check that began last
         self._last_begun = -math.inf  # and when
@@ -65,7 +66,7 @@ class CheckedLink:
                 return None
         if not self.finding.counts or (method == "RequestVote" and self._trust.should_stand_back()):
             return None
-        addressee = messages.Identity(id=self._peer_id, process=self.finding.process)
+        addressee = self._addressee
         if method != "Status":
             message.addressee.CopyFrom(addressee)
         if method in _WITH_SENDER:
@@ -119,6 +120,7 @@ class CheckedLink:
             self._trust.doubt(self._peer_id)
             return
         self._trust.note_status(self._peer_id, status, self._now())
+        self._addressee = messages.Identity(id=self._peer_id, process=status.process)
         self._checks.warnings.about_peer(self._peer_id, self.address, status)
         if not self.finding.counts:
             await self._link.reopen()
@@ -240,11 +242,8 @@ class PeerChecks:
         if request.HasField("sender"):
             self.warnings.about_caller(request.sender, link.address, process, self._now())
         # A foreign process is named only to itself, so that a wrong verdict can be taken back.
-        if (
-            process
-            and process != request.sender.process
-            and self.trust.is_foreign(peer_id, process)
-        ):
+        is_caller = process == request.sender.process
+        if process and not is_caller and self.trust.is_foreign(peer_id, process):
             process = None
         reply.peer_process = process or 0
         reply.peer_is_unreachable = process is None
