@@ -25,7 +25,7 @@ T = TypeVar("T")
 
 TUNNEL_ADVICE = "If you use a tunnel, forward the leader's port too, and give the client that one"
 _STALE_HINT = 0.5  # s for which followers may still name a leader that has died
-_HINT_INTERVAL = 0.25  # s between two checks that a follower still names the leader being sought
+_HINT_INTERVAL = 0.25  # s until the first check that a follower still names the same leader
 
 
 @dataclass
@@ -131,8 +131,10 @@ class Leader:
         self, hint: _Hint, follower: str, attempts: Attempts, locating: asyncio.Task[str]
     ) -> None:
         """Return when the follower names another leader, or when `locating` has ended."""
+        interval = _HINT_INTERVAL
         while True:
-            await asyncio.wait([locating], timeout=_HINT_INTERVAL)
+            await asyncio.wait([locating], timeout=interval)
+            interval *= 2  # The servers may be slow because they are overloaded.
             if locating.done():
                 return
             latest = await self._ask_hint(follower, attempts)
