@@ -118,6 +118,7 @@ def test_servers_that_all_wait_for_their_data_say_how_to_start_over(cluster):
             cluster.lose_disk(member)
         cluster.properties = Properties()
         cluster.leaders = {}
+        cluster.run_only(0, 1)  # Two empty servers that start together may elect a leader at once.
         cluster.run_only(0, 1, 2)
         assert bool(cluster.leading()) == (len(emptied) == 3)
     assert "start over: stop all servers" in cluster.complaints[-1] and cluster.write("a")

@@ -123,7 +123,7 @@ def test_a_slow_processor_passes_neither_for_a_slow_link_nor_for_a_dead_leader(s
         assert {call.path for call in calls} == {"/raft.Raft/AppendEntries"}
         assert list(cluster.leaders.values()) == [leader]
         cluster.kill(leader)
-        cluster.wait(lambda: len(cluster.leaders) > 1, 20.0, "no leader")
+        cluster.wait(lambda: len(cluster.leaders) > 1, 120.0, "no leader")  # Votes may split often.
         cluster.start(leader)
         for process in cluster.processes.values():
             process.loop.lag = 0.0

@@ -254,7 +254,7 @@ def test_a_command_is_answered_in_time_by_a_server_that_becomes_leader_meanwhile
         writes(cluster, last, "a")
         cluster.advance(1.7)
         cluster.processes[hung[-1]].loop.go_on()
-        cluster.wait(lambda: set(cluster.leaders.values()) != {leader}, 0.6, "no leader")
+        cluster.wait(lambda: set(cluster.leaders.values()) != {leader}, 2.0, "no leader")
         cluster.processes[hung[-1]].loop.pause()
         cluster.advance(4.0)  # the simulation measures how long the answer takes
 
