@@ -161,7 +161,8 @@ class Membership:
             if reply.process == process:
                 return None
             break  # another node answers
-        reason = f"this node does not answer at {address}: announce an address at which it does"
+        advice = "announce an address at which it does, or check the firewall"
+        reason = f"this node does not answer at {address}: {advice}"
         return messages.Registered(-1, reason=reason)
 
     async def _find_cut(self, links: Reachability, process: int) -> messages.Registered | None:

@@ -7,7 +7,7 @@ from raft import Raft
 
 _ONE_WAY = (
     "server {id} at {address} cannot call this server at {own_address}, so this server leads only"
-    " if the others cannot. Check the firewall, and the line of this server in each config.conf"
+    " if the others cannot. Check that it listens there, and that no firewall is in the way"
 )
 _WRONG_ID = (
     "config.conf has server {id} at {address}, but server {found_id} answers there. Server {id}"
@@ -18,8 +18,8 @@ _FOREIGN = (
     " the servers {servers}: check that no two clusters name the same address"
 )
 _UNCALLABLE = (
-    "server {id} calls this server, but cannot be called at {address}. Check the firewall, and its"
-    " line in each config.conf"
+    "server {id} calls this server, but cannot be called at {address}. Check that it listens"
+    " there, and that no firewall is in the way"
 )
 _IMPOSTOR = (
     "a process calls this server as server {id}, but a different one answers at {address}. Perhaps"
@@ -27,7 +27,8 @@ _IMPOSTOR = (
 )
 _OTHER_IDS = (
     "server {id} has the ids {theirs} in its config.conf, but this server has {ours}. They may"
-    ' elect two leaders and lose writes: see "Another size" in docs/labs/raft.md'
+    " elect two leaders and lose writes, so correct the wrong file. To add or remove servers, see"
+    ' "Another size" in docs/labs/raft.md'
 )
 
 

@@ -20,7 +20,8 @@ def test_a_newcomer_must_answer_at_its_address(registry, prepare):
     for reached in ({}, {"host:1": False}):
         host.reached = reached
         reply = admit(registry, 1, **options)
-        reason = "this node does not answer at host:1: announce an address at which it does"
+        advice = "announce an address at which it does, or check the firewall"
+        reason = f"this node does not answer at host:1: {advice}"
         assert (reply.id, reply.reason) == (-1, reason)
     host.reached = {"host:1": True}
     host.processes = {"host:1": 6}

@@ -102,7 +102,8 @@ def test_a_node_that_others_cannot_reach_is_refused(spawn):
     nothing = f"127.0.0.1:{free_port()}"
     node = spawn("lab05_chord/Node.py", ring.address, "127.0.0.1:0", "--announce", nothing)
     assert node.wait() == 1
-    reason = f"this node does not answer at {nothing}: announce an address at which it does"
+    advice = "announce an address at which it does, or check the firewall"
+    reason = f"this node does not answer at {nothing}: {advice}"
     assert node.err == f"Node.py: {reason}\n"
     ring.join()
 
