@@ -6,8 +6,11 @@ second only while it has a problem, or while this server leads or is a candidate
 """
 
 import asyncio
+import enum
 import math
+import re
 import secrets
+from collections.abc import Awaitable
 from typing import Any
 
 import cli
@@ -20,13 +23,21 @@ from rpc import grpc
 MISDELIVERED = grpc.StatusCode.NOT_FOUND  # how a server refuses a call for another process
 NOT_A_PEER = grpc.StatusCode.PERMISSION_DENIED  # and one from the wrong process
 _UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
-_TIMED_OUT = grpc.StatusCode.DEADLINE_EXCEEDED
+_AWAY = re.compile("failed to connect|resolv|resolution|lookup|^suspended$", re.IGNORECASE)
 
 CHECK_INTERVAL = 1.0  # s
 _CALL_BACK_TIMEOUT = 1.0  # s for each of two attempts
 _CHECK_TIMEOUT = 2.5  # s; it covers the call back
 _OVERDUE = 0.5  # s after which a check may have been lost, and a waiting call begins another one
 _WITH_SENDER = "RequestVote", "AppendEntries", "InstallSnapshot"  # in request and reply
+
+
+class _NoStatus(enum.Enum):
+    """Why a call of Status has had no reply."""
+
+    UNREACHABLE = enum.auto()  # no server is there, or it is suspended
+    SLOW = enum.auto()  # the connection stands, but the call has timed out
+    DECLINED = enum.auto()  # a server or a relay has failed the call, or the connection has ended
 
 
 class CheckedLink:
@@ -43,7 +54,6 @@ class CheckedLink:
         self._peer = peer
         self._link: Link = peer.link
         self._now = asyncio.get_running_loop().time
-        self._addressee = messages.Identity(id=peer_id)  # as the last check has found it
         self._running: list[asyncio.Task[None]] = []  # the checks in flight
         self._latest: asyncio.Task[None] | None = None  # the check that began last
         self._last_begun = -math.inf  # and when
@@ -66,11 +76,11 @@ class CheckedLink:
                 return None
         if not self.finding.counts or (method == "RequestVote" and self._trust.should_stand_back()):
             return None
-        addressee = self._addressee
+        addressee = self.finding.name
         if method != "Status":
-            message.addressee.CopyFrom(addressee)
+            message.addressee = addressee
         if method in _WITH_SENDER:
-            message.sender.CopyFrom(self._checks.identity)
+            message.sender = self._trust.name
         try:
             reply = await self._link.call(method, message, timeout, is_large)
         except grpc.aio.AioRpcError as error:
@@ -79,8 +89,8 @@ class CheckedLink:
             elif error.code() in (_UNAVAILABLE, NOT_A_PEER):
                 self._trust.doubt(self._peer_id)
             raise
-        whole_reply = _whole_reply(method, reply)
-        if whole_reply and not self._trust.is_reply_of(addressee, whole_reply):
+        whole = _whole_reply(method, reply)
+        if whole and not self._trust.is_reply_of(self._peer_id, addressee, whole.sender):
             await self._start_over()
             return None
         return reply
@@ -113,17 +123,18 @@ class CheckedLink:
         timeout = _CHECK_TIMEOUT * self._peer.slowdown
         status = await self._status(self._checks.question, timeout, may_reopen)
         self.checked_at = self._now()
-        if status is _TIMED_OUT or begun < self._last_judged:
+        if status is _NoStatus.SLOW or begun < self._last_judged:
             return  # A slow peer is still the same process, and a later check knows better.
         self._last_judged = begun
-        if status is _UNAVAILABLE:
+        if status is _NoStatus.UNREACHABLE:
             self._trust.doubt(self._peer_id)
-            return
-        self._trust.note_status(self._peer_id, status, self._now())
-        self._addressee = messages.Identity(id=self._peer_id, process=status.process)
-        self._checks.warnings.about_peer(self._peer_id, self.address, status)
-        if not self.finding.counts:
-            await self._link.reopen()
+        elif status is _NoStatus.DECLINED:
+            self._trust.note_declined(self._peer_id)
+        else:
+            self._trust.note_status(self._peer_id, status, self._now())
+            self._checks.warnings.about_peer(self._peer_id, self.address, status)
+            if not self.finding.counts:
+                await self._link.reopen()
 
     # The peer, or a client, asks which process this server reaches
 
@@ -131,9 +142,9 @@ class CheckedLink:
         """Return the peer's process; 0 if it is slow or tells none, None if it cannot be called."""
         request = messages.StatusRequest(at_once=True)
         status = await self._status(request, _CALL_BACK_TIMEOUT, may_reopen=True)
-        if status is _TIMED_OUT:
+        if status is _NoStatus.SLOW:
             return 0
-        if status is _UNAVAILABLE or self._has_wrong_id(status):
+        if self._is_elsewhere(status):
             if self.finding.counts:
                 self._trust.doubt(self._peer_id)
             return None
@@ -144,31 +155,37 @@ class CheckedLink:
         return status.process
 
     async def _status(self, request: Message, timeout: float, may_reopen: bool) -> Message:
-        """Return a StatusReply, which is empty for a server without Status, or why there is none.
+        """Return a StatusReply, which is empty for a server without Status, or a _NoStatus.
 
         If the peer is not found, try new channels too. The old ones may have a stale IP address,
         or still back off from the time before the peer started.
         """
-        status = await _status_or_code(self._link.call("Status", request, timeout))
-        if status is _TIMED_OUT or not may_reopen or self._peer.is_muted:
-            return status
-        if status is _UNAVAILABLE or self._has_wrong_id(status):
-            return await _status_or_code(self._link.call_anew("Status", request, timeout))
+        status = await _outcome(self._link.call("Status", request, timeout))
+        if may_reopen and self._is_elsewhere(status) and not self._peer.is_muted:
+            return await _outcome(self._link.call_anew("Status", request, timeout))
         return status
 
-    def _has_wrong_id(self, status: Message) -> bool:
+    def _is_elsewhere(self, status: Message) -> bool:
+        """Tell whether a call has missed the peer, rather than found it slow."""
+        if isinstance(status, _NoStatus):
+            return status is not _NoStatus.SLOW
         return bool(status.addresses) and status.id != self._peer_id
 
 
-async def _status_or_code(call: Any) -> Message:
+async def _outcome(call: Awaitable[Message]) -> Message:
+    """Return the reply to a call of Status, or a _NoStatus."""
     try:
         return await call or messages.StatusReply()
     except grpc.aio.AioRpcError as error:
-        if error.code() is _TIMED_OUT:
-            return _TIMED_OUT
-        if error.code() in (_UNAVAILABLE, grpc.StatusCode.CANCELLED, grpc.StatusCode.INTERNAL):
-            return _UNAVAILABLE
-        return messages.StatusReply()
+        if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
+            return _NoStatus.SLOW
+        if error.code() in (grpc.StatusCode.CANCELLED, grpc.StatusCode.INTERNAL):
+            return _NoStatus.UNREACHABLE
+        if error.code() is not _UNAVAILABLE:
+            return messages.StatusReply()
+        # Only the text tells gRPC's own errors from a server that has aborted the call.
+        is_away = _AWAY.search(error.details() or "")
+        return _NoStatus.UNREACHABLE if is_away else _NoStatus.DECLINED
 
 
 def _whole_reply(method: str, reply: Message) -> Message:
@@ -192,12 +209,11 @@ class PeerChecks:
         self._now = asyncio.get_running_loop().time
         self.trust = Trust(raft, process=secrets.randbits(62) + 1)
         self.warnings = Warnings(raft, self.trust, _complain)
-        self.identity = messages.Identity(id=raft.node_id, process=self.trust.process)
         self.question = messages.StatusRequest(
             at_once=True,
             peer_id=raft.node_id,
+            process=self.trust.process,
             ids=[raft.node_id, *raft.peers],
-            sender=self.identity,
         )
         self._links: dict[int, CheckedLink] = {}
         for peer_id, peer in peers.items():
@@ -214,17 +230,17 @@ class PeerChecks:
             if is_due and (wants_to_lead or not link.finding.is_settled):
                 link.begin_check()
 
-    def admits(self, sender: Message) -> bool:
+    def admits(self, peer_id: int, sender: bytes) -> bool:
         """Tell whether a request may come from a peer. If not, check whether that has restarted."""
-        is_admitted = self.trust.admits(sender)
-        if not is_admitted and sender.id in self._links:
-            self._links[sender.id].begin_check()
+        is_admitted = self.trust.admits(peer_id, sender)
+        if not is_admitted and peer_id in self._links:
+            self._links[peer_id].begin_check()
         return is_admitted
 
     async def answer(self, request: Message, reply: Message) -> None:
         """Fill in what a StatusReply says of this process, and of the peer that is asked about."""
         if request.ids:
-            self.warnings.about_ids(request.sender.id, request.ids)
+            self.warnings.about_ids(request.peer_id, request.ids)
         if request.HasField("peer_id"):
             await self._call_back(request, reply)
         reply.process = self.trust.process
@@ -239,10 +255,10 @@ class PeerChecks:
                 reply.peer_process = await self._peers[peer_id].get_process(_CALL_BACK_TIMEOUT)
             return
         process = await link.call_back()
-        if request.HasField("sender"):
-            self.warnings.about_caller(request.sender, link.address, process, self._now())
+        if request.process:
+            self.warnings.about_caller(request, link.address, process, self._now())
         # A foreign process is named only to itself, so that a wrong verdict can be taken back.
-        is_caller = process == request.sender.process
+        is_caller = process == request.process
         if process and not is_caller and self.trust.is_foreign(peer_id, process):
             process = None
         reply.peer_process = process or 0

@@ -62,16 +62,17 @@ class Warnings:
             servers = ", ".join(status.addresses[member] for member in sorted(status.addresses))
             self._once(_FOREIGN, peer_id, address=address, servers=servers)
 
-    def about_caller(self, caller: Message, address: str, reached: int | None, now: float) -> None:
-        """Warn if the call back to a caller's address keeps reaching no process, or another one."""
-        if reached in (0, caller.process):
-            self._unreached.pop(caller.id, None)
+    def about_caller(self, check: Message, address: str, reached: int | None, now: float) -> None:
+        """Warn if the calls back for a peer's checks keep reaching no process, or another one."""
+        peer_id = check.peer_id
+        if reached in (0, check.process):
+            self._unreached.pop(peer_id, None)
             return
-        process, since = self._unreached.get(caller.id, (0, now))
-        if process != caller.process:
-            self._unreached[caller.id] = caller.process, now
+        process, since = self._unreached.get(peer_id, (0, now))
+        if process != check.process:
+            self._unreached[peer_id] = check.process, now
         elif now - since >= LASTING:
-            self._once(_UNCALLABLE if reached is None else _IMPOSTOR, caller.id, address=address)
+            self._once(_UNCALLABLE if reached is None else _IMPOSTOR, peer_id, address=address)
 
     def about_ids(self, server_id: int, ids: Iterable[int]) -> None:
         """Warn if another server's config.conf has these ids, and ours has others."""

@@ -38,13 +38,18 @@ class Verdict(enum.Enum):
     UNKNOWN = enum.auto()  # nothing has answered, or the connection was lost since
     PARTNER = enum.auto()  # the right id, and it reaches this process
     ONE_WAY = enum.auto()  # the right id, but it cannot call this server
-    UNPROVEN = enum.auto()  # the right id; its call back was slow, or it does not say why it failed
+    UNPROVEN = enum.auto()  # its call back was slow, or it does not say whether that has failed
     OLDER = enum.auto()  # it tells no process id
     WRONG_ID = enum.auto()
     FOREIGN = enum.auto()  # the right id, but among other servers than ours
 
 
 _NOT_COUNTED = Verdict.UNKNOWN, Verdict.WRONG_ID, Verdict.FOREIGN
+
+
+def name_of(server_id: int, process: int) -> bytes:
+    """Return the name of a process in messages. The process 0 is any that has the server's id."""
+    return f"{server_id}:{process:x}".encode()
 
 
 @dataclass
@@ -55,6 +60,7 @@ class Finding:
     since: float = 0.0  # when a check first had this verdict
     is_lasting: bool = False  # a check has had it again, LASTING s later
     process: int = 0
+    name: bytes = b""  # of that process
     names_sender: bool = False
     is_recovering: bool = False
     could_lead: bool = False  # it and its partners are a majority
@@ -79,6 +85,7 @@ class Trust:
     def __init__(self, raft: Raft, process: int) -> None:
         self._raft = raft
         self.process = process
+        self.name = name_of(raft.node_id, process)
         self.findings = {peer_id: Finding() for peer_id in raft.peers}
         self._foreign: dict[int, int] = {}  # by id, the process that has last proved foreign
 
@@ -88,11 +95,15 @@ class Trust:
         """Judge the StatusReply from a peer's address."""
         finding = self.findings[peer_id]
         verdict = self._judge(peer_id, status)
+        was_partner = self.partners().get(peer_id) == status.process
+        if verdict is Verdict.PARTNER and not (was_partner or status.recovering):
+            self._doubt_one_way_peers()  # The new partner may expose one of them, see rule 4.
         if (verdict, status.process) != (finding.verdict, finding.process):
             finding.since = now
         finding.verdict = verdict
         finding.is_lasting = now - finding.since >= LASTING
         finding.process = status.process
+        finding.name = name_of(peer_id, status.process)
         finding.names_sender = status.names_sender
         finding.is_recovering = status.recovering
         has_majority = len(status.partners) + 1 > len(status.addresses) // 2
@@ -121,6 +132,23 @@ class Trust:
             return Verdict.FOREIGN  # The servers that have proved it may be down by now.
         return Verdict.ONE_WAY if status.peer_is_unreachable else Verdict.UNPROVEN
 
+    def note_declined(self, peer_id: int) -> None:
+        """Note that whatever is at a peer's address has failed the check's call.
+
+        If it has never told a process, it may be one that answers only the assignment's calls.
+        """
+        finding = self.findings[peer_id]
+        if finding.process:
+            self.doubt(peer_id)
+        else:
+            finding.verdict = Verdict.UNPROVEN
+            finding.name = name_of(peer_id, 0)
+
+    def _doubt_one_way_peers(self) -> None:
+        for peer_id, finding in self.findings.items():
+            if finding.verdict is Verdict.ONE_WAY:
+                self.doubt(peer_id)
+
     def doubt(self, peer_id: int) -> None:
         """Note that another process may have a peer's address by now."""
         self.findings[peer_id].verdict = Verdict.UNKNOWN
@@ -138,22 +166,24 @@ class Trust:
 
     # Calls
 
-    def is_own(self, addressee: Message) -> bool:
-        """Tell whether a request's addressee is this process."""
-        return addressee.id == self._raft.node_id and addressee.process in (0, self.process)
+    def is_own(self, addressee: bytes) -> bool:
+        """Tell whether a request with this addressee is meant for this process."""
+        return addressee in (self.name, b"") or addressee == name_of(self._raft.node_id, 0)
 
-    def admits(self, sender: Message) -> bool:
-        """Tell whether a request may come from the peer that has its sender's id."""
-        finding = self.findings.get(sender.id)
-        if finding and finding.verdict is Verdict.PARTNER:
-            return finding.process == sender.process
-        return not self.is_foreign(sender.id, sender.process)
+    def admits(self, peer_id: int, sender: bytes) -> bool:
+        """Tell whether a request with this sender may come from a peer."""
+        finding = self.findings[peer_id]
+        if not sender:
+            return True
+        if finding.verdict is Verdict.PARTNER:
+            return sender == finding.name
+        return peer_id not in self._foreign or sender != name_of(peer_id, self._foreign[peer_id])
 
-    def is_reply_of(self, addressee: Message, reply: Message) -> bool:
-        """Tell whether a reply comes from the addressee of its request."""
-        if not reply.HasField("sender"):
-            return not self.findings[addressee.id].names_sender
-        return reply.sender.id == addressee.id and addressee.process in (0, reply.sender.process)
+    def is_reply_of(self, peer_id: int, addressee: bytes, sender: bytes) -> bool:
+        """Tell whether a reply with this sender comes from the addressee of its request."""
+        if not sender:
+            return not self.findings[peer_id].names_sender
+        return sender == addressee or addressee == name_of(peer_id, 0)
 
     # Leading
 

@@ -33,14 +33,8 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
 
     async def _check_addressee(self, request: Message, context: Context) -> None:
         """Abort the call if it is meant for another process."""
-        if request.HasField("addressee") and not self.node.checks.trust.is_own(request.addressee):
+        if not self.node.checks.trust.is_own(request.addressee):
             await context.abort(MISDELIVERED, "this call is meant for another server")
-
-    async def _check_ends(self, request: Message, context: Context) -> None:
-        """Abort the call if it is meant for another process, or comes from the wrong one."""
-        await self._check_addressee(request, context)
-        if request.HasField("sender") and not self.node.checks.admits(request.sender):
-            await context.abort(NOT_A_PEER, "the caller is not the peer that has its id here")
 
     async def _check_peer(
         self, context: Context, sender: int, term: int, log_terms: list[int], index: int = 0
@@ -61,24 +55,32 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         if reason:
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
+    async def _check_sender(self, peer_id: int, request: Message, context: Context) -> None:
+        """Abort the call if it comes from another process than the peer with this id."""
+        if not self.node.checks.admits(peer_id, request.sender):
+            await context.abort(NOT_A_PEER, "the caller is not the peer that has its id here")
+
     async def RequestVote(self, request: Message, context: Context) -> Message:
-        await self._check_ends(request, context)
+        await self._check_addressee(request, context)
         await self._check_peer(context, request.candidate_id, request.term, [request.last_log_term])
+        await self._check_sender(request.candidate_id, request, context)
         return await self._answer(context, self.raft.request_vote, request)
 
     async def AppendEntries(self, request: Message, context: Context) -> Message:
-        await self._check_ends(request, context)
+        await self._check_addressee(request, context)
         terms = [request.prev_log_term, *(entry.term for entry in request.entries)]
         await self._check_peer(context, request.leader_id, request.term, terms)
+        await self._check_sender(request.leader_id, request, context)
         if request.term >= self.raft.current_term:
             self.node.note_releases(request.leader_id, request.upgraded, request.older)
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
-        await self._check_ends(request, context)
+        await self._check_addressee(request, context)
         index = request.last_included_index
         terms = [request.last_included_term]
         await self._check_peer(context, request.leader_id, request.term, terms, index)
+        await self._check_sender(request.leader_id, request, context)
         return await self._answer(context, self.raft.install_snapshot, request)
 
     async def SendPart(self, part: Message, context: Context) -> Message:
@@ -115,7 +117,7 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
             await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
         reply = to_message(await self.node.answer(receive, request))
         await self._check(context)
-        reply.sender.CopyFrom(self.node.checks.identity)
+        reply.sender = self.node.checks.trust.name
         reply.directories = self.node.directories()
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived

@@ -88,7 +88,6 @@ def test_a_node_stays_although_each_connection_to_it_takes_longer_than_a_call_ma
 
 @next_stage
 def test_two_nodes_come_back_with_each_other_s_ip_addresses(network, spawn, tmp_path):
-    """As with containers, the name of a stopped node does not resolve."""
     hosts_file, switch = tmp_path / "hosts", tmp_path / "nsswitch.conf"
     switch.write_text("hosts: files\n")
     mounts = [*with_file(hosts_file, "/etc/hosts"), *with_file(switch, "/etc/nsswitch.conf")]

@@ -8,7 +8,7 @@ from tests.lab06.core import leader, server
 from tests.support.harness import load
 
 rules = load(ROOT / "lab06_raft/_trust.py")
-Verdict, Identity = rules.Verdict, messages.Identity
+Verdict, name_of = rules.Verdict, rules.name_of
 
 OWN, FIRST, SECOND, STRANGER = 100, 101, 102, 999  # processes; the first three are servers 0 to 2
 ADDRESSES = {member: f"host:{member}" for member in range(3)}
@@ -65,31 +65,45 @@ def test_a_foreign_process_stays_so_until_it_proves_the_opposite(later, verdict)
     assert verdict_after(status(peer_process=STRANGER), later) is verdict
 
 
+def test_a_peer_that_cannot_call_back_is_checked_again_when_there_is_a_new_partner():
+    trust = rules.Trust(server(), OWN)
+    trust.note_status(2, status(peer_is_unreachable=True, partners={1: STRANGER}), 0.0)
+    assert trust.findings[2].counts
+    trust.note_status(1, status(1, peer_process=OWN), 0.0)
+    assert not trust.findings[2].counts
+
+
+def test_a_peer_that_fails_the_check_s_call_counts_only_if_it_has_never_told_a_process():
+    trust = with_partner_1()
+    for peer_id in 1, 2:
+        trust.note_declined(peer_id)
+    assert [finding.counts for finding in trust.findings.values()] == [False, True]
+
+
 def test_a_request_counts_only_at_its_addressee():
     trust = with_partner_1()
-    named = [(0, OWN), (0, 0), (0, STRANGER), (1, OWN), (1, 0)]
-    own = [trust.is_own(Identity(id=member, process=process)) for member, process in named]
-    assert own == [True, True, False, False, False]
+    assert all(map(trust.is_own, [name_of(0, OWN), name_of(0, 0), b""]))
+    assert not any(map(trust.is_own, [name_of(0, STRANGER), name_of(1, OWN), name_of(1, 0)]))
 
 
 def test_a_request_does_not_count_from_a_foreign_process_or_a_partner_s_double():
     trust = with_partner_1()
-    assert trust.admits(Identity(id=1, process=FIRST))
-    assert not trust.admits(Identity(id=1, process=STRANGER))
-    assert trust.admits(Identity(id=2, process=SECOND))  # It may be behind a firewall.
+    assert trust.admits(1, name_of(1, FIRST)) and trust.admits(1, b"")
+    assert not trust.admits(1, name_of(1, STRANGER))
+    assert trust.admits(2, name_of(2, SECOND))  # It may be behind a firewall.
     trust.note_status(2, status(peer_process=STRANGER), 0.0)
     trust.doubt(2)
-    assert not trust.admits(Identity(id=2, process=SECOND))
+    assert not trust.admits(2, name_of(2, SECOND))
 
 
 def test_a_reply_must_name_the_addressee_unless_that_is_too_old():
     trust = with_partner_1()
-    addressee = Identity(id=1, process=FIRST)
-    senders = [addressee, Identity(id=1, process=STRANGER), Identity(id=2, process=FIRST), None]
-    replies = [messages.AppendEntriesReply(sender=sender) for sender in senders]
-    assert [trust.is_reply_of(addressee, reply) for reply in replies] == [True, False, False, False]
+    addressee = name_of(1, FIRST)
+    assert trust.is_reply_of(1, addressee, addressee)
+    for sender in name_of(1, STRANGER), name_of(2, FIRST), b"":
+        assert not trust.is_reply_of(1, addressee, sender)
     trust.note_status(1, messages.StatusReply(), 0.0)
-    assert trust.is_reply_of(Identity(id=1), messages.AppendEntriesReply())
+    assert trust.is_reply_of(1, name_of(1, 0), b"")
 
 
 def uncallable(raft, now=0.0, trust=None, **fields):

@@ -1,5 +1,6 @@
 """Real servers of lab 6 whose addresses lead to the wrong process, or to none."""
 
+import contextlib
 import re
 import sys
 import textwrap
@@ -9,7 +10,8 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab06.cluster import CLIENT, SERVER, Cluster, messages, wait_for_followers
+from tests.lab06.cluster import CLIENT, SERVER, Cluster, messages, rpc, wait_for_followers
+from tests.lab06.fake_peers import FakePeer, Surrounded
 from tests.lab06.test_operators import await_catch_up, fill, has, stop
 from tests.support.marks import next_stage, some_in_ci
 from tests.support.namespaces import with_file
@@ -43,8 +45,7 @@ def apart(spawn, tmp_path):
 def test_a_call_for_another_process_changes_nothing(apart):
     server = apart.start(0)
     process = apart.call(0, "Status", messages.StatusRequest()).process
-    others = [messages.Identity(id=1), messages.Identity(id=0, process=process + 1)]
-    for addressee in others:
+    for addressee in b"1:0", f"0:{process + 1:x}".encode():
         for method, request in {
             "RequestVote": messages.RequestVoteRequest(term=9999, candidate_id=1),
             "AppendEntries": messages.AppendEntriesRequest(term=9999, leader_id=1),
@@ -53,9 +54,9 @@ def test_a_call_for_another_process_changes_nothing(apart):
             "SetVal": messages.SetValRequest(key="a", forwarded=True),
             "GetVal": messages.GetValRequest(key="a"),
         }.items():
-            request.addressee.CopyFrom(addressee)
+            request.addressee = addressee
             assert apart.call(0, method, request) is None, method
-    own = messages.Identity(id=0, process=process)
+    own = f"0:{process:x}".encode()
     request = messages.RequestVoteRequest(term=5000, candidate_id=1, addressee=own)
     reply = apart.call(0, "RequestVote", request)
     assert (reply.term, reply.sender) == (5000, own)
@@ -79,7 +80,7 @@ def test_two_of_five_are_no_majority_although_one_gets_the_calls_for_three(start
 def test_servers_find_each_other_after_two_have_swapped_their_ip_addresses(
     network, spawn, tmp_path
 ):
-    """As with containers, the name of a stopped server does not resolve."""
+    """gRPC does not look a name up again while a server answers at its old IP address."""
     host = network.host()
     hosts_file, switch = tmp_path / "hosts", tmp_path / "nsswitch.conf"
     switch.write_text("hosts: files\n")
@@ -87,20 +88,28 @@ def test_servers_find_each_other_after_two_have_swapped_their_ip_addresses(
     options = {"cwd": tmp_path, "interpreter": [*host.enter, *mounts, sys.executable]}
     (tmp_path / "config.conf").write_text("".join(f"{n} raft{n} 50000\n" for n in range(3)))
 
+    def hosts_text(ips):
+        return "".join(f"127.0.0.{ip} raft{n}\n" for n, ip in ips.items())
+
     def publish(ips):
-        hosts_file.write_text("".join(f"127.0.0.{ip} raft{n}\n" for n, ip in ips.items()))
+        hosts_file.write_text(hosts_text(ips))
 
     publish({n: 10 + n for n in range(3)})
     servers = [spawn(SERVER, n, **options) for n in range(3)]
     leader = wait_for_followers(servers)
     first, second = {0, 1, 2} - {leader}
-    publish({leader: 10 + leader})
     servers[first].kill()
     servers[second].kill()
-    pass_time(2)  # so that gRPC fails to look the names up, and backs off
-    publish({leader: 10 + leader, first: 10 + second, second: 10 + first})
+    swapped = {leader: 10 + leader, first: 10 + second, second: 10 + first}
+    # The two listen at their new addresses before the old leader can look these up.
+    (tmp_path / "new hosts").write_text(hosts_text(swapped))
+    new_hosts = with_file(tmp_path / "new hosts", "/etc/hosts")
+    interpreter = [*host.enter, *mounts, *new_hosts, sys.executable]
     for n in first, second:
-        servers[n] = spawn(SERVER, n, **options)
+        servers[n] = spawn(SERVER, n, cwd=tmp_path, interpreter=interpreter)
+        servers[n].expect("The server starts")
+    pass_time(1)  # The old leader reconnects to the IP addresses that it knows.
+    publish(swapped)
 
     def is_fine():
         commands = "-c", f"connect raft{leader}:50000", "-c", "setval a b", "-c", "status"
@@ -188,6 +197,18 @@ def test_peers_that_cannot_answer_the_checks_count_as_before(apart, tmp_path, pe
     apart.start(1, script=script)
     apart.write("city", "Perm", through=[0])
     assert today.err == ""
+
+
+@next_stage
+def test_a_peer_that_fails_every_call_beyond_the_assignment_counts(spawn, tmp_path, monkeypatch):
+    """The grader's fake peers do so."""
+
+    def decline(peer, request, context):
+        context.abort(rpc.grpc.StatusCode.UNAVAILABLE, "no answer to this call")
+
+    monkeypatch.setattr(FakePeer, "Status", decline)
+    with contextlib.ExitStack() as stack:
+        assert Surrounded(spawn, tmp_path, stack).lead()
 
 
 @next_stage

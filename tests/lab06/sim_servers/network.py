@@ -26,6 +26,7 @@ messages = load(ROOT / "lab06_raft/peers.py").messages
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 DEADLINE_EXCEEDED = grpc.StatusCode.DEADLINE_EXCEEDED
+NO_CONNECTION = UNAVAILABLE, "failed to connect to all addresses"
 DISCONNECT = 0.55  # s: after a longer stop, other processes have closed their connections
 RECONNECT = 0.15  # s until they have opened new ones
 LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.1}  # s until a server has an answer
@@ -131,7 +132,7 @@ class Network:
         if self._is_suspended(call.source):
             self.world.errors.append(f"{call.source}, which is suspended, calls {call.path}")
         if call.target in self.firewalls and call.loop is not self.world.outside:
-            self.world.after(self.firewalls[call.target], call.fail, UNAVAILABLE)
+            self.world.after(self.firewalls[call.target], call.fail, *NO_CONNECTION)
             return
         self._calls.setdefault(call.target, {})[call] = None
         arrive = partial(self._arrive, call)
@@ -159,7 +160,7 @@ class Network:
         if loop and not self._is_disconnected(loop):
             loop.call_soon(self._begin, loop, call, find(call.path))
         else:
-            self._send(call.target, call.source, 0, call.fail, UNAVAILABLE)
+            self._send(call.target, call.source, 0, call.fail, *NO_CONNECTION)
 
     def _is_disconnected(self, loop: Loop) -> bool:
         """Tell whether a process has no connections, because it is or was stopped for long."""
