@@ -28,7 +28,7 @@ _AWAY = re.compile("failed to connect|resolv|resolution|lookup|^suspended$", re.
 CHECK_INTERVAL = 1.0  # s
 _CALL_BACK_TIMEOUT = 1.0  # s for each of two attempts
 _CHECK_TIMEOUT = 2.5  # s; it covers the call back
-_OVERDUE = 0.5  # s after which a check may have been lost, and a waiting call begins another one
+_OVERDUE = 0.5  # s after which a check may have been lost
 _WITH_SENDER = "RequestVote", "AppendEntries", "InstallSnapshot"  # in request and reply
 
 
@@ -69,7 +69,7 @@ class CheckedLink:
         """Do as Link.call, but return None unless the right process is there, and has replied."""
         if self.finding.verdict is Verdict.UNKNOWN:
             deadline = self._now() + timeout
-            self.begin_check(unless_younger_than=_OVERDUE)
+            self.begin_check()
             await asyncio.wait(self._running, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
             timeout = deadline - self._now()
             if timeout <= 0 or self._peer.is_muted:
@@ -101,10 +101,11 @@ class CheckedLink:
 
     # This server checks the peer
 
-    def begin_check(self, unless_younger_than: float = math.inf) -> None:
-        """Begin a check, unless the last one is in flight and younger than so many seconds."""
+    def begin_check(self) -> None:
+        """Begin a check, unless one is in flight. No call should wait for one that was lost."""
         is_in_flight = self._latest and not self._latest.done()
-        if is_in_flight and self._now() - self._last_begun < unless_younger_than:
+        is_overdue = not self.finding.counts and self._now() - self._last_begun >= _OVERDUE
+        if is_in_flight and not is_overdue:
             return
         self._last_begun = self._now()
         check = asyncio.create_task(self._run_check(self._last_begun))
