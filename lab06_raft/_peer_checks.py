@@ -123,7 +123,8 @@ class CheckedLink:
             self._next_reopening = self._now() + CHECK_INTERVAL
         timeout = _CHECK_TIMEOUT * self._peer.slowdown
         status = await self._status(self._checks.question, timeout, may_reopen)
-        self.checked_at = self._now()
+        if begun == self._last_begun:  # An earlier one that times out must not put the next off.
+            self.checked_at = self._now()
         if status is _NoStatus.SLOW or begun < self._last_judged:
             return  # A slow peer is still the same process, and a later check knows better.
         self._last_judged = begun
