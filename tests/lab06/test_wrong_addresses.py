@@ -137,11 +137,15 @@ def test_a_server_that_cannot_be_called_leads_until_the_others_can(apart):
     assert [len(server.err.splitlines()) for server in apart.servers] == [1, 1, 2]
 
 
+@pytest.fixture
+def other(apart, spawn, tmp_path):
+    """Another cluster, whose server 2 has the port that `apart` names for its own server 2."""
+    return Apart(spawn, tmp_path / "other", [free_port(), free_port(), apart.ports[2]])
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("their_others", some_in_ci(["0 1", "0", "1"], "1"))
-def test_two_clusters_that_share_a_port_do_not_mix(apart, spawn, tmp_path, their_others):
-    """Cluster `apart` runs without its server 2, whose port that of the other cluster has."""
-    other = Apart(spawn, tmp_path / "other", [free_port(), free_port(), apart.ports[2]])
+def test_two_clusters_that_share_a_port_do_not_mix(apart, other, their_others):
     their_members = [*map(int, their_others.split()), 2]
     for member in their_members:
         other.start(member)
@@ -154,7 +158,22 @@ def test_two_clusters_that_share_a_port_do_not_mix(apart, spawn, tmp_path, their
     apart.write("city", "still ours", through=[0, 1])
     pass_time(2.5)  # two more checks
     assert other.value(2, "city") == "theirs"
-    assert [len(server.err.splitlines()) for server in ours] == [1, 1]
+    # A server that starts a second before its partner also gives the warning of the next test.
+    assert [server.err.count("another cluster") for server in ours] == [1, 1]
+
+
+@next_stage
+def test_a_foreign_server_passes_for_a_peer_until_another_id_runs_in_both_clusters(apart, other):
+    other.start(1)
+    other.start(2)
+    other.write("city", "theirs", through=[2])
+    early = apart.start(0)
+    early.expect_err(f"server 2 at .* cannot call this server at 127.0.0.1:{other.ports[0]}")
+    assert "another cluster" not in early.err
+    apart.start(1)
+    early.expect_err("ignoring server 2 at .* another cluster")
+    apart.write("city", "ours", through=[0, 1])
+    assert other.value(2, "city") == "theirs"
 
 
 @pytest.mark.parametrize("size", [1, 2])
