@@ -16,7 +16,7 @@ from typing import Any
 import cli
 from _link import Link, messages
 from _peer_warnings import Warnings
-from _trust import Message, Trust, Verdict
+from _trust import Message, Trust, Verdict, has_other_id
 from raft import Raft
 from rpc import grpc
 
@@ -171,7 +171,7 @@ class CheckedLink:
         """Tell whether a call has missed the peer, rather than found it slow."""
         if isinstance(status, _NoStatus):
             return status is not _NoStatus.SLOW
-        return bool(status.addresses) and status.id != self._peer_id
+        return has_other_id(status, self._peer_id)
 
 
 async def _outcome(call: Awaitable[Message]) -> Message:

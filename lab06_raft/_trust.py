@@ -52,6 +52,11 @@ def name_of(server_id: int, process: int) -> bytes:
     return f"{server_id}:{process:x}".encode()
 
 
+def has_other_id(status: Message, peer_id: int) -> bool:
+    """Tell whether a StatusReply names another id. An empty one, with no addresses, names none."""
+    return bool(status.addresses) and status.id != peer_id
+
+
 @dataclass
 class Finding:
     """What this server knows of the process at one peer's address."""
@@ -114,7 +119,7 @@ class Trust:
             del self._foreign[peer_id]
 
     def _judge(self, peer_id: int, status: Message) -> Verdict:
-        if status.addresses and status.id != peer_id:
+        if has_other_id(status, peer_id):
             return Verdict.WRONG_ID
         if not (status.addresses and status.process):
             return Verdict.OLDER
