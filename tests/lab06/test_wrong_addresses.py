@@ -158,8 +158,10 @@ def test_two_clusters_that_share_a_port_do_not_mix(apart, other, their_others):
     apart.write("city", "still ours", through=[0, 1])
     pass_time(2.5)  # two more checks
     assert other.value(2, "city") == "theirs"
-    # A server that starts a second before its partner also gives the warning of the next test.
-    assert [server.err.count("another cluster") for server in ours] == [1, 1]
+    # A server that starts a second before its partner first gives the warning of the next test.
+    one_way = "(.* server 2 at .* cannot call this server .*\n)?"
+    for server in ours:
+        assert re.fullmatch(f"{one_way}.* ignoring server 2 .*\n", server.err)
 
 
 @next_stage
