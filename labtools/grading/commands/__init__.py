@@ -8,9 +8,11 @@ request        what was typed after `labs grade`; settings joins it with what OU
 earlier_runs   the options that a download keeps or inherits; survey tells which download it is
                remembered_rubric keeps hidden checks hidden in a run that names no rubric
 guessing       asks, or warns, where a remembered option would be a guess
+removing       asks before a run erases missing students; asking puts both questions
 due_labs       which labs a download is for; older_out, which options an older release had
 undo           `labs grade --undo`
 regrading      the command lines that regrade a lab with today's checks
+aligning       those that give all marks of a lab one rubric
 gradescope     the autograder
 cli            the options and the error handling that they share
 """

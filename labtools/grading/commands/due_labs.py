@@ -32,7 +32,7 @@ def remembered(saved: SavedSettings, survey: Survey, term: Term) -> list[LabId]:
 
 def require_begun(term: Term, hand_ins: list[HandIn], due: list[LabId]) -> None:
     """Raise WouldGuess if a lab would get its first marks only because some students work ahead."""
-    marked = _with_marks(term)
+    marked = with_marks(term)
     early = []
     for lab in due:
         contents = [hand_in.of(lab).content for hand_in in hand_ins]
@@ -50,7 +50,7 @@ def left_out(
     request: Request, survey: Survey, term: Term, hand_ins: list[HandIn], named: list[LabId]
 ) -> list[str]:
     """Return a notice if the remembered labs leave out one of the download that has no marks."""
-    unmarked = {lab for hand_in in hand_ins for lab in hand_in.others} - _with_marks(term)
+    unmarked = {lab for hand_in in hand_ins for lab in hand_in.others} - with_marks(term)
     if not unmarked:
         return []
     begun = [lab for lab in survey.labs_among(known.ids()) if lab in unmarked]
@@ -66,7 +66,7 @@ def labels(labs: list[LabId]) -> str:
     return ", ".join(map(label, labs))
 
 
-def _with_marks(term: Term) -> set[LabId]:
+def with_marks(term: Term) -> set[LabId]:
     return {entry.lab for account in term for entry in account.history}
 
 

@@ -17,6 +17,7 @@ from labtools.common.arguments import Parser
 from labtools.common.words import counted
 from labtools.grading import reports
 from labtools.grading.commands import (
+    aligning,
     batch,
     check_lab,
     cli,
@@ -24,6 +25,7 @@ from labtools.grading.commands import (
     guessing,
     older_out,
     regrading,
+    removing,
 )
 from labtools.grading.commands.batch import say
 from labtools.grading.commands.cli import parse_path
@@ -39,13 +41,23 @@ from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster
 from labtools.grading.submissions.rubrics import ignored_fields, labs_left_out, lost_caps
-from labtools.grading.term import decisions, intake, migration, publishing, restoring
+from labtools.grading.term import (
+    decisions,
+    intake,
+    migration,
+    publishing,
+    restoring,
+    rubric_versions,
+    settings_lines,
+)
 from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.guesses import WouldGuess
 from labtools.grading.term.record import Run, Term
-from labtools.grading.term.removal import erase_removed_students
+from labtools.grading.term.removal import MissingStudents
+from labtools.grading.term.saved_settings import SavedSettings
 from labtools.grading.term.student_reports import StudentReports
+from labtools.grading.term.upgrades import have_same_rows
 
 
 def grade_class(args: argparse.Namespace, scratch: Path) -> int:
@@ -63,10 +75,10 @@ def _attempt(
 ) -> int:
     """Do the run without the options of these guesses; raise WouldGuess for a further one."""
     with Term(request.out) as term:
-        erase_removed_students(term, say)  # First, since a copy may stand in for a file.
-        resolver = Resolver(request, term, survey, copies, guesses)
+        missing = MissingStudents(term)
+        resolver = Resolver(request, term, survey, copies, missing, guesses)
         settings = resolver.resolve()
-        run = _new_run(request, settings)
+        run = _new_run(request, settings, resolver.earlier.saved)
         restoring.take_back(term, run)
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, settings.subs, scratch, settings.options, settings.map)
@@ -80,7 +92,9 @@ def _attempt(
                 older_out.warn_of_replaced_marks(request, term, hand_ins, run)
         for line in resolver.lines:
             say(f"  {line}")
-        guessing.confirm(request, resolver.guesses, resolver.dropped)
+        marked = due_labs.with_marks(term)
+        guessing.confirm(request, resolver.guesses, resolver.dropped, run.due, marked)
+        may_erase = removing.confirm(missing, term.out)
         resolver.try_new_packages()
         term.claim()  # Up to here, nothing of this run was written.
         if kept:
@@ -89,21 +103,25 @@ def _attempt(
             say(f"an older grader's results of {count} are kept in {place}")
         resolver.save(settings, hand_ins, run.due)
         term.save()
-        _describe_settings(request, survey, resolver, term, run)
-        status = _grade_and_publish(settings, term, run, hand_ins)
+        student_reports = StudentReports(term)
+        batch.bring_up_to_date(settings, term, hand_ins, student_reports)
+        # This comes before the pages are written, since they would name an erased classmate.
+        removing.carry_out(missing, may_erase, term.out, run)
+        run.settings = _describe_settings(settings, resolver.earlier.saved, term, run)
+        _warn_of_guesses(request, survey, resolver, term, run)
+        status = _publish(settings, term, run, hand_ins, student_reports)
         term.journal.end()
-        if kept:  # The older grader's summaries may have a student who was removed before.
-            erase_removed_students(term, say)
         return status
 
 
-def _new_run(request: Request, settings: Settings) -> Run:
+def _new_run(request: Request, settings: Settings, saved: SavedSettings) -> Run:
     run = Run(settings.labs, class_list=settings.class_list)
     if settings.overrides:
         *run.more_overrides, run.overrides = settings.overrides
     run.stand_ins = settings.stand_ins
     run.remembered = REMEMBERED.keys() - request.given.keys()
     run.to_regrade = functools.partial(regrading.commands, settings, run)
+    run.to_align = functools.partial(aligning.advice, settings, saved, run)
     if not settings.are_labs_named:
         run.left_out = labs_left_out(settings.rubric, settings.labs)
     if request.given.get("simulate") and set(settings.labs).isdisjoint(SIMULATED_LABS):
@@ -111,16 +129,24 @@ def _new_run(request: Request, settings: Settings) -> Run:
     return run
 
 
-def _describe_settings(
-    request: Request, survey: Survey, resolver: Resolver, term: Term, run: Run
-) -> None:
-    """Tell the reports by which options the marks are given, and which of these are in doubt."""
-    saved = resolver.earlier.saved
+def _describe_settings(settings: Settings, saved: SavedSettings, term: Term, run: Run) -> list[str]:
+    """Return lines on the options by which the marks are given."""
     counting = (work for account in term for work in account.current.values())
     works = [work for work in counting if work.basis or work.download]
-    run.settings = saved.describe(term.out, works)
+    of_this_run = (work for work, _ in run.handed_in)
+    rows = settings.options.tests
+    up_to_date = {work for work in of_this_run if have_same_rows(work.tests, rows(work.lab))}
+    behind = rubric_versions.behind(saved, set(works) - up_to_date)
+    return settings_lines.describe(saved, term.out, works, behind)
+
+
+def _warn_of_guesses(
+    request: Request, survey: Survey, resolver: Resolver, term: Term, run: Run
+) -> None:
+    """Tell the reports which downloads were graded with an option in doubt."""
+    saved = resolver.earlier.saved
     own = saved.downloads[survey.digest]
-    in_use = {work.download for work in works}
+    in_use = {work.download for account in term for work in account.current.values()}
     by_path = {
         download.path: download
         for digest, download in saved.downloads.items()
@@ -135,9 +161,13 @@ def _describe_settings(
         run.warnings.append(warning)
 
 
-def _grade_and_publish(settings: Settings, term: Term, run: Run, hand_ins: list[HandIn]) -> int:
-    student_reports = StudentReports(term)
-    batch.bring_up_to_date(settings, term, hand_ins, student_reports)
+def _publish(
+    settings: Settings,
+    term: Term,
+    run: Run,
+    hand_ins: list[HandIn],
+    student_reports: StudentReports,
+) -> int:
     most = most_by_lab(term.graded())
     for account in term:
         student_reports.update(account, most)

@@ -4,14 +4,14 @@ A person may have forgotten the option, and is asked. A script has left it out o
 run goes on, and ends with a warning.
 """
 
-import contextlib
-import os
 import sys
 from collections.abc import Callable, Iterable
 
+from labtools.catalog import LabId
 from labtools.common.words import plain, typed
+from labtools.grading.commands import asking
+from labtools.grading.commands.due_labs import labels
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
-from labtools.grading.reports.console import wrap
 from labtools.grading.submissions import Unusable
 from labtools.grading.term.guesses import WouldGuess
 from labtools.grading.term.saved_settings import Download
@@ -39,18 +39,32 @@ class _Declined(Unusable):
     """The teacher does not want the run to go on."""
 
 
-def confirm(request: Request, guesses: list[WouldGuess], dropped: Iterable[str]) -> None:
-    """At a terminal, ask whether to go on without some options; raise Unusable if not."""
-    if not guesses or not _is_at_terminal():
+def confirm(
+    request: Request,
+    guesses: list[WouldGuess],
+    dropped: list[str],
+    due: list[LabId],
+    marked: set[LabId],
+) -> None:
+    """At a terminal, ask whether to go on without some options; raise Unusable if not.
+
+    Args:
+        due: the labs that the run would grade.
+        marked: the labs that have marks.
+    """
+    if not guesses or not asking.is_at_terminal():
         return
-    text = f"{_reasons(guesses)} To choose, answer no, and run a command such as:"
-    print(f"\n{wrap(plain(text))}", file=sys.stderr)
+    asking.explain(f"{_reasons(guesses)} To choose, answer no, and run a command such as:")
     for command in _choices(request, guesses):
         print(f"    {plain(command)}", file=sys.stderr)
-    flags = _flags(dropped)
-    question = f"Go on, and grade without {flags}? [y/N]" if flags else "Go on? [y/N]"
-    print(wrap(question), end=" ", file=sys.stderr, flush=True)
-    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+    again = [lab for lab in due if lab in marked]
+    if again and "labs" in dropped:
+        asking.explain(
+            f"If you go on, changed work on {_labs(again)} counts as a resubmission, and replaces "
+            "the student's mark."
+        )
+    without = f" without {_flags(dropped)}" if dropped else ""
+    if not asking.agrees(f"Go on{without}, and grade {_labs(due)}?"):
         raise _Declined("nothing was changed")
 
 
@@ -82,14 +96,8 @@ def _what_was_dropped(download: Download) -> str:
     )
 
 
-def _is_at_terminal() -> bool:
-    if not all(stream and stream.isatty() for stream in (sys.stdin, sys.stderr)):
-        return False
-    if sys.platform != "win32":
-        with contextlib.suppress(OSError):  # It is not the controlling terminal, so any may read.
-            # The system would stop a job that reads in the background.
-            return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()
-    return True
+def _labs(labs: list[LabId]) -> str:
+    return f"lab {labels(labs)}" if len(labs) == 1 else f"the labs {labels(labs)}"
 
 
 def _reasons(guesses: list[WouldGuess]) -> str:

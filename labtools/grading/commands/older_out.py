@@ -2,10 +2,11 @@
 
 Those up to 1.10.0 saved none. The record tells the task's edition and the seed. Of a rubric, a
 roster or a map, it tells only that there was one. Release 1.11.0 saved most options only by lab,
-and not for each download.
+and not for each download. Up to 1.12.0, a download did not note which of its options were typed.
 """
 
 import json
+import math
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +20,7 @@ from labtools.grading.common.results import Test
 from labtools.grading.engine.options import Options
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, rubrics
 from labtools.grading.submissions.exports import CANVAS, MOODLE
-from labtools.grading.term import basis
+from labtools.grading.term import basis, inheritance
 from labtools.grading.term.copies import COPIES
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.guesses import WouldGuess
@@ -68,6 +69,28 @@ def complete_downloads(saved: SavedSettings, term: Term) -> None:
         if any(work.basis.get(basis.TASK) for work in works) and isinstance(lab, int):
             options = replace(options, task_edition=_task_edition(works))
         of_labs[lab] = options
+
+
+def link_downloads(saved: SavedSettings, term: Term) -> None:
+    """Take an option for inherited if an earlier download has the same value. No value changes."""
+    for lab in saved.of_labs:
+        earlier: list[str] = []
+        for digest in _by_first_mark(saved, term, lab):
+            download = saved.downloads[digest]
+            if sources := inheritance.sources(saved, term, lab, download.of_labs[lab], earlier):
+                download.follows[lab] = sources
+            earlier.append(digest)
+
+
+def _by_first_mark(saved: SavedSettings, term: Term, lab: LabId) -> list[str]:
+    """Return a lab's downloads. That of the class comes first, even if it has grown since."""
+    dates = {digest: math.inf for digest, one in saved.downloads.items() if lab in one.of_labs}
+    for account in term:
+        for number, work in enumerate(account.works_on(lab), 1):
+            for entry in account.history:
+                if (entry.lab, entry.work) == (lab, number) and work.download in dates:
+                    dates[work.download] = min(dates[work.download], entry.date)
+    return sorted(dates, key=dates.__getitem__)
 
 
 def _download_of(work: Work, saved: SavedSettings) -> str:

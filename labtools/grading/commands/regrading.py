@@ -11,6 +11,8 @@ from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import basis
 from labtools.grading.term.record import Run, Work
 
+UNKNOWN_DOWNLOAD = "THEIR_DOWNLOAD"  # The teacher replaces this word by the path.
+
 
 def commands(settings: Settings, run: Run, works: list[Work]) -> list[str]:
     """Return a command for each download whose marks come from other checks than today's.
@@ -27,7 +29,7 @@ def commands(settings: Settings, run: Run, works: list[Work]) -> list[str]:
     searched = settings.subs.resolve() if lab in run.due else None
     downloads = set()
     for work in outdated:
-        downloads.add(str(settings.subs) if work in in_this_run else _download_of(work, searched))
+        downloads.add(str(settings.subs) if work in in_this_run else download_of(work, searched))
     return [_command(settings, run, lab, download) for download in sorted(downloads)]
 
 
@@ -35,21 +37,27 @@ def _is_of_another_grader(work: Work) -> bool:
     return basis.KEPT in work.basis or basis.edition_of(work.basis) != basis.edition()
 
 
-def _download_of(work: Work, searched: Path | None) -> str:
+def download_of(work: Work, searched: Path | None) -> str:
+    """Return the path under which a submission came, unless it is gone or `searched`."""
     place = Path(work.receipt.place)
     # A download may lie inside an archive, which is then what the teacher has given.
     place = next(filter(os.path.isfile, place.parents), place)
     is_there = work.receipt.place and os.path.exists(place) and place != searched
-    return str(place) if is_there else "THEIR_DOWNLOAD"
+    return str(place) if is_there else UNKNOWN_DOWNLOAD
 
 
 def _command(settings: Settings, run: Run, lab: LabId, download: str) -> str:
-    """Return a command with only those options that OUT does not remember."""
     words = ["grade", download, settings.out, "--labs", cli.as_argument(lab), "--new-marks"]
+    return typed([*words, *unsaved_options(settings, run, lab)])
+
+
+def unsaved_options(settings: Settings, run: Run, lab: LabId) -> list[object]:
+    """Return the options of this run that a run on a lab needs, and OUT does not remember."""
+    words: list[object] = []
     roster = settings.class_list
     # A worksheet of Moodle belongs to one assignment.
     if roster and roster.lms and (roster.lms != MOODLE or lab in run.due):
         words += ["--roster", roster.path]
     if settings.scheduler:
         words += ["--scheduler", settings.scheduler]
-    return typed(words)
+    return words

@@ -1,7 +1,7 @@
 """Resolve the settings of `labs grade`: what was typed, or else what OUT remembers.
 
 This happens before anything is written. Where "as before" would be a guess, WouldGuess begins the
-run again, and the option is then dropped. For a new download all remembered options are dropped
+run again, and the option is then dropped. In a script, a new download loses all remembered options
 with it, so that a script for a release that remembered none gets the same marks.
 """
 
@@ -11,7 +11,7 @@ from typing import Any
 
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.common.words import counted
-from labtools.grading.commands import cli, due_labs, older_out, remembered_rubric
+from labtools.grading.commands import asking, cli, due_labs, older_out, remembered_rubric
 from labtools.grading.commands.due_labs import labels
 from labtools.grading.commands.earlier_runs import EarlierRuns, as_choice
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
@@ -29,6 +29,7 @@ from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.guesses import WouldGuess, reading
 from labtools.grading.term.record import Term
+from labtools.grading.term.removal import MissingStudents
 from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile
 
 
@@ -63,6 +64,7 @@ class Resolver:
         term: Term,
         survey: Survey,
         copies: Copies,
+        missing: MissingStudents,
         guesses: list[WouldGuess],
     ) -> None:
         self._request = request
@@ -70,6 +72,7 @@ class Resolver:
         self._term = term
         self._survey = survey
         self._copies = copies
+        self._missing = missing
         self._raised = guesses
         self.earlier = EarlierRuns(term, survey, copies)
         self.guesses = list(guesses)  # with those that drop no option
@@ -93,6 +96,7 @@ class Resolver:
             self._held = [lab for lab in self._held if lab in before.of_labs] or self._held
         self.earlier.recognise(self._held)
         self._drop_more()
+        self._keep_split_options()
         with reading("rubric", self._is_open("rubric")):
             rubric_file, rubric = self._rubric()
             labs = _labs_with_checks(wanted, rubric, bool(named))
@@ -101,6 +105,7 @@ class Resolver:
         self._held = [lab for lab in self._held if lab in labs] or labs
         class_list = self._class_list()
         map_file, map_path = self._table("map", self._map())
+        map_path = map_path and self._without_missing(map_path)
         overrides, stand_ins = self._overrides()
         own = LabOptions(
             rubric_file,
@@ -176,18 +181,17 @@ class Resolver:
     def save(self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]) -> None:
         """Begin this run's changes to OUT with its settings, which now hold for the labs `due`."""
         own = self._lab_options
-        works = [work for hand_in in hand_ins for _, work in hand_in.works]
-        self.earlier.remember(self._as_download(settings, due), own, self._given, works)
+        self.earlier.remember(self._as_download(settings, due), own, self._given, hand_ins)
         saved = self.earlier.saved
         for table in self._tables:
             saved.renew(table)
-        text = saved.as_text(settings.out)
         journal = self._term.journal
-        key = hashed(self._survey.digest, text, settings.new_marks)
+        digest = self._survey.digest
+        key = hashed(digest, saved.downloads[digest], saved.columns, settings.new_marks)
         journal.begin(self._request.command(), key)
         for file in filter(None, [own.rubric, *self._tables]):
             self._copies.save(file, journal)
-        journal.store(settings.out / saved_settings.FILE, text)
+        journal.store(settings.out / saved_settings.FILE, saved.as_text(settings.out))
         journal.remove(settings.out / older_out.COLUMNS)
 
     def _as_download(self, settings: Settings, due: list[LabId]) -> Download:
@@ -223,20 +227,38 @@ class Resolver:
         return {name: reason for name, reason in guesses.items() if name not in self._given}
 
     def _drop_more(self) -> None:
-        """Drop what the download's last run has dropped, or all that a new one would inherit."""
+        """Drop what the download's last run has dropped, or in a script all that it would inherit.
+
+        A person has forgotten only the option in doubt.
+        """
         earlier = self.earlier
+        drops_all = any(guess.drops_all for guess in self._raised) and not asking.is_at_terminal()
         names = set(self.dropped)
         if earlier.download and self._open_guesses():
             # With other files, the download may be for other labs.
             names |= {
                 name for name in earlier.download.dropped if earlier.is_repeat or name != "labs"
             }
-        elif not earlier.download and any(guess.drops_all for guess in self._raised):
+        elif not earlier.download and drops_all:
             for name, default in vars(LabOptions()).items():
                 if any(earlier.value(name, lab) != default for lab in self._held):
                     names.add(name)
             names |= {name for name in ("roster", "overrides") if getattr(earlier.saved, name)}
         self.dropped = [name for name in REMEMBERED if name in names and name not in self._given]
+
+    def _keep_split_options(self) -> None:
+        """Warn where a correction has reached only some of the labs that the download has."""
+        for name in filter(self._is_open, vars(LabOptions())):
+            labs = self._labs_affected(name)
+            if self.earlier.keep_if_split(name, labs):
+                reason = (
+                    f"The labs {labels(labs)} no longer have the same --{REMEMBERED[name]}, so "
+                    "this download keeps its last one. To give each lab its own, grade them apart."
+                )
+                self.guesses.append(WouldGuess("labs", reason, *([lab] for lab in labs)))
+
+    def _labs_affected(self, name: str) -> list[LabId]:
+        return [lab for lab in self._held if _can_affect(name, lab)] or self._held[:1]
 
     def _named_labs(self) -> list[LabId]:
         named = self._given.get("labs") or []
@@ -250,7 +272,7 @@ class Resolver:
         if not self._is_open(name):
             typed = self._given.get(name)
             return getattr(LabOptions(), name) if typed is None else typed
-        labs = [lab for lab in self._held if _can_affect(name, lab)] or self._held[:1]
+        labs = self._labs_affected(name)
         values = [self.earlier.value(name, lab) for lab in labs]
         if len(set(values)) > 1:
             reason = (
@@ -306,6 +328,12 @@ class Resolver:
         self._tables.append(file)
         return file, path
 
+    def _without_missing(self, table: Path) -> Path:
+        """Return where to read a table. The teacher cannot take a removed student out of a copy."""
+        if not self._copies.has(table):
+            return table
+        return self._missing.left_out_of(table, self._copies.scratch)
+
     def _rubric(self) -> tuple[SavedFile | None, Rubric]:
         value = self._value("rubric")
         if value is None:
@@ -347,6 +375,7 @@ class Resolver:
             older_out.require_roster(self._term)
         value = self.earlier.roster() if is_open else self._given.get("roster")
         self._roster, path = self._table("roster", value)
+        path = path and self._without_missing(path)
         with reading("roster", is_open):
             class_list = read_class_list(path) if path else None
         if not class_list:
@@ -387,7 +416,7 @@ class Resolver:
             path = as_typed(file.path)
             paths.append(path)
             if not path.exists():
-                stand_ins[path] = as_typed(file.copy)
+                stand_ins[path] = self._without_missing(as_typed(file.copy))
         return paths, stand_ins
 
     def _show(self, name: str, text: str, is_default: bool = False) -> None:

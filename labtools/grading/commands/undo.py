@@ -9,11 +9,11 @@ from labtools.grading import reports
 from labtools.grading.reports.marks import labs_in_order, most_by_lab
 from labtools.grading.reports.pages import local_time
 from labtools.grading.submissions import Unusable
-from labtools.grading.term import saved_settings
+from labtools.grading.term import saved_settings, settings_lines
 from labtools.grading.term.journal import Journal, Step
 from labtools.grading.term.later_runs import has_run_after
 from labtools.grading.term.record import Account, Term, locked, read_account
-from labtools.grading.term.removal import erase_removed_students
+from labtools.grading.term.removal import MissingStudents
 from labtools.grading.term.student_reports import write_reports_of
 from labtools.grading.term.undone_ties import UndoneTies
 
@@ -27,12 +27,12 @@ def undo(out: Path, number: int | None) -> int:
     is_continued = term.journal.is_undoing
     with locked(out) if is_continued else term:
         step = _step_to_undo(term.journal, out, number)
-        if not is_continued:
-            _prepare(term, step)
+        missing = None if is_continued else _prepare(term, step)
         _say(f"taking back the run of {_describe(step)}")
         discarded = term.journal.undo()
         records = [path for path in sorted(discarded) if path == term.file_of(path.stem)]
         changes = [line for path in records for line in _changes(discarded[path], path)]
+        absences = list(_absences(missing)) if missing else []
     if any(path.exists() and not (out / path.stem).exists() for path in records):
         _write_deleted_reports(out, {path.stem for path in records})
     for line in changes:
@@ -42,13 +42,15 @@ def undo(out: Path, number: int | None) -> int:
     if out / saved_settings.FILE in discarded:
         if saved := saved_settings.read(out):
             heading = f"restored the settings (with paths from {out}):"
-            _say("\n  ".join([heading, *saved.describe(out)]))
+            _say("\n  ".join([heading, *settings_lines.describe(saved, out)]))
         else:
             _say("removed the settings, so give all your options again")
     _say(f"the replaced files are in {term.journal.undone}, until a run changes something")
     _say("Your own files are unchanged, so the next run applies the rows of your overrides again.")
     if changes:
         _say("If you have imported that run's marks or reports, correct them in your LMS too.")
+    for line in absences:
+        _say(line)
     return 0
 
 
@@ -79,17 +81,27 @@ def _step_to_undo(journal: Journal, out: Path, number: int | None) -> Step:
     return step
 
 
-def _prepare(term: Term, step: Step) -> None:
-    """Make sure that taking a step back discards no other run and restores no removed student."""
+def _prepare(term: Term, step: Step) -> MissingStudents:
+    """Make sure that taking a step back discards no other run and restores no missing student."""
     if has_run_after(term, step):
         raise Unusable(
             f"nothing was changed. {term.out} has had another run since the last one in its "
             f"record/undo ({_describe(step)}), and would lose parts of it. Take that run back "
             "first, where it was made, or correct the mistake by grading again"
         )
-    erase_removed_students(term, _say)
+    missing = MissingStudents(term)
+    missing.set_aside(step)
     changed = {name.stem for name in term.journal.names("record/*.json", step)}
     UndoneTies(term).note([account for account in term if account.name in changed])
+    return missing
+
+
+def _absences(missing: MissingStudents) -> Iterator[str]:
+    for folder in missing.folders():
+        yield (
+            f"The folder and the record of {folder} are missing. --undo has not restored them, and "
+            f"the next run takes this student for removed. {missing.how_to_bring_back(folder)}."
+        )
 
 
 def _changes(discarded: Path, restored: Path) -> Iterator[str]:

@@ -146,16 +146,24 @@ def have_same_rows(lab: LabId, one: Path, other: Path) -> bool:
 def is_source_of(tests: list[Test], path: Path, lab: LabId) -> bool:
     """Tell whether the recorded checks of a lab may have come from a file."""
     try:
-        rows = {row["test"]: row for row in rows_of(path, lab)}
-        if rows.keys() != {test.test for test in tests}:
-            return False
-        stated = [_parse(rows[test.test], test) for test in tests]
+        return as_stated_in(path, tests, lab) == tests
     except (Unusable, ValueError):
         return False
+
+
+def as_stated_in(path: Path, tests: list[Test], lab: LabId) -> list[Test]:
+    """Return a lab's recorded checks as a file has them; raise ValueError if it has other checks.
+
+    Unlike `read_rubric`, this needs no loaded lab.
+    """
+    rows = {row["test"]: row for row in rows_of(path, lab)}
+    if rows.keys() != {test.test for test in tests}:
+        raise ValueError(f"{path} has other checks")
+    stated = [_parse(rows[test.test], test) for test in tests]
     for row, test in zip(stated, tests, strict=True):
         if row.cap is None and "outcome" not in rows[test.test]:
             row.cap = test.cap  # It may have come from another row.
-    return stated == tests
+    return stated
 
 
 def ignored_fields(rubric: Rubric) -> str:

@@ -8,6 +8,8 @@ later_runs   finds a run that the journal lacks, by the seals of its steps
 undone_ties  keeps across --undo which submission an override was written for
 removal      erases a student whom the teacher has removed from the rest of OUT
 copies       of the teacher's files; saved_settings has the options that name them
+             settings_lines describes them; rubric_versions compares a result with its rubric
+inheritance  lets an appeal or late work follow the options of the class's download
 guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show
 migration    takes the results of earlier releases into the record

@@ -20,8 +20,9 @@ class Copies:
 
     def __init__(self, out: Path, scratch: Path) -> None:
         self.folder = out / COPIES
-        self._scratch = scratch
+        self.scratch = scratch
         self._entries: dict[Path, SavedFile] = {}
+        self.dates: dict[str, int] = {}  # when the teacher has saved each file, by its checksum
         self._unsaved: dict[SavedFile, dict[Path, bytes]] = {}
 
     def entry(self, path: Path) -> SavedFile:
@@ -30,13 +31,17 @@ class Copies:
             self._entries[path] = self._read(path)
         return self._entries[path]
 
+    def has(self, path: Path) -> bool:
+        """Tell whether a file is one of the copies, and not the teacher's own."""
+        return path.resolve().is_relative_to(self.folder.resolve())
+
     def to_parse(self, path: Path) -> Path:
         """Return this path, or a temporary file with what its pipe has given."""
         if not _is_pipe(path):
             return path
         [content] = self._unsaved[self.entry(path)].values()
-        self._scratch.mkdir(parents=True, exist_ok=True)
-        spooled = Path(tempfile.mkdtemp(dir=self._scratch), path.name)
+        self.scratch.mkdir(parents=True, exist_ok=True)
+        spooled = Path(tempfile.mkdtemp(dir=self.scratch), path.name)
         spooled.write_bytes(content)
         return spooled
 
@@ -49,6 +54,7 @@ class Copies:
         files = sorted(path.glob("*.json")) if path.is_dir() else [path]
         try:
             contents = {file.relative_to(path): file.read_bytes() for file in files}
+            date = max((file.stat().st_mtime for file in files), default=0)
         except OSError as error:
             raise Unusable(f"{path} cannot be read: {error.strerror}") from error
         copy_name = "piped" if _is_pipe(path) else path.resolve().name
@@ -56,11 +62,8 @@ class Copies:
         original = copy if _is_pipe(path) else path
         entry = SavedFile(original.resolve(), copy.resolve())
         self._unsaved[entry] = {copy / name: content for name, content in contents.items()}
+        self.dates[entry.checksum] = int(date)
         return entry
-
-
-def have_same_content(one: SavedFile, other: SavedFile) -> bool:
-    return one.copy.parent.name == other.copy.parent.name
 
 
 def _is_pipe(path: Path) -> bool:

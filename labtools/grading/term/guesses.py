@@ -12,7 +12,7 @@ class WouldGuess(Exception):
     Args:
         reason: a sentence. OUT saves it, so only `details` may name a student.
         choices: values of the option that leave no doubt; None stands for its default.
-        drops_all: a new download then inherits no other option either.
+        drops_all: in a script, a new download then inherits no other option either.
     """
 
     def __init__(

@@ -9,6 +9,7 @@ again joins the step before it, so repeating a mistaken command does not hide it
     record/undo/7/files/cy/report.md.none    there was no such file
     record/undo/undoing/                 the step that is being taken back
     record/undo/undone/                  that step afterwards, with what it had written as *.undone
+    record/undo/missing/files/           what such steps had of students who were missing from OUT
 
 A step changes its state by one rename, and all work in between can be repeated after a kill.
 """
@@ -50,6 +51,10 @@ class Version:
     top: Path
     suffix: str = ""
 
+    def path_of(self, name: Path) -> Path:
+        """Return where it would have a file, which is given by its path within OUT."""
+        return self.top / f"{name}{self.suffix}"
+
     def files(self, pattern: str) -> dict[Path, Path]:
         """Return the files that fit a pattern, by the path that each has within OUT."""
         found = {}
@@ -68,6 +73,7 @@ class Journal:
         self._folder = folder
         self._undoing = folder / "undoing"
         self.undone = folder / "undone"
+        self._missing = folder / "missing"
         self._command = "a program's own run"
         self._key = ""
         self._step: Step | None = None  # this run's, once it has one
@@ -142,6 +148,19 @@ class Journal:
         self._undoing.replace(self.undone)
         return discarded
 
+    def set_aside(self, step: Step, is_chosen: Callable[[Path], bool]) -> None:
+        """Move files out of a step, so that `undo` leaves them out. Only `forget` deletes them.
+
+        Args:
+            is_chosen: it gets the path that a file has within OUT.
+        """
+        top = self._folder_of(step) / "files"
+        for path in list(filter(Path.is_file, top.rglob("*"))):
+            name = path.relative_to(top)
+            if is_chosen(name.with_suffix("")):
+                _copy(path, self._missing / "files" / name)
+                path.unlink()
+
     def seal_of(self, step: Step) -> Path | None:
         """Return a step's seal. It has none if it was interrupted, or if 1.11.0 has made it."""
         seal = self._folder_of(step) / "seal"
@@ -150,7 +169,7 @@ class Journal:
     def names(self, pattern: str, step: Step | None = None) -> set[Path]:
         """Return the files within OUT that fit a pattern, and that this or any step has changed."""
         names: set[Path] = set()
-        for folder in [self._folder_of(step)] if step else self._steps():
+        for folder in [self._folder_of(step)] if step else [self._missing, *self._steps()]:
             for suffix in _OLD, _NONE:
                 names.update(Version(folder / "files", suffix).files(pattern))
         return names
@@ -159,8 +178,8 @@ class Journal:
         return Version(self._folder_of(step) / "files", _OLD)
 
     def versions(self) -> list[Version]:
-        """Return what each step has replaced, the oldest first."""
-        return [Version(folder / "files", _OLD) for folder in self._steps()]
+        """Return what each step has replaced, the oldest first, and then what was set aside."""
+        return [Version(folder / "files", _OLD) for folder in [*self._steps(), self._missing]]
 
     def undone_versions(self) -> list[Version]:
         """Return what the last `undo` has restored, and what it has discarded."""

@@ -14,6 +14,7 @@ from labtools.grading.submissions import tasks
 from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.term.basis import KEPT, RUBRIC, task_edition_of
 from labtools.grading.term.record import NOTHING, Run, Term, Work
+from labtools.grading.term.rubric_versions import hidden_checks
 from labtools.grading.term.upgrades import have_same_rows
 
 _Works = dict[str, Work]  # by student
@@ -25,12 +26,7 @@ def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
         work = account.current.get(lab)
         if work and _is_graded(work):
             works[account.name] = work
-    by_rubric = {work.basis[RUBRIC]: work.tests for work in works.values() if RUBRIC in work.basis}
-    if not all(have_same_rows(*pair) for pair in pairwise(by_rubric.values())):
-        yield (
-            f"The marks of lab {label(lab)} come from different rubrics: "
-            "grade each of its downloads with the same one"
-        )
+    yield from _different_rubrics(run, lab, works)
     yield from _waivers(lab, works)
     lines = [*_different_checks(lab, works), *_kept(lab, works)]
     if lines:
@@ -44,6 +40,14 @@ def _is_graded(work: Work) -> bool:
         return False
     is_there = work.content != NOTHING or bool(work.override.commands)
     return KEPT in work.basis or (is_there and Mark(work.result, work.override).is_given)
+
+
+def _different_rubrics(run: Run, lab: LabId, works: _Works) -> Iterator[str]:
+    recorded = [work for work in works.values() if RUBRIC in work.basis]
+    by_rubric = {work.basis[RUBRIC]: work.tests for work in recorded}
+    has_same_points = all(have_same_rows(*pair) for pair in pairwise(by_rubric.values()))
+    if not has_same_points or len(set(map(hidden_checks, by_rubric.values()))) > 1:
+        yield f"The marks of lab {label(lab)} come from different rubrics. {run.to_align(recorded)}"
 
 
 def _waivers(lab: LabId, works: _Works) -> Iterator[str]:

@@ -180,6 +180,8 @@ class Run:
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
     # It returns the commands that give today's marks to these submissions of one lab.
     to_regrade: Callable[[list[Work]], list[str]] = lambda works: []
+    # It returns the advice on how to give these submissions of one lab the same rubric.
+    to_align: Callable[[list[Work]], str] = lambda works: "Grade its downloads with the same one"
     more_overrides: list[Path] = field(default_factory=list)  # that are read before `overrides`
     stand_ins: dict[Path, Path] = field(default_factory=dict)  # copies of overrides that are gone
     remembered: set[str] = field(default_factory=set)  # the options that were not typed

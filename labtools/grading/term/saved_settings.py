@@ -5,7 +5,7 @@ Its paths are relative to OUT, so that a course's folder can be moved as a whole
 
 import json
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeVar
@@ -13,11 +13,12 @@ from typing import Any, TypeVar
 from labtools.catalog import LabId, label
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.reports.marks import labs_in_order
-from labtools.grading.submissions import Unusable, rubrics, tables
-from labtools.grading.term.record import FORMAT, Work
+from labtools.grading.submissions import Unusable, tables
+from labtools.grading.term.record import FORMAT
 
 FILE = "settings.json"
 FIRST_FORMAT = 10
+FORMAT_WITH_FOLLOWING = 12
 _T = TypeVar("_T")
 
 
@@ -32,6 +33,11 @@ class SavedFile:
     def to_read(self) -> Path:
         """The file, or its copy if it is gone."""
         return self.path if self.path.exists() else self.copy
+
+    @property
+    def checksum(self) -> str:
+        """That of its content, after which the copy's folder is named."""
+        return self.copy.parent.name
 
 
 @dataclass(frozen=True)
@@ -57,6 +63,9 @@ class Download:
     overrides: SavedFile | None = None
     guesses: dict[str, str] = field(default_factory=dict)  # the reason, by the option in doubt
     dropped: tuple[str, ...] = ()  # the options that it goes without, until those are given
+    # By lab and option, the digest of the download from which it has that; see inheritance.py.
+    follows: dict[LabId, dict[str, str]] = field(default_factory=dict)
+    includes: tuple[str, ...] = ()  # the digests of the downloads whose submissions it mostly has
 
     def options_used(self, lab: LabId) -> LabOptions:
         options = vars(self.of_labs[lab])
@@ -76,6 +85,7 @@ class SavedSettings:
     lab_folders: dict[LabId, Path] = field(default_factory=dict)  # of a teacher's own labs
     downloads: dict[str, Download] = field(default_factory=dict)  # by the digest of their content
     rubric_of_last_new_lab: SavedFile | None = None
+    rubric_dates: dict[str, int] = field(default_factory=dict)  # of the teacher's file, by checksum
     format: int = FORMAT  # in which they were read
 
     def renew(self, table: SavedFile) -> None:
@@ -98,49 +108,14 @@ class SavedSettings:
         def as_plain_data(value: object) -> object:
             if isinstance(value, Download):
                 labs = list(map(label, value.labs))
-                return vars(value) | {"labs": labs, "of_labs": _by_label(value.of_labs)}
+                by_lab = {name: _by_label(getattr(value, name)) for name in ("of_labs", "follows")}
+                return vars(value) | {"labs": labs} | by_lab
             return from_out(value, out) if isinstance(value, Path) else vars(value)
 
         fields = vars(self) | {"format": FORMAT}
         for name in "of_labs", "columns", "lab_folders":
             fields[name] = _by_label(getattr(self, name))
         return json.dumps(fields, default=as_plain_data, indent=2, ensure_ascii=False) + "\n"
-
-    def describe(self, out: Path, works: Iterable[Work] = ()) -> list[str]:
-        """Return a line for the labs that share their options, and one for each other setting.
-
-        Args:
-            works: the submissions that count. Their downloads tell how each lab was graded.
-        """
-        digests: dict[LabId, set[str]] = {lab: set() for lab in self.of_labs}
-        for work in works:
-            digests.setdefault(work.lab, set()).add(work.download)
-        labs_by_options: dict[str, list[str]] = {}
-        for lab in labs_in_order(digests):
-            ways = self._ways_graded(lab, digests[lab], out)
-            for text, places in ways.items():
-                where = f" (in {' and '.join(sorted(places))})" if len(ways) > 1 else ""
-                labs_by_options.setdefault(text, []).append(f"{label(lab)}{where}")
-        lines = [f"Lab {', '.join(labs)}: {text}" for text, labs in labs_by_options.items()]
-        lines.append(f"A new lab: {_describe(self.of_new_labs, out)}")
-        lines.append(f"Roster: {from_out(self.roster.path, out) if self.roster else 'none'}")
-        lines += [f"Column of lab {label(lab)}: {title}" for lab, title in self.columns.items()]
-        if self.overrides:
-            lines.append(f"Overrides: {from_out(self.overrides.path, out)}")
-        return lines
-
-    def _ways_graded(self, lab: LabId, digests: set[str], out: Path) -> dict[str, set[str]]:
-        """Return the options of a lab in these downloads, each with the downloads' paths."""
-        if not digests:
-            return {_with_version(self.of_labs[lab], lab, out): set()}
-        ways: dict[str, set[str]] = {}
-        for digest, download in self.downloads.items():
-            if digest in digests and lab in download.of_labs:
-                text = _with_version(download.options_used(lab), lab, out)
-                ways.setdefault(text, set()).add(from_out(download.path, out))
-        if digests - self.downloads.keys():
-            ways["the options were not saved"] = {"earlier downloads"}
-        return ways
 
 
 def read(out: Path) -> SavedSettings | None:
@@ -169,6 +144,10 @@ class _Parser:
     def settings(self, fields: dict[str, Any]) -> SavedSettings:
         if fields["format"] == FIRST_FORMAT:
             self._from_first_format(fields)
+        if fields["format"] < FORMAT_WITH_FOLLOWING:  # older_out.py finds what each one follows.
+            fields["rubric_dates"] = {}
+            for download in fields["downloads"].values():
+                download |= {"follows": {}, "includes": []}
         values = _object(
             fields,
             of_new_labs=self._options,
@@ -180,8 +159,10 @@ class _Parser:
             lab_folders=self._by_lab(self._path),
             downloads=lambda value: _each(value, self._download),
             rubric_of_last_new_lab=self._file,
+            rubric_dates=lambda value: _each(value, lambda date: _checked(date, int)),
             format=int,
         )
+        _require_sources(values["downloads"])
         return SavedSettings(**values)
 
     def _from_first_format(self, fields: dict[str, Any]) -> None:
@@ -219,6 +200,8 @@ class _Parser:
             overrides=self._file,
             dropped=_option_names,
             guesses=_reasons,
+            follows=self._by_lab(_sources),
+            includes=_words,
         )
         return Download(**values)
 
@@ -288,36 +271,29 @@ def _reasons(value: object) -> dict[str, str]:
     return by_option
 
 
+def _sources(value: object) -> dict[str, str]:
+    by_option = _each(value, _text)
+    if unknown := by_option.keys() - vars(LabOptions()).keys():
+        raise ValueError(f"unknown: {', '.join(sorted(unknown))}")
+    return by_option
+
+
+def _require_sources(downloads: dict[str, Download]) -> None:
+    """Raise ValueError unless each option that a download follows leads to one that has it."""
+    for start, download in downloads.items():
+        for lab, sources in download.follows.items():
+            for name, digest in sources.items():
+                visited = {start}
+                while digest:
+                    source = downloads.get(digest)
+                    if not source or lab not in source.of_labs or digest in visited:
+                        raise ValueError(f"downloads: {start}: follows: {digest} has no own {name}")
+                    visited.add(digest)
+                    digest = source.follows.get(lab, {}).get(name, "")
+
+
 def _by_label(by_lab: dict[LabId, _T]) -> dict[str, _T]:
     return {label(lab): by_lab[lab] for lab in labs_in_order(by_lab)}
-
-
-def _with_version(options: LabOptions, lab: LabId, out: Path) -> str:
-    """Describe the options of a lab, with the version of its rubric."""
-    text = _describe(options, out)
-    rubric = options.rubric
-    if not rubric:
-        return text
-    text += f"; the rubric's version is {from_out(rubric.copy, out)}"
-    if rubric.path.exists() and not rubrics.have_same_rows(lab, rubric.copy, rubric.path):
-        text += ", and your file has other rows now"
-    return text
-
-
-def _describe(options: LabOptions, out: Path) -> str:
-    rubric = options.rubric
-    parts = [f"--rubric {from_out(rubric.path, out)}" if rubric else "the built-in rubric"]
-    if options.map:
-        parts.append(f"--map {from_out(options.map.path, out)}")
-    if options.seed is not None:
-        parts.append(f"--seed {options.seed}")
-    if options.packages:
-        parts.append(f"--with {' '.join(options.packages)}")
-    if options.task_edition:
-        parts.append(f"--task-edition {options.task_edition}")
-    if options.simulate:
-        parts.append("--simulate")
-    return ", ".join(parts)
 
 
 def from_out(path: Path, out: Path) -> str:

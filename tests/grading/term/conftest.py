@@ -94,7 +94,7 @@ class Teacher:
     def answer(self, arguments, reply, status=0):
         """Do as `run`, at a terminal at which the teacher types this if asked."""
         with (
-            mock.patch("labtools.grading.commands.guessing._is_at_terminal", return_value=True),
+            mock.patch("labtools.grading.commands.asking.is_at_terminal", return_value=True),
             mock.patch("sys.stdin", io.StringIO(reply)),
         ):
             return self.run(arguments, status)

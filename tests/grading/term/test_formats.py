@@ -38,6 +38,7 @@ DIGESTS = {
     9: "bc03c8e38b4f",
     10: "76319263813a",
     11: "23f1b62778b2",
+    12: "23f1b62778b2",  # Only settings.json has new fields.
 }
 
 

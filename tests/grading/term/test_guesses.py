@@ -40,10 +40,21 @@ def test_a_script_gets_just_its_own_options_and_the_way_back(week1):
     assert week1.marks() == {"ann": ["10", "10"]}
 
 
-def test_yes_gives_a_script_s_result_and_is_not_asked_for_twice(week1):
-    assert "[y/N]" in week1.answer("both.zip out", "Y\n")
+def test_yes_drops_only_the_option_in_doubt_and_is_not_asked_for_twice(week1):
+    week1.write("class.csv", "Name,ID\nann,1\n")
+    week1.run("week1.zip out --roster class.csv")
+    said = " ".join(week1.answer("both.zip out", "Y\n").split())
+    assert "changed work on lab 1 counts as a resubmission" in said
+    assert "Go on without --labs, and grade the labs 1, 2? [y/N]" in said
     assert "[y/N]" not in week1.answer("both.zip out", "")
-    assert week1.graded == 0 and week1.marks() == {"ann": ["100", "100"]}
+    assert week1.graded == 0
+    assert week1.table() == [["Name", "ID", "Lab 1", "Lab 2"], ["ann", "1", "10", "10"]]
+
+
+def test_a_question_on_another_option_names_the_lab_too(week1):
+    week1.write("rubric.csv", RUBRIC)
+    said = week1.answer("week2.zip out --labs 2", "n\n", status=2)
+    assert "Go on without --rubric, and grade lab 2?" in said and "resubmission" not in said
 
 
 def test_the_notice_and_the_defaults_stay_until_the_option_in_doubt_is_given(week1):

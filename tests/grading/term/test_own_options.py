@@ -1,11 +1,13 @@
 """A download that was graded before keeps its own options, also those that it lacked."""
 
+import re
 import shutil
 from pathlib import Path
 
 import pytest
 
 from labtools.grading.commands import cli
+from labtools.grading.reports.pages import local_time
 from tests.grading.term.conftest import offered
 from tests.grading.term.test_settings import HIDING, V1_10, shows_hidden_check
 from tests.grading.term.works import RUBRIC, work
@@ -66,7 +68,8 @@ def test_a_resit_s_rubric_does_not_pass_to_a_new_lab_in_silence(teacher):
     teacher.write("rubric.csv", RUBRIC)
     teacher.run("week1.zip out --rubric rubric.csv")
     teacher.run("resit.zip out --rubric resit.csv")
-    [command] = offered(teacher.run("week2.zip out"))
+    said = teacher.run("week2.zip out")
+    [command] = [command for command in offered(said) if command.startswith("week2.zip")]
     assert teacher.marks()["ann"] == ["60", "30"]
     teacher.run(command)
     assert teacher.marks()["ann"] == ["60", "60"]
@@ -91,18 +94,34 @@ def test_an_edit_of_a_download_s_own_overrides_takes_effect(week1):
 
 
 def test_the_page_names_the_version_of_each_rubric(week1):
+    def saved_on(name):
+        return f"--rubric ../{name} (as saved on {local_time(Path(name).stat().st_mtime)}"
+
+    first = saved_on("rubric.csv")
     week1.run("resit.zip out --rubric resit.csv")
     week1.write("rubric.csv", RUBRIC)
     week1.run("week2.zip out --rubric rubric.csv")
     week1.run("week1.zip out")
     assert week1.graded == 0
-    lines = week1.section("settings").splitlines()
-    for title, content in ("1 (in ../week1.zip)", HIDING), ("2", RUBRIC):
-        [line] = [line for line in lines if f"Lab {title}: --rubric ../rubric.csv" in line]
-        [copy] = [path for path in Path().glob("out/record/copies/*/*") if path.parent.name in line]
-        assert copy.read_text() == content
-        assert ("other rows now" in line) == (content == HIDING)
-    assert any("Lab 1 (in ../resit.zip): --rubric ../resit.csv" in line for line in lines)
+    assert re.findall("<li>(Lab .*)</li>", week1.section("settings")) == [
+        f"Lab 1 (in ../week1.zip): {first}; your file has other rows now)",
+        f"Lab 1 (in ../resit.zip): {saved_on('resit.csv')})",
+        f"Lab 2: {saved_on('rubric.csv')})",
+    ]
+
+
+def test_a_rubric_keeps_its_date_if_it_is_saved_again_unchanged(week1):
+    before = week1.section("settings")
+    week1.write("rubric.csv", HIDING)
+    week1.run("week1.zip out --rubric rubric.csv")
+    assert week1.section("settings") == before
+
+
+def test_the_page_names_a_saved_copy_without_its_checksum(week1):
+    [copy] = Path().glob("out/record/copies/*/rubric.csv")
+    week1.run(f"week1.zip out --rubric {copy}")
+    assert "Lab 1: the saved copy of the rubric rubric.csv (as saved" in week1.section("settings")
+    assert copy.parent.name not in week1.section("settings")
 
 
 def test_a_lab_that_the_remembered_labs_leave_out_is_named_until_it_has_marks(teacher):

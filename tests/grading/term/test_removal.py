@@ -13,7 +13,7 @@ from labtools.catalog import ROOT
 from labtools.grading import reports
 from labtools.grading.term import similarity
 from labtools.grading.term.record import Term
-from labtools.grading.term.removal import erase_removed_students
+from labtools.grading.term.removal import MissingStudents
 from tests.grading.samples import contents, put
 from tests.grading.term.conftest import Killed
 from tests.grading.term.test_gradebooks import worksheet
@@ -32,6 +32,15 @@ WEEK2 = "week2 out --labs 2"
 
 @pytest.fixture
 def teacher(teacher, monkeypatch):
+    return begin_course(teacher, monkeypatch)
+
+
+@pytest.fixture
+def appealed(teacher):
+    return appeal(teacher)
+
+
+def begin_course(teacher, monkeypatch):
     monkeypatch.chdir(teacher.folder)
     put(Path("week1"), work("ann/") | work("zed/", 1, 60))
     put(Path("week2"), work("ann/", 2))
@@ -40,8 +49,7 @@ def teacher(teacher, monkeypatch):
     return teacher
 
 
-@pytest.fixture
-def appealed(teacher):
+def appeal(teacher):
     teacher.run(WEEK1)
     put(Path("appeal-zed"), work("zed/"))
     teacher.run("appeal-zed out --labs 1")
@@ -85,9 +93,13 @@ def test_the_next_run_leaves_no_trace_and_each_step_can_be_taken_back(appealed):
         assert appealed.section("marks").count('<tr class="row"') == 2
 
 
-def test_an_undo_straight_after_the_deletion_brings_nothing_back(appealed):
+@pytest.mark.parametrize("steps", [[2], [2, 1]])
+def test_an_undo_straight_after_the_deletion_leaves_the_erasing_to_the_next_run(appealed, steps):
     remove(appealed)
-    appealed.run("--undo out")
+    for step in steps:
+        appealed.run(f"--undo out --step {step}")
+        assert not Path("out/zed").exists() and not Path("out/record/zed.json").exists()
+    appealed.run(f"{WEEK2} {FILES}")
     assert traces() == []
 
 
@@ -254,7 +266,7 @@ def test_a_record_that_a_killed_run_has_not_written_is_no_removal(teacher):
     with mock.patch.object(reports, "write", write_until_zed), pytest.raises(Killed):
         teacher.run(WEEK1)
     with Term(teacher.out) as term:
-        erase_removed_students(term, pytest.fail)
+        assert MissingStudents(term).to_erase() == []
     assert Path("out/record/undo/1/files/record/zed.json.none").exists()
     assert copy_of("class.csv") == CLASS + ZED
 

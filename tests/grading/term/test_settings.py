@@ -84,7 +84,7 @@ def test_each_option_has_a_way_back_to_its_default(teacher):
     teacher.run("week1.zip twin")
     reset = json.loads(Path("out/settings.json").read_text())
     untouched = json.loads(Path("twin/settings.json").read_text())
-    assert reset | {"rubric_of_last_new_lab": None} == untouched
+    assert reset | {"rubric_of_last_new_lab": None, "rubric_dates": {}} == untouched
     assert shows_hidden_check(1)
     assert "either --seed or" in teacher.run("week1.zip out --seed 1 --reset seed", status=2)
 

@@ -216,8 +216,7 @@ def test_the_marks_of_an_earlier_release_stay_when_their_work_is_searched(teache
     assert teacher.marks() == {"ann": ["10"]}
     assert column(teacher) == [BROKEN]
     assert "Explained it" in teacher.section("marks")
-    if release not in since("1.12.0"):  # These have today's format, and can go on with the folder.
-        assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)
+    assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)
 
 
 def test_a_finding_of_format_8_is_kept_and_names_its_own_kit(teacher):

@@ -21,7 +21,9 @@ REMOVED = "a removed student"
 class Census:
     """Knows the names of the record, and collects those that other files have beyond them."""
 
-    def __init__(self, term: Term) -> None:
+    def __init__(self, term: Term, at_start: "Census | None" = None) -> None:
+        """`at_start` is this run's first census, if the run has entered its download since."""
+        self._at_start = at_start
         self.removed: dict[str, set[str]] = {}  # each folder, with the names that its student had
         self.removed_words: set[str] = set()  # their folders, names, addresses and logins
         self._called: dict[str, list[Account]] = defaultdict(list)
@@ -32,9 +34,13 @@ class Census:
         unread = _unread_folders(term)
         self._folders = set(map(_key, [*term.accounts, *unread]))
         step = term.journal.last_step()
-        self.was_interrupted = bool(step and not step.has_ended)
+        self.was_interrupted = bool(step and not step.has_ended and not at_start)
         # Otherwise a row may belong to an account that is yet to be saved, adopted or restored.
         self._has_all_accounts = not (unread or self.was_interrupted)
+
+    def spare(self, folders: Iterable[str]) -> None:
+        """Let the students of these folders remain, although no account has such a name."""
+        self._folders.update(map(_key, folders))
 
     def note_folder(self, folder: str, title: str = "", is_current: bool = False) -> None:
         """Note a student's folder that OUT has had.
@@ -42,6 +48,8 @@ class Census:
         Args:
             is_current: the last complete run has listed it, and so has not merged it.
         """
+        if self._at_start:  # This run may have merged it.
+            is_current = folder in self._at_start.removed
         may_be_merged = self.was_interrupted or not is_current
         remains = _key(folder) in self._folders or (may_be_merged and self._is_merged(folder))
         if remains and folder not in self.removed:
@@ -105,8 +113,13 @@ class Census:
 
 
 def _unread_folders(term: Term) -> set[str]:
-    """Return the students who have only their results.json, or a damaged record."""
-    folders = {path.parent.name for path in term.out.glob("*/results.json")} - term.accounts.keys()
+    """Return the students who have only a results.json, or a record that this run has not read.
+
+    Such a record is damaged, or has come back since the run began.
+    """
+    folders = {path.parent.name for path in term.out.glob("*/results.json")}
+    folders.update(path.stem for path in term.folder.glob("*.json"))
+    folders -= term.accounts.keys()
     folders.update(path.stem for path in term.damaged)
     folders.update(path.stem.rpartition(".")[0] for path in term.folder.glob("*.damaged"))
     return folders

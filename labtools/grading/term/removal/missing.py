@@ -1,0 +1,103 @@
+"""The students of whom OUT has neither a folder nor a record, though its other files name them.
+
+The teacher may have removed them. But their files may also be away for a moment, or may have been
+deleted by mistake. So only `erase` loses anything of them.
+"""
+
+import shutil
+import tempfile
+from pathlib import Path
+
+from labtools.grading import reports
+from labtools.grading.term.journal import Step
+from labtools.grading.term.record import Term, read_account
+from labtools.grading.term.removal import sheets
+from labtools.grading.term.removal.census import Census
+from labtools.grading.term.removal.erasing import Eraser
+from labtools.grading.term.removal.files import Files, owner
+
+
+class MissingStudents:
+    """Make it before anything is entered into the term."""
+
+    def __init__(self, term: Term) -> None:
+        self._term = term
+        self._accounts_at_start = set(term)
+        self._files = Files(term)
+        self._at_start = Census(term)
+        self._files.take_census(self._at_start)
+
+    def folders(self) -> list[str]:
+        """Return the folders that were missing at the start."""
+        return sorted(self._at_start.removed)
+
+    def entered_anew(self) -> list[str]:
+        """Return those of `folders` whose students this run has met, so they are not removed."""
+        names = set()
+        for account in set(self._term) - self._accounts_at_start:
+            names |= {account.name, account.student.name, *account.aliases}
+        removed = self._at_start.removed
+        return [folder for folder in self.folders() if names & {folder, *removed[folder]}]
+
+    def to_erase(self) -> list[str]:
+        """Return who is still missing: the folders, or else the names that are left of them."""
+        if not self._at_start.removed_words:
+            return []
+        return _names_in(self._census_now(Files(self._term)))
+
+    def erase(self) -> list[str]:
+        """Erase those who are still missing, and return them. All accounts must be saved."""
+        files = Files(self._term)
+        census = self._census_now(files)
+        names = _names_in(census)
+        if names:
+            Eraser(self._term, files, census).erase()
+        return names
+
+    def left_out_of(self, copy: Path, scratch: Path) -> Path:
+        """Return where to read our copy of a teacher's table without the missing students.
+
+        The teacher takes them out of the table itself, but the copy stands in if that is gone.
+        """
+        if not self._at_start.removed_words:
+            return copy
+        text = sheets.cut_copy(copy, self._at_start, self._files.labs)
+        if text is None:
+            return copy
+        scratch.mkdir(parents=True, exist_ok=True)
+        shortened = Path(tempfile.mkdtemp(dir=scratch), copy.name)
+        reports.write(shortened, text)
+        shutil.copystat(copy, shortened)  # The date decides which of two files is the later one.
+        return shortened
+
+    def set_aside(self, step: Step) -> None:
+        """Keep what a step has of the missing students, so that taking it back leaves them out."""
+        self._term.journal.set_aside(step, lambda name: owner(name) in self._at_start.removed)
+
+    def how_to_bring_back(self, folder: str) -> str:
+        """Return sentences on how to restore a missing student, from the best copy that is left."""
+        record = self._term.file_of(folder)
+        advice = f"To bring {folder} back, restore {self._term.out / folder} and {record}."
+        if version := self._latest_version(record):
+            advice += f" If you have no backup, copy the earlier version {version} to {record}."
+        return f"{advice} Then grade the student's downloads again"
+
+    def _latest_version(self, record: Path) -> Path | None:
+        """Return the journal's version with the most marks, since a record only gains them."""
+        name = record.relative_to(self._term.out)
+        counts = {}
+        for version in reversed(self._term.journal.versions()):
+            path = version.path_of(name)
+            if path.exists() and (account := read_account(path)):
+                counts[path] = len(account.history)
+        return max(counts, key=counts.__getitem__, default=None)
+
+    def _census_now(self, files: Files) -> Census:
+        census = Census(self._term, self._at_start)
+        census.spare(self.entered_anew())
+        files.take_census(census)
+        return census
+
+
+def _names_in(census: Census) -> list[str]:
+    return sorted(census.removed or filter(census.is_removed_word, census.removed_words))
