@@ -132,6 +132,7 @@ class Difference:
     reason: str
     rewrite: Callable[[Turn], None] = lambda turn: None
     excuses: Callable[[Decided, Result], bool] = lambda decided, today: False
+    needs_action: bool = False  # Only these are in docs/upgrading.md.
 
 
 DIFFERENCES = (
@@ -140,6 +141,7 @@ DIFFERENCES = (
         (V1_10,),
         "A forgotten option must not change marks or show hidden checks.",
         rewrite=_type_inherited,
+        needs_action=True,
     ),
     Difference(
         "A download keeps its own options",
@@ -152,6 +154,7 @@ DIFFERENCES = (
         (V1_11,),
         "A script that 1.10.0 carried out cannot answer a question.",
         rewrite=_answer_the_stop,
+        needs_action=True,
     ),
     Difference(
         "A list of other students is not used",
@@ -176,6 +179,7 @@ DIFFERENCES = (
         (V1_11,),
         "1.10.0 graded by such a rubric, so it gets a warning and no stop.",
         rewrite=_rename_the_field,
+        needs_action=True,
     ),
     Difference(
         "Other labs keep their columns",
@@ -188,6 +192,7 @@ DIFFERENCES = (
         (V1_10,),
         "A comment in this week's file must not remove last week's penalty.",
         excuses=Decided.adds_up,
+        needs_action=True,
     ),
     Difference(
         "A replaced row stays replaced",

@@ -1,4 +1,4 @@
-"""A teacher's script gives the results of earlier releases, but for the documented differences."""
+"""A teacher's script gives the results of earlier releases, but for the allowed differences."""
 
 import re
 
@@ -68,9 +68,9 @@ def test_the_comparison_finds_the_faults_of_1_11(trees, title, fault):
     assert fault in violation(script, trees[V1_10], today=trees[V1_11])
 
 
-def test_the_manual_lists_the_allowed_differences():
+def test_the_manual_lists_the_differences_on_which_a_teacher_must_act():
     manual = (ROOT / "docs/upgrading.md").read_text("utf-8")
     _, _, rest = manual.partition("\n### Scripts\n")
     section, _, _ = rest.partition("\n#")
     first_column = re.findall(r"(?m)^\| (.*?) \|", section)
-    assert first_column[1:] == [row.title for row in DIFFERENCES]
+    assert first_column[1:] == [row.title for row in DIFFERENCES if row.needs_action]
