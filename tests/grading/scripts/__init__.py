@@ -12,5 +12,7 @@
     comparing.py    plays a script in two course folders, command by command
     examples.py     a short script for each allowed difference
 
+test_manuals.py needs only graders.py: it types the examples of a release's manual as they stand.
+
 To play more seeds, and to shorten those that fail: python -m tests.grading.scripts 100
 """

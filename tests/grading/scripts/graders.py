@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,15 +29,20 @@ class Grader:
         if self.name == V1_10:  # It has no --reset, and a left-out option has its default.
             given = {name: value for name, value in command.options.items() if value is not None}
             command = Grade(command.download, given)
-        print(json.dumps([str(course), command.words()]), file=self.process.stdin, flush=True)
-        status, said = json.loads(self.process.stdout.readline())
+        status, said = self.run_words(command.words(), course)
         return results.read(course / "out", status, f"$ {command}\n{said}")
+
+    def run_words(self, words: list[str], course: Path) -> tuple[int, str]:
+        """Return the exit status of `labs grade` with these arguments, and all that it prints."""
+        print(json.dumps([str(course), words]), file=self.process.stdin, flush=True)
+        status, said = json.loads(self.process.stdout.readline())
+        return status, said
 
 
 @contextlib.contextmanager
-def started() -> Iterator[dict[str, Grader]]:
+def started(releases: Iterable[str] = RELEASES) -> Iterator[dict[str, Grader]]:
     """Yield the graders of the releases and of this tree, by name."""
-    trees = {release: unpacked(since(release)[0]) for release in RELEASES} | {TODAY: ROOT}
+    trees = {release: unpacked(since(release)[0]) for release in releases} | {TODAY: ROOT}
     with contextlib.ExitStack() as stack:
         graders = {}
         for name, tree in trees.items():
