@@ -34,10 +34,12 @@ def sources(
 
     The largest is that of the class, and not an appeal that has only inherited the same value.
     """
-    sizes = _sizes(term, lab)
+    counting = Counter(account.current[lab].download for account in term if lab in account.current)
+    handed_in = Counter(work.download for account in term for work in account.works_on(lab))
     candidates = [digest for digest in among if lab in saved.downloads[digest].of_labs]
+    candidates.sort(key=lambda digest: (counting[digest], handed_in[digest]), reverse=True)
     found: dict[str, str] = {}
-    for digest in sorted(candidates, key=sizes.__getitem__, reverse=True):
+    for digest in candidates:
         theirs = next_options(saved, saved.downloads[digest], lab)
         for name, value in vars(options).items():
             if name not in found and _is_same(name, lab, value, getattr(theirs, name)):
@@ -73,11 +75,6 @@ def pass_on(saved: SavedSettings, digest: str, lab: LabId, name: str) -> None:
             before = getattr(next_options(saved, follower, lab), name)
             if not _is_same(name, lab, before, value):
                 follows[name] = digest
-
-
-def _sizes(term: Term, lab: LabId) -> Counter[str]:
-    """Return the number of submissions of a lab, by download."""
-    return Counter(work.download for account in term for work in account.works_on(lab))
 
 
 def _is_same(name: str, lab: LabId, one: Any, other: Any) -> bool:
