@@ -56,12 +56,16 @@ def earlier_versions(saved: SavedSettings, term: Term, hand_ins: list[HandIn]) -
                 files = hand_in.files.get(work.lab)
                 if work.upload == hand_in.upload or (files and files.digest == work.digest):
                     unchanged.add(work)
-    counts = Counter((work.download, work.lab) for work in unchanged)
-    sizes = Counter((work.download, work.lab) for account in term for work in account.works)
     versions = set()
-    for (digest, lab), count in counts.items():
-        if digest in saved.downloads and count > sizes[digest, lab] / 2:
-            versions |= {digest, *saved.downloads[digest].includes}
+    for digest, lab in {(work.download, work.lab) for work in unchanged}:
+        if digest not in saved.downloads:
+            continue
+        # Of a download that has grown, most submissions may still name an earlier version.
+        digests = {digest, *saved.downloads[digest].includes}
+        works = {work for account in term for work in account.works_on(lab)}
+        works = {work for work in works if work.download in digests}
+        if len(works & unchanged) > len(works) / 2:
+            versions |= digests
     return versions
 
 

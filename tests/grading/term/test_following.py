@@ -107,6 +107,15 @@ def test_a_resit_of_unchanged_work_reaches_nobody_else(appealed):
     assert marks(appealed) == {"ann": 100, "bob": 70, "cy": 100}
 
 
+def test_the_resit_of_a_late_student_is_not_taken_for_the_class_s_download(appealed):
+    appealed.download("week1.zip", *CLASS, work("di/"))
+    for command in "week1.zip out", "late.zip out --rubric resit.csv":
+        appealed.run(command)
+    for download in "appeal.zip", "week1.zip":
+        appealed.run(f"{download} out")
+    assert set(marks(appealed).values()) == {100}
+
+
 def test_late_work_follows_the_class_and_not_an_early_submission(teacher):
     teacher.run("late.zip out --rubric rubric.csv")
     for command in "week1.zip out", "appeal.zip out", CORRECTION, "appeal.zip out":
