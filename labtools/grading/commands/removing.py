@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from labtools.common.words import typed
 from labtools.grading.commands import asking
 from labtools.grading.commands.batch import say
 from labtools.grading.reports.review import some
@@ -24,11 +25,12 @@ def confirm(missing: MissingStudents, out: Path) -> bool:
 
 def carry_out(missing: MissingStudents, is_confirmed: bool, out: Path, run: Run) -> None:
     """Erase the missing students, or say how to bring them back. The run must have graded."""
+    undo = typed(["grade", "--undo", out])
     for folder in missing.entered_anew():
         run.warnings.append(
             f"The folder and the record of {folder} were missing, but your files name this "
-            "student, who now has a new record without the earlier marks. "
-            + missing.how_to_bring_back(folder)
+            "student, who now has a new record without the earlier marks. If that is a mistake, "
+            f"first take this run back with `{undo}`. {missing.how_to_bring_back(folder)}"
         )
     if not is_confirmed:
         for folder in sorted(set(missing.folders()).intersection(missing.to_erase())):

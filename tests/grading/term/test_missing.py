@@ -110,11 +110,15 @@ def test_a_yes_erases(appealed, replies):
     assert "[y/N]" not in appealed.answer(WEEK2, "")
 
 
-def test_a_student_whom_the_class_list_still_has_is_not_erased(appealed):
+@pytest.mark.parametrize("command", [WEEK2, "week1 out"], ids=["class list", "download"])
+def test_a_student_whom_the_teacher_s_files_still_have_is_not_erased(appealed, command):
     with zed_is_away():
-        said = appealed.answer(WEEK2, "y\n")
-    assert "[y/N]" not in said and "now has a new record" in said
-    assert Path("out/record/undo/2/files/record/zed.json.old").exists()
+        said = appealed.answer(command, "y\n")
+        assert "[y/N]" not in said and "first take this run back" in said
+        assert Path("out/record/undo/2/files/record/zed.json.old").exists()
+        appealed.run("--undo out")
+    appealed.run(WEEK2)
+    assert appealed.marks() == {"Bob Roe": ["", ""], "ann": ["95", "100"], "zed": ["100", ""]}
 
 
 def test_undo_keeps_the_record_of_a_student_who_was_deleted_by_mistake(teacher):
