@@ -1,9 +1,8 @@
 """Build the commands that give all marks of a lab one rubric: that of its largest download."""
 
 from collections import Counter
-from collections.abc import Container
+from dataclasses import dataclass
 
-from labtools.catalog import LabId
 from labtools.common.words import typed
 from labtools.grading.commands import cli, regrading
 from labtools.grading.commands.request import as_typed
@@ -15,86 +14,93 @@ from labtools.grading.term.rubric_versions import hidden_checks, with_other_poin
 from labtools.grading.term.saved_settings import Download, SavedFile, SavedSettings
 
 
-def advice(settings: Settings, saved: SavedSettings, run: Run, works: list[Work]) -> str:
-    """Return a sentence, and then a line for each command. All `works` belong to one lab."""
-    lab = works[0].lab
-    leader = _largest_download(saved, works)
-    if not leader:
-        places = (_place(saved, work) for work in works)
-        option = "--rubric", "FILE"
-        commands = (_command(settings, run, lab, place, None, option) for place in places)
-        return "\n    ".join(["To grade them all by one rubric, run:", *dict.fromkeys(commands)])
-    rubric = inheritance.next_options(saved, leader, lab).rubric
-    to_hide = _hidden_in(rubric, lab)
-    with_other_rubric = set(with_other_points(works, rubric))
-    with_other_rubric |= {work for work in works if hidden_checks(work.tests) != to_hide}
-    behind = [work for work in works if work in with_other_rubric] or works
-    # Only a rubric on the command line shows a check that a report hides.
-    revealing = {work.download for work in behind if hidden_checks(work.tests) - to_hide}
-    lines = [
-        _command(
-            settings,
-            run,
-            lab,
-            _place(saved, work),
-            saved.downloads.get(work.download),
-            _rubric_option(saved, work, rubric, revealing),
-        )
-        for work in behind
-    ]
-    name = as_typed(rubric.path) if rubric else "the built-in rubric"
-    effect = ", which shows checks that some reports hide" if revealing else ""
-    text = f"To grade them all by {name}, as for {as_typed(leader.path)}{effect}, run:"
-    return "\n    ".join([text, *dict.fromkeys(lines)])
+@dataclass(frozen=True)
+class Aligner:
+    settings: Settings
+    saved: SavedSettings
+    run: Run
+
+    def advice(self, works: list[Work]) -> str:
+        """Return a sentence, and then a line for each command. All `works` belong to one lab."""
+        lab = works[0].lab
+        leader = self._largest_download(works)
+        if not leader:
+            commands = [self._command(work, ["--rubric", "FILE"]) for work in works]
+            return _with_commands("To grade them all by one rubric, run:", commands)
+        rubric = inheritance.next_options(self.saved, leader, lab).rubric
+        to_hide: set[str] = set()
+        if rubric and rubric.copy.exists():
+            to_hide.update(rubrics.hidden_in(rubric.copy, lab))
+        differing = set(with_other_points(works, rubric))
+        differing.update(work for work in works if hidden_checks(work.tests) != to_hide)
+        # Without the rubric's rows, as for a lab that is not loaded, any of them may be behind.
+        behind = [work for work in works if work in differing] or works
+        # Only a rubric on the command line shows a check that a report hides.
+        revealing = {work.download for work in behind if hidden_checks(work.tests) - to_hide}
+        one_of_each = {(work.download, work.receipt.place): work for work in behind}
+        commands = []
+        for work in one_of_each.values():
+            is_followed = self._follows(work, rubric) and work.download not in revealing
+            commands.append(self._command(work, [] if is_followed else _naming(rubric, work)))
+        name = as_typed(rubric.path) if rubric else "the built-in rubric"
+        effect = ", which shows checks that some reports hide" if revealing else ""
+        text = f"To grade them all by {name}, like {as_typed(leader.path)}{effect}, run:"
+        return _with_commands(text, commands)
+
+    def _largest_download(self, works: list[Work]) -> Download | None:
+        """Return the download with most of these marks, unless more have a rubric in doubt."""
+        downloads = self.saved.downloads
+        sizes = Counter(work.download for work in works)
+        certain = [digest for digest in downloads if "rubric" not in downloads[digest].dropped]
+        largest = max(certain, key=sizes.__getitem__, default=None)
+        in_doubt = sum(size for digest, size in sizes.items() if digest not in certain)
+        return downloads[largest] if largest and sizes[largest] >= in_doubt else None
+
+    def _follows(self, work: Work, rubric: SavedFile | None) -> bool:
+        """Tell whether a submission's download gets a rubric without naming it.
+
+        To name it all the same would make it the download's own, so no later correction would pass.
+        """
+        download = self.saved.downloads.get(work.download)
+        if not download or download.dropped or (rubric and _has_changed(rubric, work)):
+            return False
+        return inheritance.next_options(self.saved, download, work.lab).rubric == rubric
+
+    def _command(self, work: Work, rubric_option: list[object]) -> str:
+        lab = work.lab
+        download = self.saved.downloads.get(work.download)
+        words: list[object] = ["grade", self._place(work), self.settings.out]
+        # A teacher who has never needed --labs would need it from then on.
+        if not download or download.labs or download.dropped or list(download.of_labs) != [lab]:
+            folder = self.saved.lab_folders.get(lab)
+            words += ["--labs", as_typed(folder) if folder else cli.as_argument(lab)]
+        words += rubric_option
+        words += regrading.unsaved_options(self.settings, self.run, lab)
+        return typed(words)
+
+    def _place(self, work: Work) -> str:
+        """Return the path of a submission's download, unless other files have taken its place."""
+        downloads = self.saved.downloads
+        download = downloads.get(work.download)
+        if not download:
+            return regrading.download_of(work, searched=None)
+        *_, latest = (other for other in downloads.values() if other.path == download.path)
+        if download.path.exists() and (latest is download or work.download in latest.includes):
+            return str(as_typed(download.path))
+        return regrading.UNKNOWN_DOWNLOAD
 
 
-def _largest_download(saved: SavedSettings, works: list[Work]) -> Download | None:
-    """Return the download with most of these marks, unless its rubric is unknown or in doubt."""
-    sizes = Counter(work.download for work in works)
-    known = [digest for digest, one in saved.downloads.items() if "rubric" not in one.dropped]
-    largest = max(known, key=sizes.__getitem__, default=None)
-    in_doubt = sum(size for digest, size in sizes.items() if digest not in known)
-    return saved.downloads[largest] if largest and sizes[largest] >= in_doubt else None
-
-
-def _hidden_in(rubric: SavedFile | None, lab: LabId) -> set[str]:
-    return set(rubrics.hidden_in(rubric.copy, lab)) if rubric and rubric.copy.exists() else set()
-
-
-def _place(saved: SavedSettings, work: Work) -> str:
-    """Return the path of a submission's download, unless other files have taken its place."""
-    download = saved.downloads.get(work.download)
-    if not download:
-        return regrading.download_of(work, searched=None)
-    *_, latest = (other for other in saved.downloads.values() if other.path == download.path)
-    is_there = download.path.exists() and (latest is download or work.download in latest.includes)
-    return str(as_typed(download.path)) if is_there else regrading.UNKNOWN_DOWNLOAD
-
-
-def _rubric_option(
-    saved: SavedSettings, work: Work, rubric: SavedFile | None, revealing: Container[str]
-) -> tuple[object, ...]:
-    """Return how to name a rubric. A download that gets it anyway is to go on following."""
-    is_edited = rubric and not rubrics.have_same_rows(work.lab, rubric.copy, rubric.path)
-    download = saved.downloads.get(work.download)
-    follows = download and inheritance.next_options(saved, download, work.lab).rubric == rubric
-    if download and follows and not (download.dropped or is_edited or work.download in revealing):
-        return ()
+def _naming(rubric: SavedFile | None, work: Work) -> list[object]:
+    """Return the option that gives a submission this version of a rubric."""
     if not rubric:
-        return "--reset", "rubric"
-    return "--rubric", as_typed(rubric.copy if is_edited else rubric.path)
+        return ["--reset", "rubric"]
+    return ["--rubric", as_typed(rubric.copy if _has_changed(rubric, work) else rubric.path)]
 
 
-def _command(
-    settings: Settings,
-    run: Run,
-    lab: LabId,
-    place: str,
-    download: Download | None,
-    rubric_option: tuple[object, ...],
-) -> str:
-    words: list[object] = ["grade", place, settings.out]
-    # A teacher who has never needed --labs would need it from then on.
-    if not download or download.labs or download.dropped or list(download.of_labs) != [lab]:
-        words += ["--labs", cli.as_argument(lab)]
-    return typed([*words, *rubric_option, *regrading.unsaved_options(settings, run, lab)])
+def _has_changed(rubric: SavedFile, work: Work) -> bool:
+    """Tell whether the teacher's file is gone, or now has other rows for a submission's lab."""
+    return not rubrics.have_same_rows(work.lab, rubric.copy, rubric.path)
+
+
+def _with_commands(text: str, commands: list[str]) -> str:
+    return "\n    ".join([text, *dict.fromkeys(commands)])

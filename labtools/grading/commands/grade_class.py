@@ -121,7 +121,7 @@ def _new_run(request: Request, settings: Settings, saved: SavedSettings) -> Run:
     run.stand_ins = settings.stand_ins
     run.remembered = REMEMBERED.keys() - request.given.keys()
     run.to_regrade = functools.partial(regrading.commands, settings, run)
-    run.to_align = functools.partial(aligning.advice, settings, saved, run)
+    run.to_align = aligning.Aligner(settings, saved, run).advice
     if not settings.are_labs_named:
         run.left_out = labs_left_out(settings.rubric, settings.labs)
     if request.given.get("simulate") and set(settings.labs).isdisjoint(SIMULATED_LABS):
