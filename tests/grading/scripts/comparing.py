@@ -41,6 +41,8 @@ def _broken_promises(turn: Turn) -> Iterator[str]:
     offers_undo = "grade --undo" in turn.today.said and "grade --undo" in turn.today.review
     if turn.dropped and not turn.memory.known(turn.command) and not offers_undo:
         yield "the run went on at a guess, and does not offer --undo"
+    if "erased" in turn.today.said or "were missing" in turn.today.said:
+        yield "the run takes a student for removed"
     if "rubric" in turn.command.options:
         return
     for lab in LABS:
@@ -68,6 +70,7 @@ class _Comparison:
         """Take a step in both folders; return lines on what is wrong."""
         if isinstance(step, Upgrade):
             self._is_upgraded = True
+            self._memory.guess_what_follows()
         elif not isinstance(step, Grade):
             self._edit(step)
         elif self._is_upgraded:

@@ -35,6 +35,7 @@ def draw(seed: int) -> Script:
     script = semester.script
     commands = [place for place, step in enumerate(script) if isinstance(step, Grade)]
     script.insert(chance.choice(commands[1:]), Upgrade())
+    semester.correct(chance.choice(LABS))
     return script
 
 
@@ -63,6 +64,16 @@ class _Semester:
         events += [self._repeat, self._edit_rubric, self._lose_file, self._reset]
         for event in self._chance.sample(events, self._chance.randint(lab, lab + 1)):
             event(self._chance.randint(1, lab))
+
+    def correct(self, lab: int) -> None:
+        """Give the class another rubric or seed, and grade the lab's other downloads again."""
+        self.script.append(self._rubric("corrected.csv", LABS))
+        correction = self._chance.choice([{"rubric": "corrected.csv"}] * 3 + [{"seed": "8"}])
+        usual = {"labs": str(lab), "roster": self._usual[lab].get("roster")}
+        self.script.append(Grade(f"week{lab}", usual | correction))
+        handed_in = {step.download for step in self.script if isinstance(step, HandIn)}
+        for download in sorted(handed_in & {f"late{lab}", f"resit{lab}"}):
+            self.script.append(Grade(download, usual))
 
     # The preparation of a week
 

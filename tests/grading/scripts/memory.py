@@ -3,6 +3,7 @@
 from collections import defaultdict
 from copy import deepcopy
 from dataclasses import dataclass, field
+from itertools import product
 from typing import NamedTuple
 
 from tests.grading.scripts.results import Result
@@ -28,6 +29,7 @@ class Download:
     of_run: Values = field(default_factory=dict)
     of_labs: Plan = field(default_factory=dict)
     dropped: set[str] = field(default_factory=set)  # after a guess
+    follows: dict[tuple[int, str], str] = field(default_factory=dict)  # by lab and option
 
 
 class Memory:
@@ -78,13 +80,54 @@ class Memory:
         download = self.known(command)
         if not download:
             return {}
-        own = dict(download.of_labs.get(lab, {}))
+        own = self._followed(download, lab)
         if self.is_repeat(command):
             own["labs"] = download.of_run.get("labs")
         last = self._class_list(self.last_given)
         has_all = last and all(work.student in last.text for work in download.works)
         own["roster"] = last if has_all else self._class_list(download.of_run)
         return own
+
+    def _followed(self, download: Download, lab: int) -> Values:
+        values = dict(download.of_labs.get(lab, {}))
+        for (own_lab, option), name in download.follows.items():
+            if own_lab == lab:
+                values[option] = self._followed(self.downloads[name], lab)[option]
+        return values
+
+    def _source(self, lab: int, option: str, value: Value | None, names) -> str | None:
+        """Return one of these downloads that has this value of an option; the lab's week if any."""
+        for name in sorted(names, key=lambda name: name != f"week{lab}"):
+            download = self.downloads[name]
+            if lab in download.of_labs and self._followed(download, lab)[option] == value:
+                return name
+        return None
+
+    def _follow(self, command: Grade, download: Download, lab: int) -> None:
+        """Note from which download this one has each option that was never typed for it."""
+        known = self.known(command)
+        others = [name for name in self.downloads if name != command.download]
+        for option in OF_A_LAB:
+            source = None
+            if option in command.options:
+                download.follows.pop((lab, option), None)
+            elif known and lab in known.of_labs:
+                source = next((name for name in others if self.downloads[name] is known), None)
+            elif lab in self.of_labs:
+                source = self._source(lab, option, self.of_labs[lab][option], others)
+            if source:
+                download.follows[lab, option] = source
+
+    def guess_what_follows(self) -> None:
+        """At an upgrade, an option counts as inherited if an earlier download has its value."""
+        in_order = [name for name in self.works if name in self.downloads]
+        for count, name in enumerate(in_order):
+            download = self.downloads[name]
+            download.follows = {}
+            for lab, option in product(download.of_labs, OF_A_LAB):
+                value = download.of_labs[lab][option]
+                if source := self._source(lab, option, value, in_order[:count]):
+                    download.follows[lab, option] = source
 
     def inherited(self, lab: int) -> Values:
         """Return the options that a new download takes for a lab."""
@@ -120,7 +163,7 @@ class Memory:
         name = command.options.get("overrides", OWN_OVERRIDES)
         return [Value(name, self.files[name])] if name in self.files else []
 
-    def note(self, command: Grade, plan: Plan, dropped=()) -> None:
+    def note(self, command: Grade, plan: Plan, dropped=(), follows=True) -> None:
         """Remember a run that has graded. What a guess has dropped stays for later runs."""
         download = deepcopy(self.known(command) or Download())
         download.dropped = set(dropped)
@@ -131,6 +174,8 @@ class Memory:
                 used = _only(values, OF_A_LAB)
                 waiting = download.dropped.intersection(OF_A_LAB)
                 meant = self.inherited(lab) | self.own(command, lab)
+                if follows:
+                    self._follow(command, download, lab)
                 download.of_labs[lab] = used | _only(meant, waiting)
                 self.of_labs[lab] = used | _only(self.of_labs.get(lab, used), waiting)
         self.downloads.pop(command.download, None)  # The last graded comes last.
@@ -170,7 +215,7 @@ class Memory:
     def note_run_of_1_11(self, command: Grade) -> None:
         """Remember a run of 1.11.0. Only the works tell a download's rubric and seed there."""
         plan = {lab: self._in_1_11(command, lab) for lab in self.labs(command)}
-        self.note(command, plan)
+        self.note(command, plan, follows=False)
         graded = set(map(_content, self.works[command.download]))
         for download in self.downloads.values():
             shared = {work.lab for work in download.works if _content(work) in graded}
