@@ -43,6 +43,8 @@ class Aligner:
             is_followed = self._follows(work, rubric) and work.download not in revealing
             commands.append(self._command(work, [] if is_followed else _naming(rubric, work)))
         name = as_typed(rubric.path) if rubric else "the built-in rubric"
+        if rubric and rubric.path.exists() and _has_changed(rubric, works[0]):
+            name = f"the earlier version of {name}"
         effect = ", which shows checks that some reports hide" if revealing else ""
         text = f"To grade them all by {name}, like {as_typed(leader.path)}{effect}, run:"
         return _with_commands(text, commands)

@@ -5,6 +5,7 @@ replace a mark, or gives marks for a lab that is not due.
 """
 
 from labtools.catalog import REQUIRED, LabId, label
+from labtools.common.words import listed
 from labtools.grading.commands.request import Request
 from labtools.grading.commands.survey import Survey
 from labtools.grading.loader import known
@@ -25,7 +26,7 @@ def remembered(saved: SavedSettings, survey: Survey, term: Term) -> list[LabId]:
         return []
     # A lab with marks is no safe example: the download may be for a lab that no run has named yet.
     choices: list[object] = [[lab] for lab in found if lab not in term.labs]
-    content = f"lab {labels(found)}" if found else "none of ours; name your own by its folder"
+    content = in_words(found) if found else "none of ours; name your own by its folder"
     reason = f"Earlier runs had --labs, and this download has {content}."
     raise WouldGuess("labs", reason, *choices or ["LAB"])
 
@@ -64,6 +65,12 @@ def left_out(
 
 def labels(labs: list[LabId]) -> str:
     return ", ".join(map(label, labs))
+
+
+def in_words(labs: list[LabId]) -> str:
+    """Return "lab 1", or "labs 1 and 2"."""
+    noun = "lab" if len(labs) == 1 else "labs"
+    return f"{noun} {listed(list(map(label, labs)))}"
 
 
 def with_marks(term: Term) -> set[LabId]:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from labtools.catalog import LabId
 from labtools.common.words import plain, typed
 from labtools.grading.commands import asking
-from labtools.grading.commands.due_labs import labels
+from labtools.grading.commands.due_labs import in_words
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
 from labtools.grading.submissions import Unusable
 from labtools.grading.term.guesses import WouldGuess
@@ -60,11 +60,11 @@ def confirm(
     again = [lab for lab in due if lab in marked]
     if again and "labs" in dropped:
         asking.explain(
-            f"If you go on, changed work on {_labs(again)} counts as a resubmission, and replaces "
-            "the student's mark."
+            f"If you go on, changed work on {in_words(again)} counts as a resubmission. It "
+            "replaces the student's mark, along with your overrides for the earlier submission."
         )
     without = f" without {_flags(dropped)}" if dropped else ""
-    if not asking.agrees(f"Go on{without}, and grade {_labs(due)}?"):
+    if not asking.agrees(f"Go on{without}, and grade {in_words(due)}?"):
         raise _Declined("nothing was changed")
 
 
@@ -94,10 +94,6 @@ def _what_was_dropped(download: Download) -> str:
         f"{as_typed(download.path)} was graded without {_flags(download.dropped)}. This notice "
         f"stays until a run on that download gives or resets {_flags(download.guesses)}"
     )
-
-
-def _labs(labs: list[LabId]) -> str:
-    return f"lab {labels(labs)}" if len(labs) == 1 else f"the labs {labels(labs)}"
 
 
 def _reasons(guesses: list[WouldGuess]) -> str:

@@ -16,9 +16,9 @@ def confirm(missing: MissingStudents, out: Path) -> bool:
     if not names or not asking.is_at_terminal():
         return bool(names)
     asking.explain(
-        f"{out} has neither a folder nor a record of {names}. If you have deleted these to remove "
-        f"a student, answer yes: after grading, this run erases all else that {out} has of them, "
-        "and --undo cannot take that back. If you answer no, the run grades, and erases nothing."
+        f"The folder and the record of {names} are missing from {out}. If you have deleted them on "
+        f"purpose, answer yes: once this run has graded, it erases {names} from all other files "
+        "there, and --undo cannot take that back. If you answer no, the run only grades."
     )
     return asking.agrees(f"Erase {names}?")
 

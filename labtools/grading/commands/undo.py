@@ -27,14 +27,15 @@ def undo(out: Path, number: int | None) -> int:
     is_continued = term.journal.is_undoing
     with locked(out) if is_continued else term:
         step = _step_to_undo(term.journal, out, number)
-        missing = None if is_continued else _prepare(term, step)
+        if not is_continued:
+            _prepare(term, step)
         _say(f"taking back the run of {_describe(step)}")
         discarded = term.journal.undo()
         records = [path for path in sorted(discarded) if path == term.file_of(path.stem)]
         changes = [line for path in records for line in _changes(discarded[path], path)]
-        absences = list(_absences(missing)) if missing else []
-    if any(path.exists() and not (out / path.stem).exists() for path in records):
-        _write_deleted_reports(out, {path.stem for path in records})
+    with Term(out) as restored:
+        _write_deleted_reports(restored, {path.stem for path in records})
+        absences = list(_absences(MissingStudents(restored)))
     for line in changes:
         _say(line)
     others = counted(len(discarded) - len(records), "other file")
@@ -81,7 +82,7 @@ def _step_to_undo(journal: Journal, out: Path, number: int | None) -> Step:
     return step
 
 
-def _prepare(term: Term, step: Step) -> MissingStudents:
+def _prepare(term: Term, step: Step) -> None:
     """Make sure that taking a step back discards no other run and restores no missing student."""
     if has_run_after(term, step):
         raise Unusable(
@@ -89,18 +90,16 @@ def _prepare(term: Term, step: Step) -> MissingStudents:
             f"record/undo ({_describe(step)}), and would lose parts of it. Take that run back "
             "first, where it was made, or correct the mistake by grading again"
         )
-    missing = MissingStudents(term)
-    missing.set_aside(step)
+    MissingStudents(term).set_aside(step)
     changed = {name.stem for name in term.journal.names("record/*.json", step)}
     UndoneTies(term).note([account for account in term if account.name in changed])
-    return missing
 
 
 def _absences(missing: MissingStudents) -> Iterator[str]:
     for folder in missing.folders():
         yield (
             f"The folder and the record of {folder} are missing. --undo has not restored them, and "
-            f"the next run takes this student for removed. {missing.how_to_bring_back(folder)}."
+            f"the next run may erase this student. {missing.how_to_bring_back(folder)}."
         )
 
 
@@ -127,9 +126,8 @@ def _mark(account: Account, lab: LabId) -> str:
     return f"{text} (submission {count})" if count > 1 else text
 
 
-def _write_deleted_reports(out: Path, names: set[str]) -> None:
+def _write_deleted_reports(term: Term, names: set[str]) -> None:
     """Write the folders that the teacher had deleted, or the next run would regrade them again."""
-    with Term(out) as term:
-        most = most_by_lab(term.graded())
-        for name in term.to_regrade & names:
-            write_reports_of(term, term.accounts[name], most)
+    most = most_by_lab(term.graded())
+    for name in term.to_regrade & names:
+        write_reports_of(term, term.accounts[name], most)

@@ -180,6 +180,15 @@ def test_the_warning_never_offers_a_resit_s_rubric_for_the_class(week1):
     assert offered(said) == ["resit.zip out --rubric rubric.csv"]
 
 
+def test_the_warning_tells_an_earlier_version_of_the_rubric_from_the_file(week1):
+    week1.write("rubric.csv", RUBRIC.replace("60", "70"))
+    said = week1.run("late.zip out --rubric rubric.csv")
+    assert "by the earlier version of rubric.csv, like week1.zip" in said
+    [command] = offered(said)
+    week1.run(command)
+    assert marks(week1)["di"] == 100
+
+
 def test_the_warning_says_so_if_its_command_shows_a_hidden_check(teacher):
     teacher.write("hiding.csv", HIDING)
     teacher.download("appeal.zip", work("ann/", 1, 60))

@@ -45,7 +45,7 @@ def test_yes_drops_only_the_option_in_doubt_and_is_not_asked_for_twice(week1):
     week1.run("week1.zip out --roster class.csv")
     said = " ".join(week1.answer("both.zip out", "Y\n").split())
     assert "changed work on lab 1 counts as a resubmission" in said
-    assert "Go on without --labs, and grade the labs 1, 2? [y/N]" in said
+    assert "Go on without --labs, and grade labs 1 and 2? [y/N]" in said
     assert "[y/N]" not in week1.answer("both.zip out", "")
     assert week1.graded == 0
     assert week1.table() == [["Name", "ID", "Lab 1", "Lab 2"], ["ann", "1", "10", "10"]]

@@ -116,7 +116,7 @@ def test_a_student_whom_the_teacher_s_files_still_have_is_not_erased(appealed, c
         said = appealed.answer(command, "y\n")
         assert "[y/N]" not in said and "first take this run back" in said
         assert Path("out/record/undo/2/files/record/zed.json.old").exists()
-        appealed.run("--undo out")
+        assert "To bring zed back" in appealed.run("--undo out")
     appealed.run(WEEK2)
     assert appealed.marks() == {"Bob Roe": ["", ""], "ann": ["95", "100"], "zed": ["100", ""]}
 

@@ -78,9 +78,11 @@ class MissingStudents:
         """Return sentences on how to restore a missing student, from the best copy that is left."""
         record = self._term.file_of(folder)
         advice = f"To bring {folder} back, restore {self._term.out / folder} and {record}."
+        regrade = "grade the student's downloads again"
         if version := self._latest_version(record):
-            advice += f" If you have no backup, copy the earlier version {version} to {record}."
-        return f"{advice} Then grade the student's downloads again"
+            copy = f"copy the earlier version {version} to {record}"
+            return f"{advice} If you have no backup, {copy}. Then {regrade}"
+        return f"{advice} If you have no backup, {regrade}, which gives the marks anew"
 
     def _latest_version(self, record: Path) -> Path | None:
         """Return the journal's version with the most marks, since a record only gains them."""
