@@ -6,7 +6,6 @@ were given last.
 """
 
 from dataclasses import replace
-from itertools import product
 from typing import Any
 
 from labtools.catalog import PACKAGE, LabId
@@ -140,7 +139,6 @@ class EarlierRuns:
         saved = self.saved
         digest = self._survey.digest
         due = list(download.of_labs)
-        typed = vars(LabOptions()).keys() & given.keys()
         includes = inheritance.earlier_versions(saved, self.term, hand_ins)
         if self.download:
             download = replace(download, of_labs=self.download.of_labs | download.of_labs)
@@ -149,12 +147,12 @@ class EarlierRuns:
         for lab in download.of_labs:
             sources = self._sources(lab)
             if lab in due:
-                sources = {name: source for name, source in sources.items() if name not in typed}
+                sources = {name: source for name, source in sources.items() if name not in given}
             if sources:
                 download.follows[lab] = sources
         saved.downloads[digest] = download
-        for lab, name in product(due, typed):
-            inheritance.pass_on(saved, digest, lab, name)
+        for lab in due:
+            inheritance.take_followers(saved, digest, lab)
         return download
 
     def _sources(self, lab: LabId) -> dict[str, str]:

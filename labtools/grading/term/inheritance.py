@@ -69,15 +69,18 @@ def earlier_versions(saved: SavedSettings, term: Term, hand_ins: list[HandIn]) -
     return versions
 
 
-def pass_on(saved: SavedSettings, digest: str, lab: LabId, name: str) -> None:
-    """Let an option that was typed for a download reach those that follow its earlier versions."""
+def take_followers(saved: SavedSettings, digest: str, lab: LabId) -> None:
+    """Let those that follow a download's earlier versions follow it, where its options differ.
+
+    This makes no cycle, since a download has the same value as those that it follows.
+    """
     download = saved.downloads[digest]
-    value = getattr(download.of_labs[lab], name)
+    options = vars(next_options(saved, download, lab))
     for follower in saved.downloads.values():
         follows = follower.follows.get(lab, {})
-        if follows.get(name) in download.includes:
+        for name in [name for name in follows if follows[name] in download.includes]:
             before = getattr(next_options(saved, follower, lab), name)
-            if not _is_same(name, lab, before, value):
+            if not _is_same(name, lab, before, options[name]):
                 follows[name] = digest
 
 

@@ -89,10 +89,12 @@ class Memory:
         return own
 
     def _followed(self, download: Download, lab: int) -> Values:
-        values = dict(download.of_labs.get(lab, {}))
-        for (own_lab, option), name in download.follows.items():
-            if own_lab == lab:
-                values[option] = self._followed(self.downloads[name], lab)[option]
+        values = {}
+        for option in download.of_labs.get(lab, {}):
+            source = download
+            while name := source.follows.get((lab, option)):
+                source = self.downloads[name]
+            values[option] = source.of_labs[lab][option]
         return values
 
     def _source(self, lab: int, option: str, value: Value | None, names) -> str | None:
@@ -117,6 +119,18 @@ class Memory:
                 source = self._source(lab, option, self.of_labs[lab][option], others)
             if source:
                 download.follows[lab, option] = source
+
+    def _take_followers(self, name: str, lab: int) -> None:
+        """A download that has most works of another, as a whole repository may, now leads."""
+        contents = set(map(_content, self.works[name]))
+        values = self._followed(self.downloads[name], lab)
+        for follower, option in product(self.downloads.values(), values):
+            if source := follower.follows.get((lab, option)):
+                works = [work for work in self.downloads[source].works if work.lab == lab]
+                shared = [work for work in works if _content(work) in contents]
+                differs = self._followed(follower, lab)[option] != values[option]
+                if differs and len(shared) > len(works) / 2:
+                    follower.follows[lab, option] = name
 
     def guess_what_follows(self) -> None:
         """At an upgrade, an option counts as inherited if an earlier download has its value."""
@@ -180,6 +194,8 @@ class Memory:
                 self.of_labs[lab] = used | _only(self.of_labs.get(lab, used), waiting)
         self.downloads.pop(command.download, None)  # The last graded comes last.
         self.downloads[command.download] = download
+        for lab in plan.keys() & download.of_labs.keys() if follows else ():
+            self._take_followers(command.download, lab)
         self._rubrics.append(self.given(command).get("rubric"))
         self.last_given |= self.given(command)
 

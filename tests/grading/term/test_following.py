@@ -140,6 +140,13 @@ def test_a_later_download_of_the_whole_class_follows_the_first(week1):
     assert marks(week1) == {"ann": 0, "bob": 110, "cy": 110, "di": 110}
 
 
+def test_an_appeal_goes_back_with_the_class_to_the_rubric_of_its_first_download(appealed):
+    appealed.download("again.zip", *CLASS, work("di/"))
+    for command in "again.zip out --rubric corrected.csv", "week1.zip out", "appeal.zip out":
+        appealed.run(command)
+    assert marks(appealed) == {"ann": 100, "bob": 100, "cy": 100, "di": 110}
+
+
 def test_another_lab_does_not_follow(week1):
     week1.download("week2.zip", work("ann/", 2))
     for command in "week2.zip out", CORRECTION, "week2.zip out":
