@@ -9,7 +9,7 @@ again joins the step before it, so repeating a mistaken command does not hide it
     record/undo/7/files/cy/report.md.none    there was no such file
     record/undo/undoing/                 the step that is being taken back
     record/undo/undone/                  that step afterwards, with what it had written as *.undone
-    record/undo/missing/files/           what such steps had of students who were missing from OUT
+    record/undo/missing/files/           earlier files of students who were missing from OUT
 
 A step changes its state by one rename, and all work in between can be repeated after a kill.
 """
@@ -160,6 +160,12 @@ class Journal:
             if is_chosen(name.with_suffix("")):
                 _copy(path, self._missing / "files" / name)
                 path.unlink()
+
+    def keep_aside(self, version: Path, name: Path) -> Path:
+        """Copy a step's version of a file to where it outlasts that step; return the copy."""
+        copy = Version(self._missing / "files", _OLD).path_of(name)
+        _copy(version, copy)
+        return copy
 
     def seal_of(self, step: Step) -> Path | None:
         """Return a step's seal. It has none if it was interrupted, or if 1.11.0 has made it."""

@@ -11,9 +11,19 @@ from unittest import mock
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.grading.term.journal import KEPT_STEPS
 from tests.grading.samples import put
 from tests.grading.term.conftest import READING, Killed
-from tests.grading.term.test_removal import WEEK1, WEEK2, appeal, begin_course, remove, traces
+from tests.grading.term.test_removal import (
+    CLASS,
+    WEEK1,
+    WEEK2,
+    ZED,
+    appeal,
+    begin_course,
+    remove,
+    traces,
+)
 from tests.grading.term.works import work
 from tests.support.marks import next_stage
 
@@ -143,6 +153,16 @@ def test_what_undo_has_kept_outlasts_further_steps(appealed):
     follow_the_advice(appealed.run("--undo out"))
     appealed.run(WEEK2)
     assert appealed.marks()["zed"][0] == "60"
+
+
+def test_a_no_keeps_the_last_version_although_its_step_is_deleted(appealed):
+    remove(appealed)
+    for seed in range(KEPT_STEPS):
+        said = appealed.answer(f"{WEEK2} --seed {seed}", "n\n")
+    assert not Path("out/record/undo/2").exists()
+    follow_the_advice(said)
+    appealed.write("class.csv", CLASS + ZED)
+    assert "zed: Lab 1: changed from 53 to 100" in appealed.run("appeal-zed out")
 
 
 @next_stage

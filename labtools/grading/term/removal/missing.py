@@ -75,24 +75,28 @@ class MissingStudents:
         self._term.journal.set_aside(step, lambda name: owner(name) in self._at_start.removed)
 
     def how_to_bring_back(self, folder: str) -> str:
-        """Return sentences on how to restore a missing student, from the best copy that is left."""
+        """Keep the best version that is left of a missing record, and say how to restore it."""
         record = self._term.file_of(folder)
         advice = f"To bring {folder} back, restore {self._term.out / folder} and {record}."
         regrade = "grade the student's downloads again"
-        if version := self._latest_version(record):
+        if version := self._keep_latest_version(record):
             copy = f"copy the earlier version {version} to {record}"
             return f"{advice} If you have no backup, {copy}. Then {regrade}"
         return f"{advice} If you have no backup, {regrade}, which gives the marks anew"
 
-    def _latest_version(self, record: Path) -> Path | None:
-        """Return the journal's version with the most marks, since a record only gains them."""
+    def _keep_latest_version(self, record: Path) -> Path | None:
+        """Keep the journal's version with the most marks, since a record only gains them.
+
+        This very run may delete the step that has it, as the oldest.
+        """
+        journal = self._term.journal
         name = record.relative_to(self._term.out)
         counts = {}
-        for version in reversed(self._term.journal.versions()):
+        for version in reversed(journal.versions()):
             path = version.path_of(name)
             if path.exists() and (account := read_account(path)):
                 counts[path] = len(account.history)
-        return max(counts, key=counts.__getitem__, default=None)
+        return journal.keep_aside(max(counts, key=counts.__getitem__), name) if counts else None
 
     def _census_now(self, files: Files) -> Census:
         census = Census(self._term, self._at_start)
