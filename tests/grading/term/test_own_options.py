@@ -68,8 +68,8 @@ def test_a_resit_s_rubric_does_not_pass_to_a_new_lab_in_silence(teacher):
     teacher.write("rubric.csv", RUBRIC)
     teacher.run("week1.zip out --rubric rubric.csv")
     teacher.run("resit.zip out --rubric resit.csv")
-    said = teacher.run("week2.zip out")
-    [command] = [command for command in offered(said) if command.startswith("week2.zip")]
+    command, aligning = offered(teacher.run("week2.zip out"))
+    assert aligning == "resit.zip out --rubric rubric.csv"
     assert teacher.marks()["ann"] == ["60", "30"]
     teacher.run(command)
     assert teacher.marks()["ann"] == ["60", "60"]
