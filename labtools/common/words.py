@@ -53,6 +53,11 @@ def typed(words: Iterable[object]) -> str:
     return for_shell(parts)
 
 
+def with_commands(text: str, commands: Iterable[str]) -> str:
+    """Return a message with an indented line for each different command below it."""
+    return "\n    ".join([text, *dict.fromkeys(commands)])
+
+
 def for_shell(words: Iterable[str]) -> str:
     """Return these words as one command line, quoted for the shell of this system."""
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)

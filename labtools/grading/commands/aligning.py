@@ -3,7 +3,7 @@
 from collections import Counter
 from dataclasses import dataclass
 
-from labtools.common.words import typed
+from labtools.common.words import typed, with_commands
 from labtools.grading.commands import cli, regrading
 from labtools.grading.commands.request import as_typed
 from labtools.grading.commands.settings import Settings
@@ -26,7 +26,7 @@ class Aligner:
         leader = self._largest_download(works)
         if not leader:
             commands = [self._command(work, ["--rubric", "FILE"]) for work in works]
-            return _with_commands("To grade them all by one rubric, run:", commands)
+            return with_commands("To grade them all by one rubric, run:", commands)
         rubric = inheritance.next_options(self.saved, leader, lab).rubric
         to_hide: set[str] = set()
         if rubric and rubric.copy.exists():
@@ -47,7 +47,7 @@ class Aligner:
             name = f"the earlier version of {name}"
         effect = ", which shows checks that some reports hide" if revealing else ""
         text = f"To grade them all by {name}, like {as_typed(leader.path)}{effect}, run:"
-        return _with_commands(text, commands)
+        return with_commands(text, commands)
 
     def _largest_download(self, works: list[Work]) -> Download | None:
         """Return the download with most of these marks, unless more have a rubric in doubt."""
@@ -102,7 +102,3 @@ def _naming(rubric: SavedFile | None, work: Work) -> list[object]:
 def _has_changed(rubric: SavedFile, work: Work) -> bool:
     """Tell whether the teacher's file is gone, or now has other rows for a submission's lab."""
     return not rubrics.have_same_rows(work.lab, rubric.copy, rubric.path)
-
-
-def _with_commands(text: str, commands: list[str]) -> str:
-    return "\n    ".join([text, *dict.fromkeys(commands)])

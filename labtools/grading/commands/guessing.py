@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable, Iterable
 
 from labtools.catalog import LabId
-from labtools.common.words import plain, typed
+from labtools.common.words import plain, typed, with_commands
 from labtools.grading.commands import asking
 from labtools.grading.commands.due_labs import in_words
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
@@ -32,7 +32,7 @@ def repeat_without_guesses(request: Request, attempt: Callable[[list[WouldGuess]
             if not guesses:
                 raise
             text = f"{error}\n{_reasons(guesses)} Perhaps you meant:"
-            raise Unusable(_with_commands(text, _choices(request, guesses))) from error
+            raise Unusable(with_commands(text, _choices(request, guesses))) from error
 
 
 class _Declined(Unusable):
@@ -80,8 +80,8 @@ def warning(request: Request, guesses: list[WouldGuess], download: Download, can
         then = ", and choose" if commands else ""
         undo = typed(["grade", "--undo", request.out])
         text += f" If the result is wrong, take the run back{then}:"
-        return _with_commands(text, [undo, *commands])
-    return _with_commands(f"{text} To choose, run:", commands) if commands else text.rstrip(".")
+        return with_commands(text, [undo, *commands])
+    return with_commands(f"{text} To choose, run:", commands) if commands else text.rstrip(".")
 
 
 def reminder(download: Download) -> str:
@@ -113,7 +113,3 @@ def _choices(request: Request, guesses: list[WouldGuess]) -> list[str]:
 
 def _flags(options: Iterable[str]) -> str:
     return ", ".join(f"--{REMEMBERED[option]}" for option in options)
-
-
-def _with_commands(text: str, commands: list[str]) -> str:
-    return "\n    ".join([text, *commands])

@@ -12,13 +12,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.common.words import typed
+from labtools.common.words import typed, with_commands
 from labtools.grading.commands import lab_folders
 from labtools.grading.commands.request import Request
 from labtools.grading.common.editions import release_order
 from labtools.grading.common.results import Test
 from labtools.grading.engine.options import Options
-from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, rubrics
+from labtools.grading.submissions import Unusable, rubrics
 from labtools.grading.submissions.exports import CANVAS, MOODLE
 from labtools.grading.term import basis, inheritance
 from labtools.grading.term.copies import COPIES
@@ -44,7 +44,7 @@ def options_of(term: Term, lab: LabId, of_new_labs: LabOptions) -> LabOptions:
     options = replace(of_new_labs, task_edition=_task_edition(works) or of_new_labs.task_edition)
     rubric = options.rubric
     if rubric and works and not rubrics.is_source_of(works[0].tests, rubric.copy, lab):
-        built_in = [test for test in rubrics.read_rubric(DEFAULT_RUBRIC) if test.lab == lab]
+        built_in = rubrics.built_in(lab)
         if all(_is_same_rubric(work.tests, built_in) for work in works):
             return replace(options, rubric=None)
     return options
@@ -169,7 +169,7 @@ def warn_of_replaced_marks(request: Request, term: Term, hand_ins: list[HandIn],
         return
     text = "Without --labs, changes to earlier labs count as resubmissions. To leave them out, run:"
     undo = typed(["grade", "--undo", request.out])
-    run.notices.append("\n    ".join([text, undo, request.command(labs=new)]))
+    run.notices.append(with_commands(text, [undo, request.command(labs=new)]))
 
 
 def _seed(works: list[Work]) -> int | None:

@@ -5,12 +5,14 @@ run again, and the option is then dropped. In a script, a new download loses all
 with it, so that a script for a release that remembered none gets the same marks.
 """
 
+import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.common.words import counted
+from labtools.grading import reports
 from labtools.grading.commands import asking, cli, due_labs, older_out, remembered_rubric
 from labtools.grading.commands.due_labs import labels
 from labtools.grading.commands.earlier_runs import EarlierRuns, as_choice
@@ -330,9 +332,12 @@ class Resolver:
 
     def _without_missing(self, table: Path) -> Path:
         """Return where to read a table. The teacher cannot take a removed student out of a copy."""
-        if not self._copies.has(table):
+        text = self._missing.left_out_of(table) if self._copies.has(table) else None
+        if text is None:
             return table
-        return self._missing.left_out_of(table, self._copies.scratch)
+        shortened = self._copies.spool(table.name, reports.encoded(text))
+        shutil.copystat(table, shortened)  # The date decides which of two files is the later one.
+        return shortened
 
     def _rubric(self) -> tuple[SavedFile | None, Rubric]:
         value = self._value("rubric")

@@ -45,6 +45,11 @@ def read_rubric(path: Path) -> list[Test]:
     return load_rubric(path).tests
 
 
+def built_in(lab: LabId) -> list[Test]:
+    """Return a lab's checks in the built-in rubric; none for a teacher's lab that is not loaded."""
+    return [test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == lab]
+
+
 def load_rubric(path: Path) -> Rubric:
     """Read a file, or a folder of JSON files; raise Unusable for a mistake.
 

@@ -20,7 +20,7 @@ class Copies:
 
     def __init__(self, out: Path, scratch: Path) -> None:
         self.folder = out / COPIES
-        self.scratch = scratch
+        self._scratch = scratch
         self._entries: dict[Path, SavedFile] = {}
         self.dates: dict[str, int] = {}  # when the teacher has saved each file, by its checksum
         self._unsaved: dict[SavedFile, dict[Path, bytes]] = {}
@@ -40,8 +40,12 @@ class Copies:
         if not _is_pipe(path):
             return path
         [content] = self._unsaved[self.entry(path)].values()
-        self.scratch.mkdir(parents=True, exist_ok=True)
-        spooled = Path(tempfile.mkdtemp(dir=self.scratch), path.name)
+        return self.spool(path.name, content)
+
+    def spool(self, name: str, content: bytes) -> Path:
+        """Write a temporary file that lasts as long as this run; return its path."""
+        self._scratch.mkdir(parents=True, exist_ok=True)
+        spooled = Path(tempfile.mkdtemp(dir=self._scratch), name)
         spooled.write_bytes(content)
         return spooled
 

@@ -1,8 +1,8 @@
 """Which download each download follows, for the options that were not typed for it.
 
-So a corrected rubric of the class also holds for an appeal, while that of a resit reaches nobody
-else. A download keeps the options of its last run, since these tell how its marks came about. Those
-of its next run are looked up here. Downloads follow each other only within one lab.
+So a corrected rubric of the class also holds for an appeal, while that of a resit changes no
+earlier download. A download keeps the options of its last run, since these tell how its marks came
+about. Those of its next run are looked up here. Downloads follow each other only within one lab.
 """
 
 from collections import Counter

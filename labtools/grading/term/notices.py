@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from labtools.catalog import LabId, label
-from labtools.common.words import counted
+from labtools.common.words import counted, with_commands
 from labtools.grading.common.editions import LATER_RULES, release_order
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
@@ -31,7 +31,7 @@ def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
     lines = [*_different_checks(lab, works), *_kept(lab, works)]
     if lines:
         text = ". ".join([*lines, "To regrade with today's checks, run:"])
-        yield "\n    ".join([text, *run.to_regrade([*works.values()])])
+        yield with_commands(text, run.to_regrade([*works.values()]))
 
 
 def _is_graded(work: Work) -> bool:

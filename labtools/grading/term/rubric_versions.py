@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from labtools.catalog import LabId
 from labtools.grading.common.results import Test
-from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, rubrics
+from labtools.grading.submissions import Unusable, rubrics
 from labtools.grading.term.basis import scoring
 from labtools.grading.term.record import Work
 from labtools.grading.term.saved_settings import SavedFile, SavedSettings
@@ -48,6 +48,6 @@ def _differs(lab: LabId, recorded: list[Test], rubric: SavedFile | None) -> bool
         except (Unusable, ValueError):
             return True
     else:
-        stated = [test for test in rubrics.read_rubric(DEFAULT_RUBRIC) if test.lab == lab]
+        stated = rubrics.built_in(lab)
     # The built-in rubric has no rows of a teacher's lab that this run has not loaded.
     return bool(stated) and not have_same_rows(recorded, stated)

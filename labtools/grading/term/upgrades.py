@@ -10,7 +10,7 @@ from labtools.grading.common.results import NOT_FOUND, LabResult, Test
 from labtools.grading.reports.marks import Mark
 from labtools.grading.reports.review import some
 from labtools.grading.reports.words import number, points
-from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
+from labtools.grading.submissions import rubrics
 from labtools.grading.term.basis import KEPT, OVERRIDE, SCORING, Basis, edition_of, scoring
 from labtools.grading.term.record import Work
 
@@ -30,8 +30,7 @@ def is_to_keep(work: Work, result: LabResult, basis: Basis) -> bool:
     if edition_of(work.basis) == edition_of(basis):
         return is_same and KEPT in work.basis
     # An upgrade may change all of the default rubric, also its points.
-    default = [test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == work.lab]
-    return is_same or basis[SCORING] == scoring(default)
+    return is_same or basis[SCORING] == scoring(rubrics.built_in(work.lab))
 
 
 def keep(work: Work, result: LabResult, basis: Basis) -> None:

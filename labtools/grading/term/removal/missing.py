@@ -4,11 +4,8 @@ The teacher may have removed them. But their files may also be away for a moment
 deleted by mistake. So only `erase` loses anything of them.
 """
 
-import shutil
-import tempfile
 from pathlib import Path
 
-from labtools.grading import reports
 from labtools.grading.term.journal import Step
 from labtools.grading.term.record import Term, read_account
 from labtools.grading.term.removal import sheets
@@ -54,21 +51,11 @@ class MissingStudents:
             Eraser(self._term, files, census).erase()
         return names
 
-    def left_out_of(self, copy: Path, scratch: Path) -> Path:
-        """Return where to read our copy of a teacher's table without the missing students.
-
-        The teacher takes them out of the table itself, but the copy stands in if that is gone.
-        """
+    def left_out_of(self, copy: Path) -> str | None:
+        """Return our copy of a teacher's table without the missing students, if it has any."""
         if not self._at_start.removed_words:
-            return copy
-        text = sheets.cut_copy(copy, self._at_start, self._files.labs)
-        if text is None:
-            return copy
-        scratch.mkdir(parents=True, exist_ok=True)
-        shortened = Path(tempfile.mkdtemp(dir=scratch), copy.name)
-        reports.write(shortened, text)
-        shutil.copystat(copy, shortened)  # The date decides which of two files is the later one.
-        return shortened
+            return None
+        return sheets.cut_copy(copy, self._at_start, self._files.labs)
 
     def set_aside(self, step: Step) -> None:
         """Keep what a step has of the missing students, so that taking it back leaves them out."""
