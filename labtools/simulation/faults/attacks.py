@@ -3,6 +3,9 @@
 To lose a write as in Figure 8 of the paper, three leaders in a row must each be cut off at the
 right moment. Faults at random times hardly ever do that. Nor do they often let a server lead again
 just after another leader has cut its log, when all that it remembers of its followers is wrong.
+
+So a deposed leader is made to lead again, and may then get the replies of its earlier term. Or a
+candidate is cut off, and comes back with a high term and an old log.
 """
 
 from dataclasses import dataclass

@@ -4,6 +4,12 @@ A finding must not be a mere consequence of an ignored bug, such as two leaders 
 So a run that has broken an ignored rule goes on only with the rules that do not rest on it. But no
 rule sees every wrong step: a follower can spoil its log without a message that shows it. What can
 follow from such an unseen step is judged in no run.
+
+    after this ignored bug                              the rest of the run judges
+    a wrong answer to a client                          all that it did before
+    an exception in GetLeader or GetVal                 terms, votes, logs and answers
+    a wrong vote, leader, commit or log                 only how each server treats terms and votes
+    a wrong term, another exception, an exit or a hang  nothing
 """
 
 import re

@@ -1,4 +1,9 @@
-"""A first run, without faults, that shows whether a program starts at all, and how it behaves."""
+"""A first run, without faults, that shows whether a program starts at all, and how it behaves.
+
+Without `--lab`, this run also decides among the labs that the program's files allow. A program is
+of lab 6c if it creates the data directory that it is given, and of lab 6b if it implements the RPC
+for writes. The option `--data-dir` in its code settles lab 6c earlier; see commands/preparing.py.
+"""
 
 import re
 from typing import Any
