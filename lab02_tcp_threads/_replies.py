@@ -14,6 +14,8 @@ _VERDICT = re.compile(_WORD, re.IGNORECASE)
 _BARE_VERDICT = re.compile(rf"\D*{_WORD}(?: number)?[^\w:]*", re.IGNORECASE)
 # These only announce a verdict: "Checking if 7 is prime", "Is 7 prime?".
 _QUESTION = re.compile(r"\b(?:if|whether)\b.*?prime|prime(?: number)? ?\?", re.IGNORECASE)
+# A verdict that ends like this needs no line end. A C program may send its string's zero byte.
+_LAST_WORD = re.compile(r"(?:prime|\btrue|\bfalse)\0?\Z", re.IGNORECASE)
 # The first bytes from servers that may hold the port instead, such as those of labs 3 and 4.
 _OTHER_PROTOCOLS = {
     "ZeroMQ": rb"\xff.{8}\x7f",
@@ -36,12 +38,12 @@ class Reply:
     """
 
     def __init__(self, number: int, received: bytes) -> None:
-        text = received.decode("ascii", "backslashreplace")
+        text = received.decode("utf-8", "backslashreplace")
         whole_lines = text.rpartition("\n")[0]
         ended_verdict = _verdict(number, whole_lines)  # A prompt may follow it.
         self.line = _one_line(text)
         self.verdict = ended_verdict or _verdict(number, text)
-        self.is_complete = bool(ended_verdict or (self.verdict and text.endswith("prime")))
+        self.is_complete = bool(ended_verdict or (self.verdict and _LAST_WORD.search(text)))
         self.is_bare = not _named_verdict(number, text)
         self.line_count = sum(line.strip() not in ("", str(number)) for line in text.split("\n"))
         self.ends_line = text.endswith("\n")

@@ -36,6 +36,7 @@ class _Dialogue:
 
     def __init__(self) -> None:
         self.longest_delay = 0.0  # s from a request to the last byte of its reply
+        self.is_closed = False  # by the server
         self._usual_lines: int | None = None  # of the last reply that only silence has ended
 
     @property
@@ -55,6 +56,7 @@ class _Dialogue:
             sock.settimeout(self._timeout_after(reply))
             try:
                 data = sock.recv(MAX_REPLY)
+                self.is_closed = not data
             except TimeoutError:
                 if not reply.line:
                     raise
@@ -113,12 +115,15 @@ def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
         cli.show(f"Connected to {sock.getpeername()[:2]}")
         dialogue = _Dialogue()
         has_bare_verdicts = False
-        for number in numbers:
+        for index, number in enumerate(numbers):
             reply = dialogue.exchange(sock, number)
             # Unknown words may have been the greeting of a slow server, whose answers then come
             # one number late. So add no number to them.
             line = reply.line if dialogue.has_unknown_wording else reply.verdict
             cli.show(cli.printable(line))
+            if index == 0 and dialogue.is_closed and not reply.verdict:
+                # That is how a server turns a client away, as with "Full, try later".
+                raise ServerGone("the server has closed the connection")
             has_bare_verdicts |= reply.is_bare
         if dialogue.has_unknown_wording:
             rest = _left_over(sock, numbers[-1], QUIET + dialogue.longest_delay)

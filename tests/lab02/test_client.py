@@ -196,6 +196,34 @@ def test_a_server_of_another_protocol_is_a_failure(module, printed_for, reply, p
         printed_for(reply)
 
 
+@pytest.mark.parametrize("reply", [b"True", b"FALSE", b"Not Prime", b"Not Prime\0"])
+def test_a_bare_verdict_needs_no_line_end(dialogue, reply):
+    lines, waited = dialogue([reply], [reply], [reply])
+    assert [line.split(":")[0] for line in lines] == ["7", "9", "11"]
+    assert waited == 1  # once, for a verdict too many
+
+
+def test_a_reply_in_utf8_is_printed_as_text_also_if_a_letter_comes_in_two_parts(printed_for):
+    reply = "7 простое\n".encode()
+    assert printed_for(reply[:3], reply[3:]) == ["7 простое"]
+
+
+def test_other_bytes_and_unicode_controls_are_escaped(printed_for):
+    assert printed_for(b"7 \xff is\xe2\x80\xae prime\n") == [r"7 \xff is\u202e prime"]
+
+
+@pytest.mark.parametrize("end", [b"", b"\n"])
+def test_a_server_that_turns_the_client_away_is_a_failure(module, printed_for, end):
+    with pytest.raises(module.ServerGone, match="closed the connection"):
+        printed_for(b"Full, try later" + end, b"")
+
+
+def test_a_server_may_close_after_its_last_answer(printed_for, dialogue):
+    assert printed_for(b"Yes", b"") == ["7: Yes"]
+    lines, _ = dialogue([b"jep"], [b"ei"], [b"jep", b""])
+    assert lines == ["jep", "ei", "jep"]
+
+
 def test_a_verdict_too_many_is_a_failure(module, printed_for):
     with pytest.raises(module.ServerGone, match="more verdicts than numbers"):
         printed_for(b"I tell prime from composite\n", b"prime\n")
@@ -206,7 +234,7 @@ def test_an_unknown_reply_is_printed_without_control_characters(printed_for):
 
 
 def test_a_server_has_30_s_for_a_reply_and_1_s_for_the_rest_of_it(module):
-    silent, partial = Socket(), Socket(b"True")
+    silent, partial = Socket(), Socket(b"Yes")
     with pytest.raises(TimeoutError):
         module.ask(silent, 7)
     module.ask(partial, 7)

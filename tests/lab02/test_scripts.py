@@ -141,8 +141,8 @@ def test_an_endless_reply_is_one_line_and_exit_1(accepted):
 def test_control_characters_of_a_reply_are_escaped(accepted):
     client, sock = accepted
     sock.recv(100)
-    sock.sendall(b"\x1b]0;mine\x07\xff\xd9\xa3 15492781 is prime\r\n")
-    assert client.expect(".* is prime")[0] == r"\x1b]0;mine\x07\xff\xd9\xa3 15492781 is prime"
+    sock.sendall(b"\x1b]0;mine\x07\xff\xc2\x9b 15492781 is prime\r\n")
+    assert client.expect(".* is prime")[0] == r"\x1b]0;mine\x07\xff\x9b 15492781 is prime"
 
 
 def test_a_killed_server_is_one_line_and_exit_1(server, spawn):
