@@ -11,6 +11,8 @@ CREATE = "    raft = kind("
 ID = "int(sys.argv[1])"
 OTHERS = "if peer != my_id"
 SHARES_PORTS = '"grpc.so_reuseport", 0', '"grpc.so_reuseport", 1'
+LEAD = "    def lead(self) -> None:\n"
+FOLLOW = "self.leader_id = request.leader_id"
 NO_TIMER = "elif now >= self.deadline:", "elif False:"
 ASKS_ONE_AND_CRASHES = "        self.request_vote(min(self.peers)); time.sleep(0.01); 1 / 0"
 CHANNEL_FOR_EACH_CALL = [
@@ -26,6 +28,10 @@ def first(line):
 
 def last(line):
     return START, f"{START}    {line}\n"
+
+
+def own_channel(server):
+    return f"grpc.insecure_channel({server}.addresses[{server}.id])"
 
 
 def built_in(ids, address="localhost:{7000 + i}"):
@@ -93,6 +99,13 @@ ONE_CLUSTER = {
             "        for peer in self.peers:\n            self.request_vote(peer)",
             ASKS_ONE_AND_CRASHES,
         ),
+    ],
+    "a channel to itself in the leader alone": [(LEAD, f"{LEAD}        {own_channel('self')}\n")],
+    "a channel to server 1 in all": [last("grpc.insecure_channel(addresses[1])")],
+    "channels to itself and to the leader, and others for each call": [
+        *CHANNEL_FOR_EACH_CALL,
+        last(own_channel("raft")),
+        (FOLLOW, f"{FOLLOW}; grpc.insecure_channel(self.addresses[self.leader_id])"),
     ],
     "no timer": [NO_TIMER, built_in("range(3)")],
     "no timer and no channel yet": [NO_TIMER, *CHANNEL_FOR_EACH_CALL],

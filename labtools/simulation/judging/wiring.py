@@ -40,6 +40,15 @@ class Member:
     def has_channel_to(self, other: "Member") -> bool:
         return not other.ports.isdisjoint(self.process.targets)
 
+    @property
+    def calls_itself(self) -> bool:
+        return not self.ports.isdisjoint(self.called)
+
+    @property
+    def has_unused_channel_to_itself(self) -> bool:
+        has_called_all = len(self.called) >= _ENOUGH_CALLS
+        return has_called_all and self.has_channel_to(self) and not self.calls_itself
+
     def see_line(self, line: str) -> None:
         self.last_line = line
         if not self.claim and _LEADS.search(line):
@@ -150,17 +159,22 @@ class Wiring:
         """A right server may call itself, but then all do so, and call all the others too."""
         if len(self._listening) < self.size:
             return ""
+        # Some programs open a channel to each leader, or to each line of config.conf. Then the
+        # channels do not show who the peers are.
+        if any(member.has_unused_channel_to_itself for member in self._listening):
+            return ""
         left_out = {
             member.name: [other for other in self._listening if not member.has_channel_to(other)]
             for member in self._listening
             if member.has_all_channels
         }
         usual = [member for member in self._listening if left_out.get(member.name) == [member]]
+        callers_of_themselves = {member.name for member in self._listening if member.calls_itself}
         for name, others in left_out.items():
             if len(others) == 1 and others[0].name != name:
                 return f"{name} has a channel to itself, and none to {others[0].name}"
-            if not others and len(usual) == self.size - 1:
-                return f"{name} has one peer more than the others: it has a channel to itself"
+            if not others and len(usual) == self.size - 1 and name in callers_of_themselves:
+                return f"{name} has one peer more than the others: it calls itself"
         return ""
 
     # What helps to explain them
