@@ -5,7 +5,7 @@ from operator import methodcaller
 
 import pytest
 
-from labtools.simulation.explaining.peer_indexes import PeerVariable
+from labtools.simulation.explaining.peer_indexes import PeerVariable, _keys_by_peer
 from labtools.simulation.judging.findings import Part
 from tests.designs.catalog import Program
 from tests.simulation.planted import edited, searching
@@ -110,3 +110,23 @@ def test_the_length_that_was_sent_is_not_taken_for_the_match_index(tmp_path):
     assert source.count("self.sent") >= 2
     script.write_text(source)
     assert found_in(folder, tmp_path / "spare").match_index == PeerVariable("match_index")
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7000"],
+        [("localhost", 7002), ("localhost", 7001)],
+        [7000, 7002, 7001],
+        ["node2", "node0", "node1"],
+        ["2", "1"],
+        [0, 2],
+        ["localhost:7000", "localhost:7002"],
+    ],
+)
+def test_a_key_belongs_to_the_server_that_it_names_in_any_order(keys):
+    lanes = ["server 0", "server 1", "server 2"]
+    owners = dict(enumerate(lanes, 7000))
+    by_peer = _keys_by_peer(dict.fromkeys(keys, 0), "server 0", lanes, owners)
+    last_digits = {key: re.findall(r"\d", str(key))[-1] for key in keys}
+    assert by_peer == {f"server {digit}": key for key, digit in last_digits.items() if digit != "0"}

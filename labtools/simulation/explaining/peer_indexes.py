@@ -1,5 +1,6 @@
 """A leader's next and match index for each peer, from its variables or else from its calls."""
 
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -38,7 +39,7 @@ class PeerVariable(NamedTuple):
         if not variable:
             return {}
         slots = {}
-        for peer, key in _keys_by_peer(variable.value, lane, lanes).items():
+        for peer, key in _keys_by_peer(variable.value, lane, lanes, variables.owners).items():
             if slot := _slots_of_item(variable, key).get(self.field):
                 slots[peer] = slot
         return slots
@@ -49,20 +50,26 @@ def slots_for(
 ) -> Iterator[tuple[PeerVariable, Slot]]:
     """Yield all that a server may keep for a peer, each with its variable."""
     for variable in variables.all():
-        keys = _keys_by_peer(variable.value, lane, lanes)
+        keys = _keys_by_peer(variable.value, lane, lanes, variables.owners)
         if peer in keys:
             for field, slot in _slots_of_item(variable, keys[peer]).items():
                 yield PeerVariable(variable.name, field), slot
 
 
-def _keys_by_peer(collection: Any, lane: str, lanes: list[str]) -> dict[str, Any]:
-    """Guess which item of a collection belongs to each peer of a server."""
+def _keys_by_peer(
+    collection: Any, lane: str, lanes: list[str], owners: dict[int, str]
+) -> dict[str, Any]:
+    """Guess which item of a collection belongs to each peer of a server.
+
+    Args:
+        owners: the lane of each port.
+    """
     peers = [peer for peer in lanes if peer != lane]
     if type(collection) in (dict, defaultdict):
         keys = list(collection)
-        by_id = {f"server {key}": key for key in keys if type(key) in (int, str)}
-        if len(by_id) == len(keys) and by_id.keys() <= set(lanes):
-            return {peer: by_id[peer] for peer in peers if peer in by_id}
+        by_lane = {_lane_named_by(key, owners): key for key in keys}
+        if len(by_lane) == len(keys) and by_lane.keys() <= set(lanes):
+            return {peer: by_lane[peer] for peer in peers if peer in by_lane}
     elif type(collection) in (list, tuple):
         keys = list(range(len(collection)))
     else:
@@ -71,6 +78,18 @@ def _keys_by_peer(collection: Any, lane: str, lanes: list[str]) -> dict[str, Any
     if len(keys) == len(lanes):
         del keys[lanes.index(lane)]
     return dict(zip(peers, keys, strict=True)) if len(keys) == len(peers) else {}
+
+
+def _lane_named_by(key: object, owners: dict[int, str]) -> str:
+    """Return the server that a key ends with the port or the id of, as "host:port" or "node2"."""
+    last_part = key[-1] if type(key) is tuple and key else key
+    if type(last_part) not in (int, str):
+        return ""
+    digits = re.search(r"[0-9]{1,5}$", str(last_part))
+    if not digits:
+        return ""
+    number = int(digits[0])
+    return owners.get(number, f"server {number}")
 
 
 def _slots_of_item(variable: Variable, key: Any) -> dict[str, Slot]:

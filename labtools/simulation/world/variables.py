@@ -62,6 +62,11 @@ class Variables:
             if statement.function != "the module":
                 self._assigned |= statement.direct_writes
 
+    @property
+    def owners(self) -> dict[int, str]:
+        """The server of each port, which gives an address among the values its meaning."""
+        return self._process.around.network.owners
+
     def find_servicers(self, paths: Collection[str]) -> None:
         """Also read the objects that handle these RPCs. The process must listen by now."""
         for listener in self._process.around.network.listeners.values():
