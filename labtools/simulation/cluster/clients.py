@@ -243,7 +243,7 @@ class Clients:
     def _call(self, name: str, lane: str, request: Message) -> Message | None:
         """Return the reply, or None if the call has failed."""
         method = self._methods[name]
-        port = self._cluster.port_of(lane)
+        port = self._cluster.port_of(lane, method.path)
         rpc = Rpc(self._process, port, method.path, request.SerializeToString(), self._try_time)
         self._world.network.send(rpc)
         outcome = rpc.wait()

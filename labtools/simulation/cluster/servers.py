@@ -47,9 +47,17 @@ class Cluster:
             delay = self._chance.between(0, _SPREAD, "start", lane)
             world.scheduler.after(delay, partial(self.start, lane))
 
-    def port_of(self, lane: str) -> int:
-        """Return the port on which a server has last listened, or else that in config.conf."""
-        ports = [port for port, owner in self._world.network.owners.items() if owner == lane]
+    def port_of(self, lane: str, path: str) -> int:
+        """Return the port at which a client finds an RPC of a server.
+
+        Of the ports on which that server has listened, this is the last that serves the RPC now, or
+        else the last of all. If there is none, it is the port in config.conf.
+        """
+        network = self._world.network
+        ports = [port for port, owner in network.owners.items() if owner == lane]
+        for port in reversed(ports):
+            if port in network.listeners and network.listeners[port].serves(path):
+                return port
         return ports[-1] if ports else FIRST_PORT + self.lanes.index(lane)
 
     def crash(self, fault: Fault, lane: str, where: str, needs_power_cut: bool = False) -> None:

@@ -152,7 +152,7 @@ class Controls:
     def send(self, lane: str, path: str, data: bytes) -> None:
         """Make a client's call, which meets no fault and takes no time on its way."""
         self._running(lane)
-        rpc = Rpc(self._run.user, self._run.cluster.port_of(lane), path, data, TIMEOUT)
+        rpc = Rpc(self._run.user, self._run.cluster.port_of(lane, path), path, data, TIMEOUT)
         self.requests.append(rpc)
         rpc.on_end.append(partial(self._see_outcome, rpc))
         self._run.world.network.send(rpc)

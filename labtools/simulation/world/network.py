@@ -92,6 +92,8 @@ class Listener(Protocol):
     def break_off(self) -> None:
         """End all its calls at once."""
 
+    def serves(self, path: str) -> bool: ...
+
     def servicer_of(self, path: str) -> object: ...
 
 

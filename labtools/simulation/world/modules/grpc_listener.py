@@ -138,13 +138,24 @@ class Listener:
             self.answer(rpc, Outcome(StatusCode.UNAVAILABLE, "Socket closed"))
         self._on_stop()
 
+    def serves(self, path: str) -> bool:
+        """Tell whether it may handle an RPC, other than by the generated method that refuses it."""
+        function = self._function_of(path)
+        if function is None:
+            return any(self.process.defines(type(generic)) for generic in self._handlers)
+        return not getattr(function, "__module__", "").endswith("_pb2_grpc")
+
     def servicer_of(self, path: str) -> object:
         """Return the object whose method handles an RPC, if there is one."""
+        function = self._function_of(path)
+        return function.__self__ if type(function) is MethodType else None
+
+    def _function_of(self, path: str) -> Any:
+        """Return what handles an RPC, as far as that is known without the program's own code."""
         details = _Details(path, ())
         for generic in self._handlers:
             if self.process.defines(type(generic)):
                 continue
             if handler := generic.service(details):
-                is_method = type(handler.unary_unary) is MethodType
-                return handler.unary_unary.__self__ if is_method else None
+                return handler.unary_unary
         return None
