@@ -49,6 +49,11 @@ def plain_folder(lab: LabId) -> Path:
     return full_folder(lab) / ("plain" if name.isdigit() else f"plain{name}")
 
 
+def is_full_solution(folder: Path) -> bool:
+    """Tell whether a folder is that of a full solution, or a copy of it, with our cli/."""
+    return (folder / "cli" / "startup.py").is_file() and (folder / "plain").is_dir()
+
+
 def order(lab: LabId) -> tuple[bool, str]:
     """Return a key that sorts our labs by number, and a teacher's after them by name."""
     return isinstance(lab, str), str(lab)

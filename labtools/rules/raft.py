@@ -66,6 +66,7 @@ class Judge:
         self._started: dict[str, float] = defaultdict(float)  # when each was restarted
         self._in_flight: dict[Call, Sent] = {}
         self._last_led_term = 0
+        self._why_no_logs = ""  # see `skip_logs`
         self._terms = Terms(is_exact, self.coverage)
         self._replication = Replication(task, size, self._is_current, on_claim, self.coverage)
         self.numbering = self._replication.numbering
@@ -105,6 +106,10 @@ class Judge:
         self._rules.remove(elections.votes_of_candidates)
         self._terms.asks_itself = True
 
+    def skip_logs(self, why: str) -> None:
+        """Judge only terms and elections. `why` says so to the user, in whole sentences."""
+        self._why_no_logs = why
+
     def notes(self, now: float) -> Iterator[str]:
         """Yield what is not judged now, and what looks wrong but is not proven to be."""
         yield from self.gaps()
@@ -126,6 +131,8 @@ class Judge:
                 f"A restarted server has voted in term {self._reused_term}. That election is not"
                 f" judged, since only those of the {_TERMS} highest terms are."
             )
+        if self._why_no_logs:
+            yield self._why_no_logs
         yield from self._replication.gaps()
 
     def read(self, batch: Batch) -> Violations:
@@ -149,7 +156,7 @@ class Judge:
         new_terms = [request.term for name, request in ended if self._keep(name, request)]
         if new_terms:
             yield from self._judge_elections(min(new_terms))
-        if self._task.lab != "6":
+        if self._task.lab != "6" and not self._why_no_logs:
             yield from self._replication.read(batch, begun, ended)
 
     def between_servers(self, calls: list[Call]) -> Iterator[tuple[str, Sent]]:

@@ -12,7 +12,7 @@ from pathlib import Path
 from labtools.common.words import listed
 from labtools.rules import startup
 
-__all__ = ["Start", "leftover_state", "with_details"]
+__all__ = ["Start", "leftover_state", "may_hold_state", "some_names", "with_details"]
 
 _HOST = "127.0.0.1"
 _EXAMPLE_PORT = 50000  # as in the task
@@ -86,18 +86,30 @@ class Start:
 def leftover_state(folder: Path, term: int) -> list[str]:
     """Return sentences on the files from which a new server may have this term, if any."""
     paths = sorted(path for path in folder.rglob("*") if path.is_file())
-    suspects = [path for path in paths if not _NO_STATE.fullmatch(path.name)]
+    suspects = [path for path in paths if may_hold_state(path)]
     if not suspects:
         return []
     with_term = [path for path in suspects if re.search(rf"\b{term}\b", _beginning(path))]
     names = [path.relative_to(folder).as_posix() for path in with_term or suspects]
-    if len(names) > _NAMED:
-        names[_NAMED:] = [f"{len(names) - _NAMED} more"]
     return [
         f"A new server must start in term 0 (R2 of lab 6), but its first reply has term {term}."
         " That can fail the checks of other rules.",
-        f"A guess: it loads the state of an earlier run. If so, delete that: see {listed(names)}.",
+        "A guess: it loads the state of an earlier run. If so, delete that: see"
+        f" {some_names(names)}.",
     ]
+
+
+def may_hold_state(path: Path) -> bool:
+    """Tell whether a file's name is not that of a source, of settings or of a document."""
+    return not _NO_STATE.fullmatch(path.name)
+
+
+def some_names(names: Sequence[str]) -> str:
+    """Return the first few names of files as a list in words, with the number of the others."""
+    shown = list(names[:_NAMED])
+    if len(names) > _NAMED:
+        shown.append(f"{len(names) - _NAMED} more")
+    return listed(shown)
 
 
 def _beginning(path: Path) -> str:

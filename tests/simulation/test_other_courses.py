@@ -6,6 +6,7 @@ from labtools.launcher.lab_folder import NotRunnable
 from labtools.simulation.commands import scope
 from labtools.simulation.commands.locating import find_server
 from labtools.simulation.commands.preparing import prepare
+from labtools.simulation.judging import old_state
 from labtools.simulation.search import fixed_search
 from labtools.simulation.search.search import CannotSimulate
 from tests.simulation.planted import edited, searching
@@ -95,7 +96,7 @@ def test_a_log_whose_requests_cannot_be_read_is_neither_accused_nor_cleared(tmp_
 def test_a_high_first_term_is_pointed_out(tmp_path):
     folder = edited(tmp_path, 6, ("server.py", "current_term = 0", "current_term = 40"))
     with searching(folder, tmp_path / "spare") as search:
-        assert "term 41" in scope.remark_on_old_state(search)
+        assert "term 41" in old_state.remark(search.habits)
 
 
 @next_stage

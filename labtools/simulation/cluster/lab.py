@@ -22,6 +22,7 @@ class Lab:
     """All that a worker needs to know of a lab."""
 
     names: list[str]  # those of "6c", "6b" and "6" that it may be; a run tells which it is
+    is_named: bool  # The user has said which lab it is.
     home: Path  # the student's folder
     script: str
     copies: dict[int, Path]  # by the size of the cluster, with its config.conf and the stubs
@@ -92,6 +93,8 @@ class Habits:
     seconds: float = 0.0  # that the run has taken
     deletes: bool | None = None  # CompareAndSet may delete a key; None before that run.
     first_term: int = 0  # in which a server has asked for votes
+    loaded_files: tuple[str, ...] = ()  # of its folder; see judging/old_state.py
+    has_old_entries: bool = False  # It has loaded files, and its log does not begin empty.
     timing: Timing = field(default_factory=Timing)  # from a run of its own
     wrong_index: str | None = None  # likewise; see `Numbering.mistake`
     obstacle: str = ""  # why a search would give a false verdict, and what to change

@@ -32,6 +32,7 @@ from labtools.simulation.commands.options import (
 )
 from labtools.simulation.commands.preparing import prepare
 from labtools.simulation.explaining.screen import WIDTH
+from labtools.simulation.judging import old_state
 from labtools.simulation.judging.ignoring import Ignoring
 from labtools.simulation.judging.run import Plan
 from labtools.simulation.real_servers import trial as real_servers
@@ -88,8 +89,8 @@ def _status(text: str) -> tqdm:
 def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
     search.check_for_obstacle()
     print(plain(scope.opening_line(search)), file=sys.stderr)
-    if remark := scope.remark_on_old_state(search):
-        print(textwrap.fill(remark, WIDTH), file=sys.stderr)
+    if remark := old_state.remark(search.habits):
+        print(textwrap.fill(plain(remark), WIDTH), file=sys.stderr)
     found = None
     try:
         if args.runs or args.ignore:  # Real servers could fail by an ignored bug.
@@ -239,6 +240,8 @@ def _print_other_clusters(search: Search, args: argparse.Namespace) -> None:
 
 def _print_clean_run(result: Result, args: argparse.Namespace) -> None:
     print(f"This run shows nothing wrong in its {result.seconds:.1f} s of virtual time.")
+    if result.plan.habits.has_old_entries:
+        print(textwrap.fill(plain(old_state.remark(result.plan.habits)), WIDTH))
     if result.is_harmed:
         print("But it has broken an ignored rule, and has judged few rules or none after that.")
         return

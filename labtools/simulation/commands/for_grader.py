@@ -19,6 +19,7 @@ from labtools.launcher.lab_folder import NotRunnable
 from labtools.simulation.commands import scope
 from labtools.simulation.commands.options import faults_as_text
 from labtools.simulation.commands.preparing import prepare
+from labtools.simulation.judging import old_state
 from labtools.simulation.search import fixed_search
 from labtools.simulation.search.runner import Runner
 from labtools.simulation.search.search import CannotSimulate, Search
@@ -29,7 +30,8 @@ from labtools.simulation.search.workers import JobFailed, Workers
 def _result_of(search: Search, runs: int) -> Simulation:
     found = fixed_search.find(search, 1, runs)
     if not found:
-        remarks = [scope.remark_on_timers(search), *search.tally.all_remarks()]
+        gaps = old_state.remark(search.habits), scope.remark_on_timers(search)
+        remarks = [*gaps, *search.tally.all_remarks()]
         return Simulation(runs=search.tally.runs, remarks=list(filter(None, remarks)))
     simple = fixed_search.shrink(search, found)
     shown = search.show_finding(simple.plan)

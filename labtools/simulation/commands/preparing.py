@@ -65,6 +65,7 @@ def prepare(folder: Path, spare: Path, name: str | None = None, is_fitted: bool 
         startup.write_config(copy, found.scripts.values(), config)
     return Lab(
         names=[name] if name else _possible_labs(task, lack, scene.folder),
+        is_named=bool(name),
         home=found.folder.resolve(),
         script=Path(found.scripts["server"]).as_posix(),
         copies=copies,

@@ -1,14 +1,13 @@
 """Say what a search is going to test, and afterwards what it has left untested."""
 
 from labtools.common.words import counted, listed
-from labtools.records.messages import is_repeated
-from labtools.rules.task import APPEND, SIGNATURES
+from labtools.rules.task import SIGNATURES
 from labtools.simulation.search.search import Search
 
 _NO_WRITE = (
-    "Only elections were tested, and not the log, since no RPC is known to be the write. Give your"
-    f" server `{SIGNATURES['SetVal']}`, which replies once its entry is committed, and"
-    f" `{SIGNATURES['GetVal']}`, which each server answers from its own copy."
+    "Only elections were tested, and not the log, since no RPC is known to be the write. If your"
+    f" server has a log, give it `{SIGNATURES['SetVal']}`, which replies once its entry is"
+    f" committed, and `{SIGNATURES['GetVal']}`, which each server answers from its own copy."
 )
 _NO_READ = (
     f"No read was judged. That takes `{SIGNATURES['GetVal']}`, which each server answers from its"
@@ -19,7 +18,6 @@ _NO_COMMIT = (
     " term, leader_id (such as 1, not node1), prev_log_index, prev_log_term and leader_commit."
 )
 _FEW_RUNS = 5  # may judge no commit or no read by chance
-_LATEST_FIRST_TERM = 2  # Some servers start in term 1.
 
 
 def opening_line(search: Search) -> str:
@@ -65,6 +63,8 @@ def remark_on_rpcs(search: Search) -> str:
         return _NO_WRITE
     if search.habits.lab == "6":
         return ""
+    if search.habits.has_old_entries:
+        return "No log, commit or read was judged, since the logs do not begin empty."
     coverage = search.tally.coverage
     if search.tally.runs > _FEW_RUNS and not (coverage.commits and coverage.reads):
         return _NO_READ if coverage.commits else _NO_COMMIT
@@ -75,16 +75,6 @@ def remark_on_rpcs(search: Search) -> str:
             " name it GetVal."
         )
     return ""
-
-
-def remark_on_old_state(search: Search) -> str:
-    term = search.habits.first_term
-    if term <= _LATEST_FIRST_TERM:
-        return ""
-    return (
-        f"A new server already stands in term {term}. If the servers load files of an earlier run,"
-        " delete those: the rules assume a new cluster."
-    )
 
 
 def remark_on_timers(search: Search) -> str:
@@ -110,13 +100,12 @@ def _timeout(search: Search) -> str:
 
 def _has_untested_log(search: Search) -> bool:
     """Tell whether a program that was searched as lab 6 seems to do more than elect leaders."""
-    if search.habits.lab != "6":
-        return False
     lab = search.lab
-    for method in lab.methods:
-        name = lab.rpcs.get(method.full_name)
-        if name == APPEND and any(map(is_repeated, method.input_type.fields)):
-            return True
-        if not name and method.input_type.fields and method.full_name not in search.tally.called:
-            return True
-    return False
+    if search.habits.lab != "6" or lab.is_named:
+        return False
+    if lab.own_name("SetVal"):
+        return True
+    # A field for entries is no sign, since the Raft paper's AppendEntries has one in any case.
+    unknown = (method for method in lab.methods if method.full_name not in lab.rpcs)
+    uncalled = (method for method in unknown if method.full_name not in search.tally.called)
+    return any(method.input_type.fields for method in uncalled)

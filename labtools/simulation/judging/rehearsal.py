@@ -15,7 +15,7 @@ from labtools.rules.task import APPEND, SIGNATURES, VOTE
 from labtools.rules.violations import Requirement, Violation
 from labtools.simulation.cluster.calls import Call, is_followed
 from labtools.simulation.cluster.lab import FIRST_PORT, Habits
-from labtools.simulation.judging import findings
+from labtools.simulation.judging import findings, old_state
 from labtools.simulation.judging.run import Run
 from labtools.simulation.judging.wiring import Member, Wiring
 from labtools.simulation.world.network import Rpc
@@ -113,6 +113,8 @@ class Rehearsal(Run):
         asks_itself = any(call.sender == call.receiver for call in votes)
         tried = self.plan.habits
         deletes = self._clients.deletes is not False
+        loaded_files = old_state.loaded_files(self.world)
+        has_entries = old_state.begins_with_entries(self.calls.of.values())
         return Habits(
             tried.lab,
             tried.form,
@@ -121,6 +123,8 @@ class Rehearsal(Run):
             self.scheduler.now,
             deletes,
             first_term=votes[0].term if votes else 0,
+            loaded_files=loaded_files,
+            has_old_entries=bool(loaded_files) and has_entries and tried.lab != "6",
             obstacle=self._wrong_start(reads_config) or self._unreadable_reply(),
         )
 

@@ -24,7 +24,7 @@ from labtools.simulation.faults.mix import Mix
 from labtools.simulation.faults.pauses import Pauses
 from labtools.simulation.faults.saves import Saves
 from labtools.simulation.faults.workload import Workload
-from labtools.simulation.judging import evidence, findings, hangs
+from labtools.simulation.judging import evidence, findings, hangs, old_state
 from labtools.simulation.judging.findings import Finding
 from labtools.simulation.judging.ignoring import Ignoring
 from labtools.simulation.judging.recovery import HANG, Recovery
@@ -94,6 +94,8 @@ class Run(Observer, Router):
         self.judge = Judge(task, plan.mix.size, is_exact=True, on_claim=self._see_claim)
         if plan.habits.asks_itself:
             self.judge.allow_self_calls()
+        if plan.habits.has_old_entries:
+            self.judge.skip_logs(old_state.remark(plan.habits))
         self.judge.numbering.expect(plan.habits.wrong_index)
         self.calls = Calls(self.world, methods, self.judge, self._violate)
         self.leaders: list[tuple[float, str, int]] = []  # each with its first heartbeat and term

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from operator import methodcaller
 
+from labtools.catalog import is_full_solution
 from labtools.common.words import counted
 from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.lab import USUAL_SIZE, Habits, Lab
@@ -16,6 +17,10 @@ from labtools.simulation.search.workers import WorkerEnded, Workers
 from labtools.simulation.world.chance import Seed
 
 _UPDATE = 0.2  # s between two looks at the time
+_ONLY_PLAIN = (
+    "it is our full solution, which uses more than the simulation supports. Name one of the plain"
+    " solutions instead, which are in its folders plain, plain6b and plain6c."
+)
 
 
 class CannotSimulate(Exception):
@@ -74,7 +79,7 @@ class Search:
         except WorkerEnded as ended:
             habits = f"{lab.why_ended(ended.stack)}, even without any fault"
         if not isinstance(habits, Habits):
-            raise CannotSimulate(habits)
+            raise CannotSimulate(_ONLY_PLAIN if is_full_solution(lab.home) else habits)
         self.habits = habits
         self.stretch = habits.timing.stretch if lab.is_fitted else 1
 

@@ -62,6 +62,7 @@ class World(Surroundings):
         super().__init__(program, folder, scheduler, Network(scheduler, router), observer)
         self.processes: list[Process] = []
         self.has_changed_folder = False
+        self.read_files: set[Path] = set()  # of the folder, that a process has opened to read
 
     def add(self, name: str, seed: str, arguments: list[str], data: Path | None = None) -> Process:
         """Return a new process without threads. `data` is the folder that a crash can damage."""
@@ -112,6 +113,11 @@ class World(Surroundings):
             sys.modules.pop(name, None)
             if name in before:
                 sys.modules[name] = before[name]
+
+    def read_file(self, path: Path) -> None:
+        """Take note of a file that a process is about to read."""
+        if path.is_relative_to(self.folder):
+            self.read_files.add(path)
 
     def change_files(self, process: Process, event: str, paths: list[str], flags: int) -> None:
         """Take note of a change that a process is about to make."""
@@ -199,10 +205,12 @@ def _guard_files(process: Any, event: str, arguments: tuple[Any, ...]) -> None:
     flags = arguments[2] if event == "open" else 0
     if event == "open" and arguments[0] in range(len(process.terminals)):
         process.refuse("opens the descriptor of a standard stream")
-    if event == "open" and not flags & (os.O_WRONLY | os.O_RDWR):
-        return
     names = [name for name in arguments[: _FILE_EVENTS[event]] if not isinstance(name, int)]
     paths = [_path_of(os.fsdecode(name)) for name in names if name != os.devnull]
+    if paths and event in ("open", "sqlite3.connect") and not flags & (os.O_WRONLY | os.O_TRUNC):
+        process.around.read_file(Path(paths[0]))
+    if event == "open" and not flags & (os.O_WRONLY | os.O_RDWR):
+        return
     is_idle = event == "os.mkdir" and all(map(os.path.isdir, paths))
     if paths and not is_idle:
         process.around.change_files(process, event, paths, flags)
