@@ -156,7 +156,9 @@ def end_on_signal(*last_words: str, tidy: Callable[[], object] = lambda: None) -
         try:
             tidy()
         except Exception:
-            logging.exception("cannot tidy up")
+            logging.exception(
+                "the clean-up at exit has failed because of a bug; exiting without it"
+            )
         for line in last_words:
             say(line)
         flush()

@@ -412,7 +412,10 @@ class _ServerStream:
             size = len(details)
             fields = {"code": code.value[0], "details": details}
         except Exception as error:
-            _log.exception("a call on a stream has failed")
+            _log.exception(
+                "one call of a batch has failed because of a bug; its caller gets the status"
+                " UNKNOWN, and the server goes on"
+            )
             size = 0
             fields = {"code": grpc.StatusCode.UNKNOWN.value[0], "details": repr(error)}
         self._queue.put(next(self._numbers), size, {"id": call.id, **fields})
