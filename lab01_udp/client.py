@@ -194,7 +194,10 @@ def read_whole(file: BinaryIO) -> BinaryIO:
 def parse_name(text: str) -> str:
     """Return a file name that servers accept; raise ArgumentTypeError if `text` is none."""
     if not (text.isascii() and is_plain_name(text)):
-        raise argparse.ArgumentTypeError(f"not a plain ASCII file name: {text!r}")
+        raise argparse.ArgumentTypeError(
+            f"not a plain ASCII file name: {text!r}; give a name without a folder, of 1 to 255"
+            " printable ASCII characters"
+        )
     return text
 
 

@@ -91,7 +91,10 @@ def decode_ack(datagram: bytes) -> tuple[int, int | None]:
 
 def _decode_number(text: bytes) -> int:
     if not text.isdigit() or len(text) > MAX_DIGITS:
-        raise Refused(f"not a number: {text[:MAX_DIGITS]!r}")
+        raise Refused(
+            f"not a number of 1 to {MAX_DIGITS} digits, which a sequence number or file size must"
+            f" be: {text[:MAX_DIGITS]!r}"
+        )
     return int(text)
 
 

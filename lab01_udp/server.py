@@ -52,7 +52,7 @@ def serve(endpoint: Endpoint, receiver: Receiver, stopped: Callable[[], bool]) -
         try:
             datagram, client, pktinfo = endpoint.receive(receiver.largest + 1)
             if client[1] == 0:
-                raise Refused("port 0 takes no answer")
+                raise Refused("the datagram has the source port 0, to which no ack can be sent")
             endpoint.send(receiver.receive(datagram, client, clock.now()), client, pktinfo)
         except BlockingIOError:
             clock.now()  # no datagram came for one TICK, or the answer is lost

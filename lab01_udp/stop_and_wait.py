@@ -224,7 +224,8 @@ class Receiver:
             session.beginnings = max(1, session.beginnings)
         elif session and start == session.replaced and now - session.opened_at <= KEEP_FINISHED:
             raise Refused(
-                f"{start.filename}: a late copy of an old start message, or sent again too soon"
+                f"{start.filename}: a late copy of the start message of this client's previous"
+                f" upload; if it is a new upload, a retry after {KEEP_FINISHED:g} s is accepted"
             )
         else:
             session = self._open(start, address, now)
@@ -291,7 +292,10 @@ class Receiver:
         session.beginnings += 1
         has_more = session.finished or session.next_seqno > session.start.seqno0 + 2
         if has_more and session.beginnings == 2:
-            raise Refused(f"{session.start.filename}: a late duplicate, or another upload of it")
+            raise Refused(
+                f"{session.start.filename}: a late duplicate of the first data message, which does"
+                " no harm; if it is a new upload of the file, the client's retry is accepted"
+            )
         another = self._open(session.start, address, now)
         another.buf_size = max(another.buf_size, session.buf_size)  # that the client knows
         return another

@@ -67,7 +67,11 @@ def close_folder(folder: FolderHandle) -> None:
 
 def check_name(folder: FolderHandle, name: str) -> None:
     if NO_FILE_NAME.search(name):
-        raise OSError(errno.EINVAL, "not a plain file name on Windows")
+        raise OSError(
+            errno.EINVAL,
+            "not a plain file name on Windows, which forbids device names such as AUX, the"
+            ' characters <>:"|?* and a final dot or space; choose another name',
+        )
     if os.path.isdir(os.path.join(folder, name)):
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
 
