@@ -99,7 +99,11 @@ class Connection:
     def give_up(self, error: Exception) -> None:
         """Drop all questions and answers after an error; report a fault of the server itself."""
         if not isinstance(error, OSError):
-            log.error("cannot serve %s", self.address, exc_info=error)
+            log.error(
+                "cannot serve %s because of a bug; the server drops this client and goes on",
+                self.address,
+                exc_info=error,
+            )
         self.tokens.clear()
         self.partial = self.output = b""
         self.ended = True

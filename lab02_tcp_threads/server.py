@@ -270,7 +270,10 @@ def main(argv: list[str] | None = None) -> int:
             wake, waker = socket.socketpair()
             queue, slow_lane, workers = start_threads(connections, args.workers)
         except OSError as error:
-            return cli.complain(f"cannot start: {error.strerror}")
+            return cli.complain(
+                f"cannot start: {error.strerror}; each worker needs a file descriptor, so give"
+                " fewer --workers, or raise the limit on open files (ulimit -n)"
+            )
         cli.on_signal(waker.close)  # then `wake` is readable, which ends accept_clients()
         cli.report_ready(f"Listening on {cli.join_address(args.host, listener.getsockname()[1])}")
         with wake:

@@ -93,7 +93,7 @@ def main() -> None:
                     # End. Starter: serve(listener.accept()[0], stopping)
     except OSError as error:
         if error.errno == errno.EMFILE:  # `get` needs a descriptor too, so a worker may never stop.
-            print(f"Too many clients are waiting: {error}", file=sys.stderr)
+            print(f"Too many clients are waiting, so the server exits: {error}", file=sys.stderr)
             os._exit(1)
         raise
     finally:  # After an error too, because the workers would keep the process alive.
