@@ -129,7 +129,7 @@ class Broker:
         """
         if notice[:1] == sockets.SUBSCRIBED:
             self.topics.add(notice[1:])
-            log.info("a worker takes %s", notice[1:])
+            log.info("a worker has subscribed, and takes %s requests from now on", notice[1:])
             waiting, self.waiting = self.waiting, deque()
             for line in waiting:
                 self.route(*line)
@@ -137,12 +137,20 @@ class Broker:
             self.topics.discard(notice[1:])
             log.info("no worker takes %s any more", notice[1:])
         else:
-            log.info("not a subscription: %s", notice)
+            log.info(
+                "ignoring a message on worker_inputs that is not a subscription (a worker must"
+                " connect there with a SUB socket): %s",
+                notice,
+            )
 
     def receive(self, frames: list[bytes]) -> None:
         """Take the line from a client's message: an envelope, an empty frame, the line."""
         if b"" not in frames:
-            log.info("a message without an empty frame: %s", b" ".join(frames))
+            log.info(
+                "ignoring a message without an empty frame on client_inputs (a client must send"
+                " that frame first, as a REQ socket does): %s",
+                b" ".join(frames),
+            )
             return
         body = frames.index(b"") + 1
         envelope, line = frames[:body], b" ".join(frames[body:])

@@ -68,7 +68,8 @@ def test_lab_3_logs_each_line_and_worker(spawn):
     worker.expect("Ready")
     client = spawn("lab03_zmq/client.py", *ports[:2], "-c", "isprime 7")
     assert client.wait() == 0
-    for line in ("a worker takes isprime", "line: isprime 7: accepted", "answer: 7 is prime"):
+    subscribed = "a worker has subscribed, and takes isprime requests from now on"
+    for line in (subscribed, "line: isprime 7: accepted", "answer: 7 is prime"):
         server.expect_err(f"^{STAMP}{line}$")
     worker.expect_err(f"^{STAMP}worker_inputs: the server is there$")
     worker.expect_err(f"^{STAMP}answer: 7 is prime$")
@@ -77,7 +78,9 @@ def test_lab_3_logs_each_line_and_worker(spawn):
     with zmq.Context() as context, context.socket(zmq.DEALER) as bare:
         bare.connect(f"tcp://127.0.0.1:{ports[0]}")
         bare.send(b"isprime 7")
-        server.expect_err(f"^{STAMP}a message without an empty frame: .*isprime 7$")
+        ignoring = "ignoring a message without an empty frame on client_inputs"
+        advice = "a client must send that frame first, as a REQ socket does"
+        server.expect_err(rf"^{STAMP}{ignoring} \({advice}\): .*isprime 7$")
     all_have_the_time(server)
     assert len(server.lines) == 1
 
