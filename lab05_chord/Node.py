@@ -190,8 +190,11 @@ class Heartbeats:
             if not self.problem:
                 await self.member.run()
         except Exception:
-            log.exception("the heartbeats have ended")
-            self.problem = "a node cannot serve without heartbeats"
+            log.exception("joining the ring or sending heartbeats has failed because of a bug")
+            self.problem = (
+                "this node exits because of the error above, without handing over its keys;"
+                " start it again"
+            )
         self.stopping.set()
 
 
@@ -203,7 +206,10 @@ async def leave(host: AsyncioHost, member: Member) -> None:
         if leaving.done():
             return  # the process ends in a moment
         if member.store.records:
-            cli.complain(f"ended while {unfinished(member)}")
+            cli.complain(
+                f"ended while {unfinished(member)}; this node had not finished leaving the ring,"
+                " so its keys survive only if other nodes have copies of them"
+            )
         os._exit(1 if member.store.records else 0)
 
     leaving = asyncio.create_task(member.leave())
@@ -214,10 +220,16 @@ async def leave(host: AsyncioHost, member: Member) -> None:
     has_heirs = await leaving
     if not has_heirs:
         if keys := await count_keys(host, member):
-            cli.complain(f"the last node of the ring; keys that go with it: {keys}")
+            cli.complain(
+                "this was the last node of the ring, so no node can take over its keys;"
+                f" number of keys lost: {keys}"
+            )
     elif member.place.registry_lost:
-        reason = f"its ring has no registry at {member.registry} to tell that this node leaves"
-        cli.complain(f"{reason}; its keys are with its successors")
+        reason = f"this node cannot deregister, as its ring has no registry at {member.registry}"
+        cli.complain(
+            f"{reason}; its keys are with its successors. If you still use the ring, start the"
+            " registry again"
+        )
 
 
 async def count_keys(host: AsyncioHost, member: Member) -> int:
@@ -231,7 +243,7 @@ async def count_keys(host: AsyncioHost, member: Member) -> int:
 def unfinished(member: Member) -> str:
     """Return what a leaving node is doing, in words."""
     waiting = sorted(member.transfer.unfinished.items())
-    keys = ", ".join(f"{count} to node {id}" for id, count in waiting)
+    keys = ", ".join(f"{count} left to send to node {id}" for id, count in waiting)
     return f"handing over keys: {keys}" if keys else "waiting for the registry"
 
 
@@ -289,7 +301,10 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     host, port = args.announce = args.announce or args.address
     if is_wildcard(host):
         others = f"other nodes cannot reach {cli.join_address(host, port)}"
-        parser.error(f"{others}: tell an address that they can by --announce ip:port")
+        parser.error(
+            f"{others}, which is a wildcard address; add --announce ip:port with the address at"
+            " which they can reach this node"
+        )
     return args
 
 

@@ -70,7 +70,11 @@ class Servicer(services.RegistryServiceServicer):
             cli.say(reply.message, "stderr")
         if self.membership.view is not before:
             count = len(self.membership.view.members)
-            cli.say(f"learned of a ring of {count} from its nodes", "stderr")
+            cli.say(
+                "learned of a running ring from its nodes, and manages it from now on;"
+                f" number of nodes: {count}",
+                "stderr",
+            )
         return reply
 
     async def get_chord_info(self, request, context):
@@ -93,7 +97,11 @@ async def drop_the_silent(host: AsyncioHost, membership: Membership) -> None:
             log.info("node %d is dropped", node.id)
             reason = "cannot be called" if node in membership.call_backs.uncallable else "is silent"
             address = cli.printable(node.address)
-            cli.say(f"node {node.id} at {address} {reason}, it is out", "stderr")
+            cli.say(
+                f"node {node.id} at {address} {reason}, so it is dropped from the ring. If it has"
+                " died, start it again; otherwise it rejoins by itself once it can be reached",
+                "stderr",
+            )
         await host.sleep(TICK)
 
 

@@ -116,7 +116,7 @@ class Member:
         """Report a problem only if it is new: each heartbeat is another attempt."""
         if problem != self._rejoin_problem and not self.place.told_to_leave:
             self._rejoin_problem = problem
-            self.report(f"{self.why_outside()}; retrying")
+            self.report(f"{self.why_outside()}; retrying, so it rejoins by itself if that changes")
 
     def _lives_on(self, old: View, new: View) -> bool:
         """Tell whether a ring has one of its old nodes left; else their keys may have gone, too."""

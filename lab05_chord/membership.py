@@ -239,11 +239,14 @@ class Membership:
         if node is None or request.address not in ("", node.address):
             return messages.Departed(False, f"there is no node {request.id}", self.view)
         if not self.open:
-            return messages.Departed(False, "this registry has just been started")
+            return messages.Departed(False, "refused for now, as this registry has just started")
         if request.epoch not in (0, self.view.epoch):
-            return messages.Departed(False, "the ring has changed meanwhile", self.view)
+            return messages.Departed(
+                False, "refused for now, as the ring has changed during its handoff", self.view
+            )
         if self.waiting and len(self.view.members) == 1 and self.all_in_sync():
-            return messages.Departed(False, "a node is about to join", self.view)  # and takes over
+            reason = "refused for now, as it is the last node and another is about to join"
+            return messages.Departed(False, reason, self.view)  # and takes over
         self._change(other for other in self.view.members if other != node)
         self.left = [*self.left, node][-MAX_LEFT:]
         return messages.Departed(True, f"node {request.id} has left", self.view)
@@ -279,10 +282,18 @@ class Membership:
             return messages.Departed(False, reason)
         other_ring = offered.ring != self.view.ring
         if other_ring and self.view.members:
-            reason = "an earlier ring is there, and comes back when the nodes of this one have left"
+            reason = (
+                "nodes of an earlier ring still run, but this registry already manages another"
+                " ring; each serves its own keys. To have it manage the earlier ring again, stop"
+                ' the nodes of its present ring: see "The registry" in docs/labs/chord.md'
+            )
             return messages.Departed(False, reason)
         if offered.epoch > MAX_EPOCH - 2 * LIFE:
-            return messages.Departed(False, "the epoch is out of range")
+            reason = (
+                "ignoring a ring that a node has reported, because its epoch (the version number of"
+                " its member list) is out of range; that node is probably faulty"
+            )
+            return messages.Departed(False, reason)
         if offered.epoch > self.view.epoch or other_ring:
             if not self.open:
                 self._change(offered.members, offered.epoch, offered.ring)

@@ -175,7 +175,8 @@ class Node(rpc.NodeServiceServicer):
         with self.lock:
             # Milestone 5: abort unless this is a "member" with the new node on its arc (R16).
             if self.state != "member" or not between(new.id, self.predecessor.id, self.me.id):
-                context.abort(grpc.StatusCode.FAILED_PRECONDITION, "not on this node's arc")
+                reason = "cannot join now: the successor is in a handoff, or does not own this id"
+                context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
             # End. Starter: pass
             # Milestone 4: give up the keys outside (new, this node] as a pb.Arc (R13).
             keys = [key for key in self.texts if not between(self.id_of(key), new.id, self.me.id)]
@@ -202,7 +203,8 @@ class Node(rpc.NodeServiceServicer):
         with self.lock:
             # Milestone 5: abort unless this is a "member" whose arc follows the given one (R16).
             if self.state != "member" or arc.owner != self.predecessor:
-                context.abort(grpc.StatusCode.FAILED_PRECONDITION, "not next to this node's arc")
+                reason = "keys not taken: the successor is in a handoff, or has another predecessor"
+                context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
             # End. Starter: pass
             # Milestone 4: take the texts and the predecessor of the node that leaves (R14).
             self.texts.update(arc.texts)
@@ -269,7 +271,7 @@ def main() -> None:
         server.start()
         node.run(len(reply.view.members) == 1, stops)
     except grpc.RpcError as error:
-        sys.exit(f"{error.code().name}: {error.details()}")
+        sys.exit(f"Call to registry or successor failed: {error.code().name}: {error.details()}")
     finally:
         server.stop(TIMEOUT).wait()  # Requests that this node has passed on still get their reply.
 

@@ -56,7 +56,8 @@ def test_a_reason_is_reported_again_only_when_it_changes(node, lines):
     node.host.answers["register"] = lambda address: messages.Registered(-1, reason=next(reasons))
     for _ in range(4):
         asyncio.run(node.heartbeat())
-    assert [line.split(": ")[-1] for line in lines] == ["full; retrying", "busy; retrying"]
+    retrying = "retrying, so it rejoins by itself if that changes"
+    assert [line.split(": ")[-1] for line in lines] == [f"full; {retrying}", f"busy; {retrying}"]
 
 
 def test_a_node_that_rejoins_at_once_reports_no_problem(node, lines):

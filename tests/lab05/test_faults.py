@@ -68,7 +68,7 @@ def test_a_registry_says_once_what_it_cannot_learn_and_what_it_has_learned(spawn
     ring.registry.expect_err("learned")
     assert ring.registry.err.splitlines()[:2] == [
         "nodes of a ring with m=6 are there: start the registry with this m",
-        "learned of a ring of 1 from its nodes",
+        "learned of a running ring from its nodes, and manages it from now on; number of nodes: 1",
     ]
 
 

@@ -180,7 +180,8 @@ def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
     r = registry.populate_finger_table(rpc.Heartbeat(id=-1), timeout=5).view.ring
     view = rpc.View(epoch=9, m=5, ring=r, members=[rpc.Node(id=1, address=HOSTILE)])
     assert registry.restore(view, timeout=5).success
-    assert ring.registry.expect_err("node 1 at .* is silent, it is out")[0].isprintable()
+    dropped = ring.registry.expect_err("node 1 at .* is silent, so it is dropped from the ring")
+    assert dropped[0].isprintable()
 
 
 @pytest.mark.parametrize("options", one_now((), ("--pipeline",)))

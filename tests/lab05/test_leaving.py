@@ -78,7 +78,10 @@ def test_the_last_node_says_how_many_keys_go_with_it(spawn, rpc):
     save_some(rpc, ring, 3)
     ring.nodes[0].interrupt()
     assert ring.nodes[0].wait() == 0
-    assert ring.nodes[0].err == "Node.py: the last node of the ring; keys that go with it: 3\n"
+    assert ring.nodes[0].err == (
+        "Node.py: this was the last node of the ring, so no node can take over its keys;"
+        " number of keys lost: 3\n"
+    )
 
 
 @pytest.mark.slow
@@ -91,7 +94,8 @@ def test_a_node_that_leaves_without_a_registry_says_so_and_loses_nothing(spawn, 
     leaver.interrupt()
     assert leaver.wait() == 0
     *_, last = leaver.err.splitlines()  # a slow one says before how much is left
-    assert re.fullmatch(r"Node.py: its ring has no registry at .*; its keys are .*", last)
+    problem = "this node cannot deregister, as its ring has no registry at"
+    assert re.fullmatch(f"Node.py: {problem} .*; its keys are .*", last)
     ring.start_registry()
     assert_all_found(rpc, ring, keys)
 
@@ -105,10 +109,15 @@ def test_a_second_ctrl_c_ends_a_node_that_waits_for_a_neighbour_and_says_what_it
     other, node = ring.nodes
     other.pause()
     node.interrupt()
-    node.expect_err(r"Node.py: still handing over keys: \d+ to node 24; Ctrl-C ends it at once")
+    handoff = r"handing over keys: \d+ left to send to node 24"
+    node.expect_err(f"Node.py: still {handoff}; Ctrl-C ends it at once")
     node.interrupt()
     assert node.wait() == 1
-    assert re.search(r"Node.py: ended while handing over keys: \d+ to node 24\n$", node.err)
+    assert re.search(
+        f"Node.py: ended while {handoff}; this node had not finished leaving the ring,"
+        " so its keys survive only if other nodes have copies of them\n$",
+        node.err,
+    )
     other.resume()
 
 
@@ -121,7 +130,10 @@ def test_a_ring_that_ends_with_its_registry_says_how_many_keys_go_with_it(spawn,
     for script in (ring.registry, *ring.nodes):
         script.interrupt()
     assert [node.wait() for node in ring.nodes] == [0] * 4
-    last = "Node.py: the last node of the ring; keys that go with it: 20\n"
+    last = (
+        "Node.py: this was the last node of the ring, so no node can take over its keys;"
+        " number of keys lost: 20\n"
+    )
     assert "".join(node.err for node in ring.nodes).count(last) == 1
 
 

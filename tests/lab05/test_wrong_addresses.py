@@ -67,7 +67,7 @@ def test_a_node_that_can_no_longer_be_called_is_dropped_and_comes_back(spawn, rp
         keys = save_some(rpc, ring)
         relay.server = "127.0.0.1", free_port()
         relay.cut()
-        ring.registry.expect_err(f"at {announced} cannot be called, it is out")
+        ring.registry.expect_err(f"at {announced} cannot be called, so it is dropped")
         assert_all_found(rpc, ring, keys)
         victim.expect_err(f"cannot rejoin: this node does not answer at {announced}")
         relay.server = "127.0.0.1", port
