@@ -6,8 +6,9 @@ from _trust import LASTING, Message, Trust, Verdict
 from raft import Raft
 
 _ONE_WAY = (
-    "server {id} at {address} cannot call this server at {own_address}, so this server leads only"
-    " if the others cannot. Check that it listens there, and that no firewall is in the way"
+    "server {id} at {address} cannot call this server at {own_address}. Check that this server"
+    " listens at that address, and that no firewall is in the way. While too few servers can call"
+    " it, it lets another server be the leader if one can"
 )
 _WRONG_ID = (
     "config.conf has server {id} at {address}, but server {found_id} answers there. Server {id}"

@@ -47,7 +47,10 @@ def find(directory: Path, owner: Owner) -> tuple[Path, str | None]:
     for missing in (numbered, unnumbered):
         check_saves(missing, 0)
     others = ", ".join(sorted(path.name for path in directory.glob("raft-*.sqlite3")))
-    warning = f"server {node_id} starts empty, beside the files of other servers: {others}"
+    warning = (
+        f"server {node_id} starts empty, beside the files of other servers: {others}. This is"
+        " normal at its first start in a shared directory; otherwise check the id and the directory"
+    )
     return numbered, warning if others else None
 
 
@@ -66,7 +69,9 @@ def check_owner(found: Owner, owner: Owner) -> None:
     if found != owner:
         raise StorageError(
             f"it belongs to server {found[0]} of the servers {found[1]},"
-            f" not to server {owner[0]} of the servers {owner[1]}"
+            f" not to server {owner[0]} of the servers {owner[1]}. Use the id and the set of ids in"
+            " config.conf with which these files were made. To add or remove servers, see"
+            ' "Another size" in docs/labs/raft.md'
         )
 
 
@@ -87,7 +92,9 @@ def noted_saves(path: Path) -> int:
 def check_saves(path: Path, saves: int) -> None:
     """Raise StorageError if a database that holds so many saves once had more."""
     if noted_saves(path) > saves:
-        raise StorageError("it is damaged: the latest saves are missing")
+        raise StorageError(
+            f"it is damaged: the latest saves are missing. {data_format.DAMAGE_ADVICE}"
+        )
 
 
 def _set_aside_foreign_log(path: Path) -> None:
@@ -156,8 +163,9 @@ def _choose(*paths: Path) -> tuple[Path, str | None]:
         return used, None
     unused, used = sorted(paths, key=lambda path: contents[path].version)
     warning = (
-        f"both {used.name} and {unused.name} have data; using {used.name}"
-        " (all servers must make the same choice: see docs/upgrading.md)"
+        f"both {used.name} and {unused.name} have data; using {used.name}. Two earlier releases"
+        " have each left a file, and all servers must make the same choice between them: stop all"
+        ' servers, and follow "A directory with both files" in docs/upgrading.md'
     )
     return used, warning
 

@@ -88,6 +88,10 @@ _STATE = [  # the columns of format 3
     "saves",
 ]
 _RECORD = ["directories", "is_recovering", "committed"]  # those that format 5 adds
+DAMAGE_ADVICE = (
+    "If these files were copied, check that none is missing. Otherwise move this server's files"
+    ' away, and follow "A new disk" in docs/labs/raft.md'
+)
 
 Owner = tuple[int, str]  # a server's id, and all ids of its cluster, such as "0 1 2"
 
@@ -108,7 +112,7 @@ def connect(path: Path) -> sqlite3.Connection:
 @contextlib.contextmanager
 def in_words(path: Path) -> Iterator[None]:
     """Turn SQLite's exceptions about a file into a StorageError with words for the user."""
-    damaged = f"it is damaged: {path.name} cannot be read"
+    damaged = f"it is damaged: {path.name} cannot be read. {DAMAGE_ADVICE}"
     try:
         yield
     except sqlite3.OperationalError as error:
@@ -121,7 +125,10 @@ def in_words(path: Path) -> Iterator[None]:
             raise StorageError(text) from None
         raise StorageError(damaged) from None
     except UnknownCommand:
-        raise StorageError("its log has a command that this server does not know") from None
+        raise StorageError(
+            "its log has a command that this server does not know; use the release that wrote"
+            " these files"
+        ) from None
     except (sqlite3.Error, ValueError, TypeError, OverflowError):
         raise StorageError(damaged) from None
 
@@ -129,7 +136,7 @@ def in_words(path: Path) -> Iterator[None]:
 def check_pages(db: sqlite3.Connection) -> None:
     """Raise StorageError if the pages of a file do not fit together."""
     if db.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
-        raise StorageError("it is damaged: SQLite finds its pages inconsistent")
+        raise StorageError(f"it is damaged: SQLite finds its pages inconsistent. {DAMAGE_ADVICE}")
 
 
 # Rows
@@ -152,7 +159,7 @@ def indexed(key: str) -> str | bytes:
 def read_state(db: sqlite3.Connection) -> tuple:
     rows = read_rows(db, ", ".join(_STATE), "state", *_RECORD)
     if len(rows) != 1:
-        raise StorageError("it is damaged: term and vote are missing")
+        raise StorageError(f"it is damaged: term and vote are missing. {DAMAGE_ADVICE}")
     return rows[0]
 
 
@@ -174,7 +181,9 @@ def read_rows(db: sqlite3.Connection, columns: str, table: str, *added: str) -> 
             if row[start:-1] == unused:
                 rows[number] = (*row[:start], row[-1])
     if any(checksum(row[:-1]) != row[-1] for row in rows):
-        raise StorageError(f"it is damaged: a row of the {table.split()[0]} has changed")
+        raise StorageError(
+            f"it is damaged: a row of the {table.split()[0]} has changed. {DAMAGE_ADVICE}"
+        )
     return [row[:-1] for row in rows]
 
 
@@ -183,7 +192,7 @@ def read_log(db: sqlite3.Connection, where: str = "") -> dict[int, AnyEntry]:
     log = {}
     for index, entry, crc in db.execute(f"SELECT * FROM log {where} ORDER BY position"):
         if zlib.crc32(entry, index) != crc:
-            raise StorageError("it is damaged: a row of the log has changed")
+            raise StorageError(f"it is damaged: a row of the log has changed. {DAMAGE_ADVICE}")
         log[index] = decode(Message.FromString(entry))
     return log
 
@@ -287,5 +296,5 @@ def read_format_1(db: sqlite3.Connection) -> tuple[int, int | None, list[tuple]]
     # There are no checksums, and the write-ahead log of a later format may lie over this file.
     check_pages(db)
     if not isinstance(voted_for, int | None) or not all(isinstance(row[3], str) for row in rows):
-        raise StorageError("it is damaged: it has rows of another format")
+        raise StorageError(f"it is damaged: it has rows of another format. {DAMAGE_ADVICE}")
     return term, voted_for, rows

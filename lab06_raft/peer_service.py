@@ -87,16 +87,24 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         await self._check_addressee(part, context)
         await self._check_peer(context, part.leader_id, part.term, [0])
         if part.term < self.raft.current_term:
-            await context.abort(grpc.StatusCode.ABORTED, "the term is over")
+            await context.abort(
+                grpc.StatusCode.ABORTED, "the term is over: this server is in a later one"
+            )
         source = part.term, part.leader_id, part.request_id
         if not self._assembly.add(source, part.offset, part.data):
-            await context.abort(grpc.StatusCode.ABORTED, "not the next part")
+            await context.abort(
+                grpc.StatusCode.ABORTED,
+                "not the next part of a large request, or that request is too large",
+            )
         if not part.done:
             return messages.PartReply()
         try:
             return await self._answer_whole(self._assembly.take(), part.is_snapshot, context)
         except DecodeError:
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "the parts make no request")
+            await context.abort(
+                grpc.StatusCode.INVALID_ARGUMENT,
+                "the parts of a large request, put together, are no valid protobuf message",
+            )
 
     async def _answer_whole(self, data: bytes, is_snapshot: bool, context: Context) -> Message:
         if is_snapshot:
@@ -111,10 +119,17 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         try:
             request = from_message(message)
         except UnknownCommand:  # The leader learns this server's version with its next heartbeat.
-            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, "an unknown command")
+            await context.abort(
+                grpc.StatusCode.FAILED_PRECONDITION,
+                "an entry has a command that this server does not know; upgrade this server",
+            )
         digest = getattr(message, "digest", "")  # Only an AppendEntries has one.
         if not self.node.admits(request, message.directories, digest):
-            await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
+            await context.abort(
+                grpc.StatusCode.UNAVAILABLE,
+                "this server is recovering from a lost disk, or the caller's data does not fit its"
+                ' own; see "Lost disks" in docs/labs/raft.md',
+            )
         reply = to_message(await self.node.answer(receive, request))
         await self._check(context)
         reply.sender = self.node.checks.trust.name

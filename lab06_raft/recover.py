@@ -29,7 +29,10 @@ def _read(directory: Path, node_id: int, members: list[int]) -> Saved:
     with closing(Disk(directory, node_id, members)) as disk:
         saved = disk.load()
     if saved.record.is_recovering or not (saved.log or saved.snapshot.index):
-        raise StorageError(f"server {node_id} has lost its data, or never had any: take another")
+        raise StorageError(
+            f"server {node_id} has lost its data, or never had any; give the id and the data"
+            " directory of another server"
+        )
     return saved
 
 
@@ -60,7 +63,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     args = parser.parse_args(argv)
     args.members = sorted(members_of(parser, args.config))
     if args.new.exists():
-        parser.error(f"{args.new} exists already")
+        parser.error(f"the output directory {args.new} exists already; give a new name")
     return args
 
 

@@ -51,7 +51,7 @@ class RaftServicer(PeerServicer):
         await self._check(context)
         if request.period < 0:
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "a negative period")
-        logger.info("%s: suspend %d", context.peer(), request.period)
+        logger.info("%s: suspend for %d s", context.peer(), request.period)
         self.printer.print(
             f"Command from client: suspend {request.period}",
             f"Sleeping for {request.period} seconds",
@@ -186,7 +186,13 @@ class RaftServicer(PeerServicer):
     def _log(self, entries: Sequence[AnyEntry], success: bool, context: Context) -> None:
         if logger.isEnabledFor(logging.INFO):  # context.peer() calls into gRPC
             for entry in entries:
-                logger.info("%s: %s %s: %s", context.peer(), name_of(entry), entry.key, success)
+                logger.info(
+                    "%s: %s %s, commit confirmed: %s",
+                    context.peer(),
+                    name_of(entry),
+                    entry.key,
+                    success,
+                )
 
     async def _commit_or_forward(self, request: Message, entry: AnyEntry) -> Message | None:
         """Commit a command here if this server leads, else pass its request to the leader.
@@ -275,7 +281,7 @@ class RaftServicer(PeerServicer):
 
     async def List(self, request: Message, context: Context) -> AsyncIterator[Message]:
         await self._check(context)
-        logger.info("%s: list %s", context.peer(), request.prefix)
+        logger.info("%s: list the keys with the prefix %r", context.peer(), request.prefix)
         if not (self.raft.leadership and await self.node.waiting.confirm_read()):
             return
         yield messages.ListPage()

@@ -144,7 +144,11 @@ class Disk:
         saves = data_dir.noted_saves(self.path)
         if version == 1 and saves:
             name, counter = self.path.name, data_dir.counter_of(self.path).name
-            self.warning = f"{name} is older than {counter}: using it as a restored backup"
+            self.warning = (
+                f"{name} is older than {counter}: using it as a restored backup. This is normal if"
+                " you have restored a backup of release 1.0.0. Otherwise recent writes are missing:"
+                ' stop the server, and see "it is damaged" in docs/labs/raft.md'
+            )
         try:
             self.db.execute("BEGIN IMMEDIATE")
             data_format.migrate(self.db, version, owner, saves)
@@ -168,10 +172,14 @@ class Disk:
             data_format.check_pages(self.db)
             term, vote, snapshot_index, snapshot_term, last_index, total = self._state[2:8]
             if total != self._snapshot_sum(*self._sum("snapshot")):
-                raise StorageError("it is damaged: rows of the snapshot are missing")
+                raise StorageError(
+                    f"it is damaged: rows of the snapshot are missing. {data_format.DAMAGE_ADVICE}"
+                )
             log = data_format.read_log(self.db)
             if list(log) != list(range(snapshot_index + 1, last_index + 1)):
-                raise StorageError("it is damaged: entries of the log are missing")
+                raise StorageError(
+                    f"it is damaged: entries of the log are missing. {data_format.DAMAGE_ADVICE}"
+                )
             values = read_rows(self.db, "coalesce(long_key, key), value", "snapshot ORDER BY rowid")
             columns = "client_id, sequence, position"
             rows = read_rows(self.db, columns, "session ORDER BY position", "results")
@@ -206,7 +214,9 @@ class Disk:
         """
         if unsaved.starts_over:
             raise StorageError(
-                "a majority has forgotten what is committed here; start it with --data-dir, too"
+                "the leader lacks entries that this server has committed: a majority has forgotten"
+                " them, as after a restart without --data-dir. This server keeps its files and"
+                ' exits; see "Two histories" in docs/labs/raft.md'
             )
         owner, (index, term, last_index, total, saves, *record) = self._state[:2], self._state[4:]
         self.check_files()

@@ -134,7 +134,7 @@ def test_lab_6_logs_elections_commands_and_peers(spawn, config):
         return re.findall(f"^{STAMP}127.0.0.1:{ports[other]} (.+)", leader.err, re.M)[-1:] == [text]
 
     wait_until(commits, "a command that no election interrupts")
-    leader.expect_err(rf"^{STAMP}\S+: setval a: True$")
+    leader.expect_err(rf"^{STAMP}\S+: setval a, commit confirmed: True$")
     leader.expect_err(rf"^{STAMP}\S+: getval a$")
     servers[other].kill()
     wait_until(lambda: logged_last("does not answer"), "a line about the lost server")

@@ -14,7 +14,11 @@ from tests.lab06.released import unpack
 from tests.lab06.test_migration import execute, opened, whole
 from tests.support.marks import next_stage
 
-RESTORED = "raft-0.sqlite3 is older than raft-0.saves: using it as a restored backup"
+RESTORED = (
+    "raft-0.sqlite3 is older than raft-0.saves: using it as a restored backup. This is normal if"
+    " you have restored a backup of release 1.0.0. Otherwise recent writes are missing: stop the"
+    ' server, and see "it is damaged" in docs/labs/raft.md'
+)
 
 
 def save_one(disk):

@@ -165,7 +165,11 @@ def test_a_directory_without_one_of_its_files_is_refused_or_read_as_it_was(kille
     try:
         assert load_copy(image / "raft-0.sqlite3") == contents[-1]
     except StorageError as error:
-        assert str(error) == "it is damaged: the latest saves are missing"
+        assert str(error) == (
+            "it is damaged: the latest saves are missing. If these files were copied, check that"
+            " none is missing. Otherwise move this server's files away, and follow"
+            ' "A new disk" in docs/labs/raft.md'
+        )
 
 
 @pytest.mark.parametrize("lock", [b"%020d" % 5, b"%020d" % 2, b"", b"\0" * 20])

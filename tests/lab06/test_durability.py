@@ -75,7 +75,11 @@ def test_a_broken_data_file_is_one_line_and_exit_1(start):
         path.write_bytes(b"no database at all" * 300)
     again = cluster.start(0)
     assert again.wait() == 1
-    assert again.err == "server.py: data: it is damaged: raft-0.sqlite3 cannot be read\n"
+    assert again.err == (
+        "server.py: data: it is damaged: raft-0.sqlite3 cannot be read. If these files were copied,"
+        " check that none is missing. Otherwise move this server's files away, and follow"
+        ' "A new disk" in docs/labs/raft.md\n'
+    )
 
 
 @next_stage
@@ -117,5 +121,8 @@ def test_a_server_that_starts_empty_beside_another_ones_file_says_so(start, tmp_
     Disk(tmp_path / "data", 2, MEMBERS).close()
     cluster = start(1, "--data-dir", tmp_path / "data")
     cluster.leader()
-    warning = "server 0 starts empty, beside the files of other servers: raft-2.sqlite3"
+    warning = (
+        "server 0 starts empty, beside the files of other servers: raft-2.sqlite3. This is normal"
+        " at its first start in a shared directory; otherwise check the id and the directory"
+    )
     assert cluster.servers[0].err == f"server.py: {tmp_path / 'data'}: {warning}\n"

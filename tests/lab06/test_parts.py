@@ -190,7 +190,7 @@ def test_a_part_that_makes_no_sense_is_refused(start):
             ({"leader_id": 7}, "no other server has the id 7"),
             ({"term": 0}, "the term is over"),
             ({"offset": 5}, "not the next part"),
-            ({"data": b"\xff", "done": True}, "the parts make no request"),
+            ({"data": b"\xff", "done": True}, "are no valid protobuf message"),
         ):
             part = messages.Part(**{"term": 1000, "leader_id": 1} | fields)
             with pytest.raises(rpc.grpc.RpcError, match=reason):

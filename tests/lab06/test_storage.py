@@ -101,7 +101,7 @@ def test_a_file_of_another_server_or_cluster_is_refused(node_id, members, reopen
     disk = reopen()
     disk.close()
     disk.path.rename(disk.path.with_name(f"raft-{node_id}.sqlite3"))
-    other = f"server {node_id} of the servers {' '.join(map(str, members))}$"
+    other = rf"server {node_id} of the servers {' '.join(map(str, members))}\. Use the id "
     with pytest.raises(StorageError, match=f"to server 0 of the servers 0 1 2, not to {other}"):
         reopen(node_id, members)
 
@@ -141,7 +141,10 @@ def test_servers_that_start_together_in_a_new_directory_have_a_file_each(tmp_pat
 
 
 def test_only_a_server_that_starts_empty_beside_others_has_a_warning(reopen):
-    warning = "server 1 starts empty, beside the files of other servers: raft-0.sqlite3"
+    warning = (
+        "server 1 starts empty, beside the files of other servers: raft-0.sqlite3. This is normal"
+        " at its first start in a shared directory; otherwise check the id and the directory"
+    )
     assert [reopen(n).warning for n in (0, 1, 1, 0)] == [None, warning, None, None]
 
 
