@@ -238,8 +238,10 @@ def main(argv: list[str] | None = None) -> int:
         with cli.interruptible("interrupted before the server said that the file is saved"):
             summary = transfer(parse_args(argv))
             cli.end_on_signal()  # the file is saved, and it may take long to write the summary
-    except (OSError, TransferFailed) as failure:
+    except TransferFailed as failure:
         return cli.complain(f"{failure}")
+    except OSError as error:
+        return cli.complain(f"cannot read the file or open a socket: {error}")
     cli.show(summary)
     return 0
 

@@ -11,7 +11,7 @@ import cli
 import rpc
 from codec import protobuf
 from member import Member
-from messages import TOO_BUSY, WAITS_FOR_NODES, Unreachable
+from messages import NOT_OPEN, TOO_BUSY, WAITS_FOR_NODES, Unreachable
 from rpc import grpc
 from wire import Channels
 
@@ -47,6 +47,11 @@ async def join(member: Member, channels: Channels, listen_timeout: float) -> str
             return problem
         try:
             problem = (await member.join()).reason
+            if problem == NOT_OPEN:
+                return (
+                    f"{problem}, which ran before the registry was started. Read the registry's"
+                    " stderr, or stop those nodes, and then start this node again"
+                )
             if not problem.startswith((TOO_BUSY, WAITS_FOR_NODES)):
                 return problem
         except Unreachable:

@@ -184,7 +184,7 @@ class Membership:
 
     def _why_not(self) -> str:
         if not self.open:
-            return "the registry waits for the nodes of an earlier ring"
+            return messages.NOT_OPEN
         if not self.detector.needed:
             return messages.TOO_BUSY
         nodes = ", ".join(f"{node.id} at {node.address}" for node in sorted(self.detector.needed))
@@ -284,8 +284,8 @@ class Membership:
         if other_ring and self.view.members:
             reason = (
                 "nodes of an earlier ring still run, but this registry already manages another"
-                " ring; each serves its own keys. To have it manage the earlier ring again, stop"
-                ' the nodes of its present ring: see "The registry" in docs/labs/chord.md'
+                " ring, so there are two rings with separate keys. To go back to the earlier one,"
+                ' stop the nodes that get_info lists here: see "The registry" in docs/labs/chord.md'
             )
             return messages.Departed(False, reason)
         if offered.epoch > MAX_EPOCH - 2 * LIFE:

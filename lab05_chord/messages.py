@@ -22,6 +22,7 @@ LARGEST_VERSION = MAX_EPOCH * VERSIONS_PER_EPOCH - 1
 # How the refusals begin that overload can cause. A newcomer then asks again.
 TOO_BUSY = "the ring is too busy to admit a node"
 WAITS_FOR_NODES = "the ring waits for nodes that do not answer"
+NOT_OPEN = "the registry waits for the nodes of an earlier ring"  # A newcomer gives up at this.
 
 
 class Unreachable(Exception):

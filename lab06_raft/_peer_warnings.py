@@ -7,8 +7,8 @@ from raft import Raft
 
 _ONE_WAY = (
     "server {id} at {address} cannot call this server at {own_address}. Check that this server"
-    " listens at that address, and that no firewall is in the way. While too few servers can call"
-    " it, it lets another server be the leader if one can"
+    " listens at that address, and that no firewall is in the way. As long as too few servers can"
+    " call this server, it becomes the leader only if no other server can be elected"
 )
 _WRONG_ID = (
     "config.conf has server {id} at {address}, but server {found_id} answers there. Server {id}"

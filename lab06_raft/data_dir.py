@@ -69,8 +69,8 @@ def check_owner(found: Owner, owner: Owner) -> None:
     if found != owner:
         raise StorageError(
             f"it belongs to server {found[0]} of the servers {found[1]},"
-            f" not to server {owner[0]} of the servers {owner[1]}. Use the id and the set of ids in"
-            " config.conf with which these files were made. To add or remove servers, see"
+            f" not to server {owner[0]} of the servers {owner[1]}. Start the server with its old"
+            " id, and with the old list of servers in config.conf. To add or remove servers, see"
             ' "Another size" in docs/labs/raft.md'
         )
 

@@ -94,7 +94,8 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         if not self._assembly.add(source, part.offset, part.data):
             await context.abort(
                 grpc.StatusCode.ABORTED,
-                "not the next part of a large request, or that request is too large",
+                "not the next part: a large request is sent in parts, and this one is out of"
+                " order or makes the request too large",
             )
         if not part.done:
             return messages.PartReply()

@@ -63,7 +63,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     args = parser.parse_args(argv)
     args.members = sorted(members_of(parser, args.config))
     if args.new.exists():
-        parser.error(f"the output directory {args.new} exists already; give a new name")
+        parser.error(f"{args.new} exists already; give a new name for the directory to make")
     return args
 
 

@@ -58,7 +58,7 @@ def report_crash(work: asyncio.Future[Any] | futures.Future[Any]) -> None:
     """Log the exception of work that is never awaited: `task.add_done_callback(report_crash)`."""
     if not work.cancelled() and work.exception():
         logger.error(
-            "background work has failed because of a bug; the process goes on without that task,"
-            " so restart it if it no longer works",
+            "background work has failed because of a bug; the stack trace below shows which. The"
+            " program goes on without that work, so restart the program",
             exc_info=work.exception(),
         )
