@@ -5,6 +5,7 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Iterable
+from pathlib import Path
 
 from labtools.catalog import HAS_SOLUTIONS
 
@@ -27,6 +28,17 @@ def listed(parts: list[str]) -> str:
 def capitalized(text: str) -> str:
     """Unlike `str.capitalize`, this keeps the capitals of a name such as RequestVote."""
     return text[:1].upper() + text[1:]
+
+
+def no_folder(folder: Path) -> str:
+    """Return the complaint about a missing folder, with a hint for a user who is inside it."""
+    complaint = f"there is no folder {folder}"
+    if folder.is_absolute():
+        return complaint
+    here = Path.cwd()
+    if here.parts[-len(folder.parts) :] == folder.parts:
+        return f"{complaint} here, because you are already in it: write . in place of {folder}"
+    return f"{complaint} in {here}"
 
 
 def has_words(text: str, phrase: str) -> bool:

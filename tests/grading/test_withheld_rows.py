@@ -59,7 +59,7 @@ def test_the_points_of_withheld_rows_are_in_no_visible_total():
     capping = row("acks", "unsafe", rubric={"cap": 70})
     assert shown(blocked, secret("blocked"), fault="no") == shown(blocked, fault="no")
     assert shown(capping, secret("passed")) == shown(capping, secret("passed"), secret("passed"))
-    assert "At most 70% of the points" in shown(capping, secret("passed"))[0]
+    assert "The whole lab gets at most 70% of its points" in shown(capping, secret("passed"))[0]
 
 
 @pytest.mark.parametrize("later", ["after_due_date", "after_published", "hidden"])

@@ -216,7 +216,10 @@ def note_broken(scene: Scene, roles: Iterable[Role]) -> None:
 
 
 def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], object]]) -> None:
-    """Run each program with the task's command line, unless it works with none at all."""
+    """Run each program with the task's command line, unless it works with none at all.
+
+    Such a program loses the points of its own checks, so here it is excused.
+    """
     working = [role for role in trials if role.works(scene)]
     require(working, "programs that work with the task's command lines", "none works", certain=True)
     for role in working:
@@ -230,6 +233,14 @@ def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], objec
             elif fixed:
                 failed.seen += f"\nThe other checks replace {fixed} in its source by their ports."
             raise failed
+    for role in trials:
+        if role not in working:
+            script = scene.scripts.get(role.name, f"The {role.name}")
+            scene.remark(
+                f"{script} does not work yet, with the task's arguments or with others. So it is"
+                " not known whether it takes the task's; only its own checks lose points."
+            )
+            scene._is_excused = True
 
 
 def changed_copy(scene: Scene, numbers: dict[int, int]) -> Path:

@@ -15,7 +15,7 @@ from labtools.catalog import HAS_SOLUTIONS, label
 from labtools.common.arguments import Parser
 from labtools.common.words import typed
 from labtools.grading import reports, submissions
-from labtools.grading.commands import cli, lab_folders, last_failures
+from labtools.grading.commands import cli, lab_folders, last_failures, milestones
 from labtools.grading.commands.attach import attach
 from labtools.grading.commands.progress import STOPPED, Lines
 from labtools.grading.common.results import LOST, LabResult, Test
@@ -85,11 +85,11 @@ def listing(tests: list[Test]) -> str:
     return "\n".join(lines)
 
 
-def _command(args: argparse.Namespace) -> str:
-    """Return the command of this run, without `--only` and its seed."""
+def _command(args: argparse.Namespace, milestone: int | None) -> str:
+    """Return the command of this run for a milestone, without `--only` and its seed."""
     parts = ["check", cli.as_argument(args.lab), args.path]
-    if args.milestone:  # It leaves out the scenarios that need later work.
-        parts += ["--milestone", str(args.milestone)]
+    if milestone:  # It leaves out the scenarios that need later work.
+        parts += ["--milestone", str(milestone)]
     return cli.command(args, parts)
 
 
@@ -131,13 +131,27 @@ def check(args: argparse.Namespace) -> int:
     _remember(top, grader, result)
     _say_what_is_left(lines, len(chosen) - len(result.results), len(chosen))
     are_listed = not (lines.is_live or args.repeat)
-    report = reports.terminal(result, _max_explained(args), _command(args), are_listed=are_listed)
+    tests = options.tests(args.lab)
+    is_a_milestone = args.milestone and not args.only and len(result.results) == len(chosen)
+    report = reports.terminal(
+        result,
+        _max_explained(args),
+        _command(args, args.milestone),
+        are_listed=are_listed,
+        scope=milestones.scope(tests, args.milestone) if is_a_milestone else "",
+        open_gap=milestones.open_gap(result, found.folder),
+    )
     _say(f"\n{report}" if are_listed else report)
-    is_whole = len(result.results) == len(options.tests(args.lab))
+    status = _status(result, args)
+    following = milestones.following(tests, args.milestone) if is_a_milestone else None
+    if following and status == 0:
+        _say(f"Milestone {args.milestone} is done. Next, write milestone {following} of the task.")
+        _say(f"To check it: {_command(args, following)}")
+    is_whole = len(result.results) == len(tests)
     if is_whole and result.score == result.most and args.lab in SIMULATED_LABS:
         _say(f"To search for bugs of timing: {typed(['simulate', args.path])}")
     _write_reports(args, top.name, result)
-    return _status(result, args)
+    return status
 
 
 def _run_once(

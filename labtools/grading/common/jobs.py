@@ -86,6 +86,7 @@ class Outcome:
     delayed: bool = False  # timing may have caused this result; see engine/tries.py
     # Of all tries together: a test case has had a doubtful try, and no clear result.
     is_in_doubt: bool = field(default=False, kw_only=True)
+    is_excused: bool = field(default=False, kw_only=True)  # See `Scene._is_excused`.
     starved: bool = field(default=False, kw_only=True)  # so long that an answer could time out
     under_load: bool = field(default=False, kw_only=True)  # of processes outside the grader
     error: str = ""  # the traceback of a fault of the grader

@@ -46,7 +46,8 @@ class Result:
 
     passed
     unsteady  passed, but not at the first try (flaky)
-    excused   failed, but the check `excused_by` has paid for the fault
+    excused   failed, but the check `excused_by` has paid for the fault. Without that name, a part
+              could not be tried because of a fault that other checks pay for; a remark says which.
     remarked  failed, but is worth no points
     failed
     unsafe    safety was violated: here, in the check `witness`, or in another check of its part

@@ -219,6 +219,8 @@ def scored(test: Test, outcome: Outcome) -> Result:
         else:
             remark = f'Not met: "{test.name}". {_in_words(outcome)}'
         outcome = Outcome("remarked", tried=outcome.tried, remarks=[*outcome.remarks, remark])
+    if outcome.is_excused and outcome.status == "passed":
+        outcome = replace(outcome, status="excused")
     return _result(test, outcome)
 
 

@@ -174,4 +174,5 @@ class ClusterClient:
 
     def _failure(self, operation: Operation, ids: Sequence[int]) -> Failed:
         expected = f"{operation.name} gets a result within {self._timeout:g} s"
-        return failure(expected, str(operation), *(self._cluster[number] for number in ids))
+        seen = f"the call at {operation.receiver} ends with {operation.answer}"
+        return failure(expected, seen, *(self._cluster[number] for number in ids))

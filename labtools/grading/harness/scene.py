@@ -109,6 +109,7 @@ class Scene(contextlib.ExitStack):
         self.notes: list[str] = []
         self.counts: Counter[str] = Counter()  # how often the check has tried each of its rules
         self.is_in_doubt = False  # The check has seen so little that a pass is worth another try.
+        self._is_excused = False  # A pass is shown as excused, since a part could not be tried.
         self.exceptions_are_final = False  # as the lab says
         # A table calls this before the programs of a failed row go on; see runner/leads.py.
         self._on_row_failure: Callable[[Failed], None] = lambda failure: None

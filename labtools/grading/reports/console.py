@@ -72,7 +72,13 @@ def line(result: Result) -> str:
 
 
 def terminal(
-    lab: LabResult, most: int | None = None, command: str = "", *, are_listed: bool = False
+    lab: LabResult,
+    most: int | None = None,
+    command: str = "",
+    *,
+    are_listed: bool = False,
+    scope: str = "",
+    open_gap: str = "",
 ) -> str:
     """Return the closing report of one lab. The mark and one command come last.
 
@@ -80,13 +86,15 @@ def terminal(
         most: explain only so many failures, and briefly; the others get a row each.
         command: the start of a command that repeats a failure (default: `labs check` and the lab).
         are_listed: the `line` of each check has been printed already.
+        scope: words that follow the points, if these are not of the whole lab.
+        open_gap: what to do first, unless the checks themselves have shown something.
     """
     brief = bool(most)
     groups = [[lab.gate]] if lab.gate else words.to_explain(lab)
     shown = [alike[0] for alike in groups[:most]]
     rest = _others(lab, shown) if brief and not are_listed and not lab.fault else []
     rest += _notes_and_remarks(lab, shown, brief)
-    closing = _closing(lab, shown if brief else [], command)
+    closing = _closing(lab, shown if brief else [], command, scope, open_gap)
     if lab.fault and not (brief and lab.gate):
         code = (words.lines_of(result) for result in shown)
         blocks = [f"No check was run:\n{indent(lab.fault, '    ')}", *code]
@@ -215,7 +223,7 @@ def _tally(lab: LabResult) -> str:
     return ", ".join(parts)
 
 
-def _closing(lab: LabResult, shown: list[Result], command: str) -> str:
+def _closing(lab: LabResult, shown: list[Result], command: str, scope: str, open_gap: str) -> str:
     """Return the mark, with the command that tells more of a failure that is `shown` briefly."""
     again = words.to_repeat(lab, shown[0], command) if shown else ""
     lines = []
@@ -228,13 +236,15 @@ def _closing(lab: LabResult, shown: list[Result], command: str) -> str:
     if later:
         tests = counted(len(later), "more check")
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
+    checks = "no check was run" if lab.fault else _tally(lab)
+    lines.append(f"{words.headline(lab, lab.score, lab.judged, scope)}; {checks}.")
     if cap := words.capped(lab):
         lines.append(cap)
-    checks = "no check was run" if lab.fault else _tally(lab)
-    lines.append(f"{words.headline(lab, lab.score, lab.judged)}; {checks}.")
     if words.lost_under_load(lab):
         lines.append(BUSY)
-    step = words.advice(lab) if again else words.first_step(lab)
+    step = words.advice(lab) or open_gap
+    if not step and not again:
+        step = words.first_step(lab)
     if step:
         lines.append(f"First thing to do: {step}.")
     if again:

@@ -84,8 +84,10 @@ def capped(lab: LabResult, is_whole: bool = True) -> str:
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
     # After `labs check --only`, a share of the few points that were at stake would mislead.
     is_out_of_100 = is_whole and lab.most == 100
-    limit = f"{percent} points" if is_out_of_100 else f"{percent}% of the points"
-    text = f"At most {limit}, because the checks have seen {harm} ({where})."
+    limit = f"At most {percent} points"
+    if not is_out_of_100:
+        limit = f"The whole lab gets at most {percent}% of its points"
+    text = f"{limit}, because the checks have seen {harm} ({where})."
     if is_cap_intermittent(lab):
         return f"{text} It shows only in some runs, as a race does, so a repeat may pass."
     if all(violation.failure.untraced == "no time" for violation in lab.violations):
@@ -360,7 +362,11 @@ def advice(lab: LabResult) -> str:
     if 0 < due < gap:  # The check belongs to an earlier milestone than this gap.
         gap = 0
     gap = min(gaps_due(lab.fault, 0), default=gap)
-    return f'fill in the gaps marked "TODO milestone {gap}"' if gap else ""
+    return to_fill(gap) if gap else ""
+
+
+def to_fill(milestone: int) -> str:
+    return f'fill in the gaps marked "TODO milestone {milestone}"'
 
 
 def first_step(lab: LabResult) -> str:
@@ -405,16 +411,16 @@ def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
     return plain(" ".join([command, *options]))
 
 
-def points(score: float, most: float, judged: bool = True) -> str:
+def points(score: float, most: float, judged: bool = True, scope: str = "") -> str:
     """Return a mark in words; one that is not final must not read as if it were."""
-    mark = f"{number(score)} of {number(most)} points"
+    mark = f"{number(score)} of {number(most)} points{scope}"
     return mark if judged else f"{mark} so far, not fully judged"
 
 
-def headline(lab: LabResult, score: float, judged: bool = True) -> str:
+def headline(lab: LabResult, score: float, judged: bool = True, scope: str = "") -> str:
     is_capped = score == lab.score and lab.score < lab.uncapped
     before = f", {number(lab.uncapped)} before the cap" if is_capped else ""
-    return f"Lab {label(lab.lab)}: {points(score, lab.most, judged)}{before}"
+    return f"Lab {label(lab.lab)}: {points(score, lab.most, judged, scope)}{before}"
 
 
 def taken(lab: LabResult) -> str:

@@ -110,7 +110,7 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
 
     def tell_failure(failure: Failed) -> None:
         if tell:
-            tell(with_leads(_outcome_of(scene, failure), failure))
+            tell(with_leads(_outcome_of(scene, failure), failure, scene))
 
     leads = Leads(scene, job, lab, tell_failure)
     scene.sandbox.seal()
@@ -147,6 +147,7 @@ def _observe_check(
     scene.known(RowPaths).chosen = job.rows
     scene.steps.forget_spans()  # The check before may be a hidden one.
     scene.is_in_doubt = False
+    scene._is_excused = False
     scene._missed.clear()
     tested_before = tested.count()
     steps = lab.checks[name].steps(job.scenario)
@@ -154,6 +155,7 @@ def _observe_check(
     for failed in outcome, *outcome.others:
         failed.case = failed.case or getattr(steps, "__name__", name)
     outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
+    outcome.is_excused = scene._is_excused
     outcome.counts = {name: dict(scene.counts)}
     outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
     if outcome.status == "passed" and tested.count() == tested_before:

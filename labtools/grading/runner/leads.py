@@ -16,6 +16,7 @@ from labtools.grading.runner.line_log import LineLog
 from labtools.grading.runner.source import Sources
 from labtools.grading.runner.stacks import Crash, Stacks, unanswered
 from labtools.grading.sandbox import python
+from labtools.records import wrong_returns
 from labtools.records.calls import Call
 
 _MIN_TIMEOUT = 0.9  # s; a step or a call that fails sooner has not timed out
@@ -25,7 +26,7 @@ class Found(BaseException):
     """Ends a traced run at the failure that it looks for, even if more test cases would follow."""
 
 
-def with_leads(outcome: Outcome, failure: Failed) -> Outcome:
+def with_leads(outcome: Outcome, failure: Failed, scene: Scene) -> Outcome:
     """Add to an outcome what the examination of its failure has found."""
     own = outcome.failure
     found = failure._labtools_notes.examined or Failure()
@@ -37,7 +38,26 @@ def with_leads(outcome: Outcome, failure: Failed) -> Outcome:
     if own.kind == Kind.WRONG:
         own.kind = found.kind or own.kind
         own.untraced = found.untraced
+    if own.kind != Kind.GAP:
+        _explain_wrong_return(outcome, scene)
     return outcome
+
+
+def _explain_wrong_return(outcome: Outcome, scene: Scene) -> None:
+    """Replace gRPC's words for a handler that has not returned its reply with plain ones."""
+    failure = outcome.failure
+    own, _output = split_off_output(outcome.seen)
+    if failure.stacks and failure.error:  # An exception in the student's own code says more.
+        return
+    if not wrong_returns.is_sign(own) and not wrong_returns.is_sign(failure.error):
+        return
+    calls = [call for call in scene.history.of(Call) if call.error in ("INTERNAL", "UNKNOWN")]
+    names = {call.method.name for call in calls}
+    handler = names.pop() if len(names) == 1 else "an RPC's handler"
+    sentence = wrong_returns.in_words(handler, f"{outcome.seen}\n{failure.error}")
+    other_lines = [line for line in own.splitlines() if not wrong_returns.is_sign(line)]
+    outcome.seen = "\n".join([*other_lines, sentence])
+    failure.error = ""
 
 
 class Leads:
@@ -70,7 +90,7 @@ class Leads:
         while self.failures:
             failure, outcome = self.failures.pop()
             self._examine(failure)
-            with_leads(outcome, failure)
+            with_leads(outcome, failure, self._scene)
 
     def _go_on_after(self, failure: Failed) -> None:
         notes = failure._labtools_notes

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from labtools import catalog
 from labtools.catalog import OPTIONAL, LabId, label
+from labtools.common.words import no_folder
 from labtools.grading.common.files import Unusable, encoding_of
 from labtools.grading.loader import known, languages
 from labtools.grading.submissions.folders import (
@@ -62,7 +63,7 @@ def _with_sequels(
 def find_lab(folder: Path, lab: LabId) -> Found:
     """Return the lab in a folder that the user has named; raise Unusable if it is not there."""
     if not folder.is_dir():
-        raise Unusable(f"there is no folder {folder}")
+        raise Unusable(no_folder(folder))
     top = folder.resolve()
     folders = read_folders(top)
     found = folders[top].as_lab(lab)

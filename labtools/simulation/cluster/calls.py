@@ -11,6 +11,7 @@ from google.protobuf.message import DecodeError, Message
 from grpc import StatusCode
 
 from labtools.records import calls as records
+from labtools.records import wrong_returns
 from labtools.records.batch import CLIENT, Batch
 from labtools.records.messages import fields_in_order
 from labtools.records.methods import path_of
@@ -213,5 +214,7 @@ def request_in_words(call: Call) -> str:
 
 def reply_in_words(call: Call) -> str:
     reply = f"({brief(call.reply)})" if call.reply else f"{call.error} {call.details}".strip()
+    if wrong_returns.is_sign(call.details):
+        reply = wrong_returns.in_words("its handler", call.details)
     verb = "answers" if call.reply else "fails"
     return f"{call.receiver} {verb} {call.method.name} of {display_name(call.sender)}: {reply}"

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from labtools.common import temporary
+from labtools.common.words import no_folder
 from labtools.launcher.lab_folder import NotRunnable
 from labtools.simulation.cluster.lab import SIZES, USUAL_SIZE
 from labtools.simulation.commands import options
@@ -123,8 +124,7 @@ def driving(
     if name not in (None, *options.LABS):
         raise ValueError(f"`lab` is one of {options.LABS}, not {name!r}")
     if not folder.is_dir():
-        where = "" if folder.is_absolute() else f" in {Path.cwd()}"
-        raise ValueError(f"there is no folder {folder}{where}; name the one with your server.py")
+        raise ValueError(f"{no_folder(folder)}; name the one with your server.py")
     root = temporary.root_for_programs()
     with contextlib.ExitStack() as stack:
         spare = stack.enter_context(

@@ -4,7 +4,7 @@ import contextlib
 import re
 from pathlib import Path
 
-from labtools.common.words import listed
+from labtools.common.words import listed, no_folder
 from labtools.grading.common.files import work_files
 from labtools.grading.submissions import Found
 from labtools.launcher import lab_folder
@@ -19,7 +19,7 @@ _OF_TESTS = re.compile(r"(^|/)(tests?/|test_)|_test\.py$")
 def find_server(folder: Path, lab: int) -> Found:
     """Return what `labs check` would take, or else the only script that starts a gRPC server."""
     if not folder.is_dir():
-        raise lab_folder.NotRunnable(f"there is no folder {folder}")
+        raise lab_folder.NotRunnable(no_folder(folder))
     top = folder.resolve()
     with contextlib.suppress(lab_folder.NotRunnable):
         found = lab_folder.find(folder, lab, "server")

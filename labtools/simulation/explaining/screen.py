@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import cast
 
+from labtools.common.todos import OPEN_TODO
 from labtools.common.words import counted, listed, plain
 from labtools.simulation.cluster.clients import REQUEST, SUSPENSION
 from labtools.simulation.cluster.servers import CRASH
@@ -36,7 +37,6 @@ _RACES = 3  # the likeliest, that are put to the test
 _RACE_LINES = 12
 _SUSPECT_ROWS = 5
 _WARNINGS = 2  # the first, that are shown
-_OPEN_TODO = re.compile(r"# TODO milestone \d.*\n\s*(raise NotImplementedError|pass)\b")
 _MARGIN = len(">  0.412 s  ")
 _NOUNS = {
     PAUSE: ("pause of a thread", "pauses of threads"),
@@ -180,8 +180,8 @@ def _hints(run: TracedRun, finding: Finding) -> list[str]:
 
 
 def _has_open_todo(run: TracedRun) -> bool:
-    """Tell whether a gap of the starter is still open. Many keep the comment of a filled one."""
-    return any(map(_OPEN_TODO.search, run.world.program.sources()))
+    """Tell whether a gap of the starter is still open."""
+    return any(map(OPEN_TODO.search, run.world.program.sources()))
 
 
 def _details(finding: Finding) -> list[str]:

@@ -30,7 +30,7 @@ class Server:
 
     def call(self, function: str, *arguments: str, lane: str = GRADER) -> list[Message]:
         """Call reverse or split; return the replies."""
-        shown = ", ".join(map(repr, arguments))
+        shown = ", ".join(map(repr, arguments[:1] if function == "reverse" else arguments))
         self.scene.note_step(f"call {function}({shown:.200})")
         call = Call(self, function, lane)
         call.send(*in_order(call.method, arguments))

@@ -127,7 +127,8 @@ class Cluster:
 
     def _relay(self, lane: str, number: int) -> GrpcRelay:
         relay: GrpcRelay = self._all.relay(lane, number)
-        step = f"relay port {relay.port} to {relay.target}; by hand, use the latter"
+        step = f"relay port {relay.port} to {relay.target}, to see the calls"
+        step += f"; by hand, use {relay.target}"
         self.scene.note_step(step, is_own=True)
         return relay
 
@@ -236,6 +237,7 @@ class Cluster:
 
     def start_node(self) -> Node:
         if why := self.scene.known(Habits).no_node:
+            self.scene.note_step("start a node")  # The gate has tried that, and has seen this.
             raise Failed(*why, certain=True)
         port = self.scene.new_port()
         lane = f"node on {port}"
@@ -258,7 +260,8 @@ class Cluster:
         if self.nodes and is_refusal(call):
             raise self._refusal(node.port)
         has_raised = call.error == "UNKNOWN"  # No other try or command line would avoid that.
-        require(call.replies, expected, f"{call.error}\n{self.registry.tail()}", has_raised)
+        seen = f"the registry fails its call of {call.method.name} with {quoted(call)}"
+        require(call.replies, expected, f"{seen}\n{self.registry.tail()}", has_raised)
         self.nodes.append(node)
         return node
 

@@ -151,7 +151,7 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
         others = [node for node in ring.nodes if node.front is not relay]
         is_listed = functools.partial(_lists_the_reply, others)
         result = ring.client.type(relay, "get_info", is_right=is_listed)
-        expected = f"a line `id: address` for each node that the {relay.receiver} names"
+        expected = "a line `id: address` for each node in the reply to its call"
         _require(is_listed(result), expected, ring.client, result)
     program = ring.client.program
     program.answer("quit", 1)

@@ -3,7 +3,7 @@
 import itertools
 from functools import partial
 
-from labtools.author import HOST, Scene, check, require, scenario_of, setting_up, wait
+from labtools.author import HOST, Failed, Scene, check, require, scenario_of, setting_up, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
@@ -91,10 +91,16 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     """A server first prints its address, and is a follower of term 0."""
     server = Server(scene, ME, choose_ports(scene, 3))
     server.wait()
-    server.attempt(VOTE, 0, 0)  # When that has returned, the server has done its start.
+    reply = server.attempt(VOTE, 0, 0)  # When that has returned, the server has done its start.
+    scene.note_step(f"read what {server.lane} has printed at its start")
     address = f"{HOST}:{server.port}"
     line = rf"(?i)server (starts|is started) at:? {address}\b"
-    server.program.expect(line, f"The server starts at {address}", 1)
+    try:
+        server.program.expect(line, f"the line `The server starts at {address}`", 1)
+    except Failed as failed:
+        if reply is None:  # Otherwise the report would take the call's exception for this failure.
+            failed.seen = f"no such line\n{failed.seen}"
+        raise
     expected = "I am a follower. Term: 0"
     with setting_up("server_prints_the_required_lines"):
         first = wait(server.states, server.program, timeout=1, expected=expected)[0]

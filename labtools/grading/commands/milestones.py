@@ -1,0 +1,49 @@
+"""Tell a student where a run of `labs check` stands among the milestones of the task."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from labtools.common.todos import OPEN_TODO
+from labtools.grading.common.files import work_files
+from labtools.grading.common.results import LabResult, Test
+from labtools.grading.reports import words
+
+__all__ = ["following", "open_gap", "scope"]
+
+
+def scope(tests: list[Test], milestone: int) -> str:
+    """Return the words that follow the points of a run with `--milestone`."""
+    numbers = sorted({test.milestone for test in tests} - {0})
+    if milestone >= numbers[-1]:
+        return ""
+    which = f"milestone {milestone}" if milestone == 1 else f"milestones 1 to {milestone}"
+    return f" for {which} of {numbers[-1]}"
+
+
+def following(tests: list[Test], milestone: int) -> int | None:
+    """Return the next milestone that has checks, if there is one."""
+    return min((test.milestone for test in tests if test.milestone > milestone), default=None)
+
+
+def open_gap(lab: LabResult, folder: Path) -> str:
+    """Return the advice to fill the open gaps in the milestone of the first failure, if any.
+
+    No check can report a gap that does not raise, so this reads the source.
+    """
+    failed = (result for result in words.by_urgency(lab) if result.status != "unjudged")
+    first = next(failed, None)
+    if not first or lab.fault:
+        return ""
+    milestone = first.test.milestone
+    place = next(_open_gaps(folder, milestone), "")
+    return f"{words.to_fill(milestone)}, such as the one at {place}" if place else ""
+
+
+def _open_gaps(folder: Path, milestone: int) -> Iterator[str]:
+    """Yield the file and the line of each open gap of a milestone."""
+    for path in work_files(folder):
+        source = path.read_text("utf-8", "replace") if path.suffix == ".py" else ""
+        for gap in OPEN_TODO.finditer(source):
+            if int(gap["milestone"]) == milestone:
+                line = source.count("\n", 0, gap.start()) + 1
+                yield f"{path.relative_to(folder).as_posix()}:{line}"
