@@ -37,7 +37,7 @@ def no_folder(folder: Path) -> str:
         return complaint
     here = Path.cwd()
     if here.parts[-len(folder.parts) :] == folder.parts:
-        return f"{complaint} here, because you are already in it: write . in place of {folder}"
+        return f"{complaint} here, because you are already in it: write a dot (.) in its place"
     return f"{complaint} in {here}"
 
 

@@ -8,10 +8,12 @@ import pytest
 
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
+from labtools.grading import reports
 from labtools.grading.commands import check_lab
 from labtools.grading.common.jobs import Outcome
 from labtools.records import wrong_returns
 from tests.grading.failing import planted
+from tests.grading.samples import lab, result
 from tests.grading.scripted import lab1
 from tests.support.marks import next_stage, one_row_in_ci
 
@@ -39,9 +41,9 @@ def screen(machine, folder, rubric, capsys, monkeypatch):
     return run
 
 
-def checked(lab, folder, *options):
+def checked(name, folder, *options):
     """Return the exit status of a real run, and its output with single blanks."""
-    command = [sys.executable, "-m", "labtools", "check", lab, folder, "--seed", "1", *options]
+    command = [sys.executable, "-m", "labtools", "check", name, folder, "--seed", "1", *options]
     done = subprocess.run(command, capture_output=True, text=True)
     return done.returncode, " ".join(done.stdout.split())
 
@@ -89,15 +91,20 @@ def test_a_failed_milestone_is_not_done(screen, machine):
 def test_an_open_gap_of_the_failed_milestone_is_named(screen, machine, folder, gap, is_named):
     (folder / "sending.py").write_bytes(f"import os\n{gap}\n".encode())
     machine.outcomes["client_sends_start"] = [FAILURE]
-    advice = 'fill in the gaps marked "TODO milestone 2", such as the one at sending.py:2.'
+    advice = 'A gap marked "TODO milestone 2" is still open, at sending.py:2.'
     text = screen("--milestone", "2")
     assert (advice in text) == is_named and ("TODO" in text) == is_named
+
+
+def test_the_screen_says_what_excused_means():
+    rows = result("acks", "failed"), result("saves", "excused", excused_by="acks")
+    assert "1 check excused: a failure above is in the way" in reports.terminal(lab(*rows), 1)
 
 
 @pytest.mark.parametrize(
     "here, name, hint",
     [
-        ("lab", "lab", "here, because you are already in it: write . in place of lab"),
+        ("lab", "lab", "here, because you are already in it: write a dot (.) in its place"),
         ("lab", "lab/", "here, because you are already in it"),
         ("lab", "lab2", "there is no folder lab2 in "),
     ],
@@ -122,16 +129,16 @@ def test_a_reply_that_is_no_message_is_told_in_plain_words(text, words):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "lab, right, check, words",
+    "name, right, check, words",
     one_row_in_ci(
         ("6", "return pb.AppendEntriesReply", "replies_have", "AppendEntries returned None"),
         ("4", "return pb.ReverseReply", "server_reverses", "reverse returned None"),
         ("4", "yield pb.IsPrimeReply", "isprime_is_a_stream", "isprime returned None"),
     ),
 )
-def test_a_handler_that_forgets_its_return_is_named(tmp_path, lab, right, check, words):
-    work = planted(tmp_path, lab, "server.py", right, right.split()[1])
-    status, text = checked(lab, work, "--only", check)
+def test_a_handler_that_forgets_its_return_is_named(tmp_path, name, right, check, words):
+    work = planted(tmp_path, name, "server.py", right, right.split()[1])
+    status, text = checked(name, work, "--only", check)
     assert status == 1 and f"Seen: {words}" in text and "descriptor" not in text
 
 
@@ -139,7 +146,8 @@ def test_a_handler_that_forgets_its_return_is_named(tmp_path, lab, right, check,
 def test_the_starter_of_lab_6_is_not_expected_to_print_its_address_at_a_vote(tmp_path):
     write_missing(starter(6), tmp_path)
     _, text = checked("6", tmp_path, "--only", "server_tells_where_it_starts")
-    assert re.search(r"> 3\. read what server 1 has printed .* Seen: no such line", text)
+    assert "> 1. start: python3 server.py 1" in text
+    assert re.search(r" 3\. read what server 1 has printed .* Seen: no such line", text)
 
 
 @next_stage

@@ -26,17 +26,18 @@ def following(tests: list[Test], milestone: int) -> int | None:
 
 
 def open_gap(lab: LabResult, folder: Path) -> str:
-    """Return the advice to fill the open gaps in the milestone of the first failure, if any.
+    """Return a sentence on an open gap in the milestone of the first failure, if there is one.
 
-    No check can report a gap that does not raise, so this reads the source.
+    No check can report a gap that does not raise, so this reads the source. Whether the gap has
+    caused the failure is not known.
     """
     failed = (result for result in words.by_urgency(lab) if result.status != "unjudged")
     first = next(failed, None)
-    if not first or lab.fault:
+    if not first or lab.fault or words.advice(lab):
         return ""
     milestone = first.test.milestone
     place = next(_open_gaps(folder, milestone), "")
-    return f"{words.to_fill(milestone)}, such as the one at {place}" if place else ""
+    return f'A gap marked "TODO milestone {milestone}" is still open, at {place}.' if place else ""
 
 
 def _open_gaps(folder: Path, milestone: int) -> Iterator[str]:

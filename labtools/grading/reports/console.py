@@ -87,7 +87,7 @@ def terminal(
         command: the start of a command that repeats a failure (default: `labs check` and the lab).
         are_listed: the `line` of each check has been printed already.
         scope: words that follow the points, if these are not of the whole lab.
-        open_gap: what to do first, unless the checks themselves have shown something.
+        open_gap: a sentence on a gap of the starter that no check has reported.
     """
     brief = bool(most)
     groups = [[lab.gate]] if lab.gate else words.to_explain(lab)
@@ -204,6 +204,9 @@ def _others(lab: LabResult, shown: list[Result]) -> list[str]:
     reasons = Counter(words.shorten(result.seen) for result in rest if result.status == "unjudged")
     for why, count in reasons.items():
         rows.append(f"--    {counted(count, 'check')} not judged: {why}")
+    if excused := sum(bool(result.excused_by) for result in lab.results):
+        why = "a failure above is in the way, and costs points only once"
+        rows.append(f"--    {counted(excused, 'check')} excused: {why}")
     return rows
 
 
@@ -242,11 +245,11 @@ def _closing(lab: LabResult, shown: list[Result], command: str, scope: str, open
         lines.append(cap)
     if words.lost_under_load(lab):
         lines.append(BUSY)
-    step = words.advice(lab) or open_gap
-    if not step and not again:
-        step = words.first_step(lab)
+    step = words.advice(lab) if again else words.first_step(lab)
     if step:
         lines.append(f"First thing to do: {step}.")
+    if open_gap:
+        lines.append(open_gap)
     if again:
         lines.append(f"All steps and lines: {again}")
     return "\n".join(lines)

@@ -84,10 +84,11 @@ def capped(lab: LabResult, is_whole: bool = True) -> str:
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
     # After `labs check --only`, a share of the few points that were at stake would mislead.
     is_out_of_100 = is_whole and lab.most == 100
-    limit = f"At most {percent} points"
-    if not is_out_of_100:
-        limit = f"The whole lab gets at most {percent}% of its points"
-    text = f"{limit}, because the checks have seen {harm} ({where})."
+    if is_out_of_100:
+        limit = f"At most {percent} points, because the checks have seen"
+    else:
+        limit = f"The whole lab gets at most {percent}% of its points as long as the checks see"
+    text = f"{limit} {harm} ({where})."
     if is_cap_intermittent(lab):
         return f"{text} It shows only in some runs, as a race does, so a repeat may pass."
     if all(violation.failure.untraced == "no time" for violation in lab.violations):
@@ -362,11 +363,7 @@ def advice(lab: LabResult) -> str:
     if 0 < due < gap:  # The check belongs to an earlier milestone than this gap.
         gap = 0
     gap = min(gaps_due(lab.fault, 0), default=gap)
-    return to_fill(gap) if gap else ""
-
-
-def to_fill(milestone: int) -> str:
-    return f'fill in the gaps marked "TODO milestone {milestone}"'
+    return f'fill in the gaps marked "TODO milestone {gap}"' if gap else ""
 
 
 def first_step(lab: LabResult) -> str:

@@ -98,6 +98,8 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     try:
         server.program.expect(line, f"the line `The server starts at {address}`", 1)
     except Failed as failed:
+        failed._labtools_notes.has_a_reply = True  # Nothing hangs, so show no stack trace.
+        failed._labtools_notes.wrong_step = 1  # The line is due at the start.
         if reply is None:  # Otherwise the report would take the call's exception for this failure.
             failed.seen = f"no such line\n{failed.seen}"
         raise
