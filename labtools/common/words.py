@@ -35,7 +35,10 @@ def no_folder(folder: Path) -> str:
     complaint = f"there is no folder {folder}"
     if folder.is_absolute():
         return complaint
-    here = Path.cwd()
+    try:
+        here = Path.cwd()
+    except FileNotFoundError:
+        return f"{complaint}: the folder that you are in has been deleted, so go to another"
     if here.parts[-len(folder.parts) :] == folder.parts:
         return f"{complaint} here, because you are already in it: write a dot (.) in its place"
     return f"{complaint} in {here}"

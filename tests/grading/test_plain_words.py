@@ -115,6 +115,17 @@ def test_a_missing_folder_says_where_the_user_is(folder, monkeypatch, capsys, he
     assert hint in " ".join(capsys.readouterr().err.split())
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot delete a working directory.")
+def test_a_missing_folder_is_named_from_a_deleted_one(tmp_path, monkeypatch, capsys):
+    deleted = tmp_path / "deleted"
+    deleted.mkdir()
+    monkeypatch.chdir(deleted)
+    deleted.rmdir()
+    assert check_lab.main(["1", "lab1"]) == 2
+    complaint = " ".join(capsys.readouterr().err.split())
+    assert "there is no folder lab1: the folder that you are in has been deleted" in complaint
+
+
 @pytest.mark.parametrize(
     "text, words",
     [
