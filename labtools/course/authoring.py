@@ -168,7 +168,7 @@ def _claims(
         return f"{reports.number(lab.score)} of {reports.number(lab.most)} points"
 
     def is_green(lab: LabResult) -> bool:
-        return all(result.status in ("passed", "unsteady") for result in lab.results)
+        return all(map(_has_passed, lab.results))
 
     def is_red(lab: LabResult) -> bool:
         failing = (*LOST, "blocked", "remarked", "unjudged")
@@ -195,6 +195,13 @@ def _claims(
     with_errors = [lab for lab in results.values() if any(map(_ended_in_error, lab.results))]
     shown = with_errors[0] if with_errors else whole
     yield "no check ends in an error of its own", not with_errors, shown
+
+
+def _has_passed(result: Result) -> bool:
+    """Tell whether a check has not failed, even if it could try only some of the programs."""
+    if result.status == "excused":
+        return not result.excused_by
+    return result.status in ("passed", "unsteady")
 
 
 def _ended_in_error(result: Result) -> bool:

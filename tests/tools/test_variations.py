@@ -1,5 +1,7 @@
 """A teacher's lab that varies one of ours: what it takes, and how a mistake in it is named."""
 
+import re
+
 import pytest
 
 from labtools.__main__ import main
@@ -72,6 +74,25 @@ def test_our_checks_start_the_teacher_s_file_with_the_teacher_s_command_line(var
     (tmp_path / "mine/receiver.py").write_text(source)
     done = labs("check", lab, tmp_path / "mine")
     assert score(done) == (10, 10), done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_client", [False, True])
+def test_the_check_of_command_lines_does_not_hold_up_a_lab_about_the_server(vary, has_client):
+    programs = {"server": "server.py PORT"}
+    if has_client:
+        programs["client"] = "client.py HOST:PORT FILE NAME"
+    lab = vary("Variation(1, {'command_lines': 5, 'file_is_saved': 10})", repr(programs))
+    (lab / "TASK.md").write_text("# Write a server\n")
+    (lab / "solution").mkdir()
+    source = (plain_folder(1) / "server.py").read_text()
+    with_one_milestone = re.sub(r"Milestone \d", "Milestone 2", source)  # that of file_is_saved
+    (lab / "solution/server.py").write_text(with_one_milestone)
+    (lab / "solution/client.py").write_text("raise NotImplementedError\n")
+    done = labs("check", lab, lab / "solution")
+    assert score(done) == (15, 15) and ("excused" in done.stdout) == has_client, done.stdout
+    done = labs("author", "check", lab)
+    assert re.search(r"(?m)^ok +the solution passes every check", done.stdout), done.stdout
 
 
 @pytest.fixture

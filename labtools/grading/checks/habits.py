@@ -234,7 +234,8 @@ def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], objec
                 failed.seen += f"\nThe other checks replace {fixed} in its source by their ports."
             raise failed
     for role in trials:
-        if role not in working:
+        is_demanded = role.name in scene.command_lines  # A teacher's variation may leave it out.
+        if is_demanded and role not in working:
             script = scene.scripts.get(role.name, f"The {role.name}")
             scene.remark(
                 f"{script} does not work yet, with the task's arguments or with others. So it is"
