@@ -103,7 +103,7 @@ def test_a_registry_with_nodes_takes_no_other_ring_and_says_when_it_will(registr
     admit(registry, 7)
     before = registry.view
     reply = registry.restore(view_of([2, 16], epoch=9, ring=before.ring + 1))
-    assert not reply.success and "stop the nodes of its present ring" in reply.message
+    assert not reply.success and "stop the nodes that get_info lists" in reply.message
     assert registry.view is before
 
 

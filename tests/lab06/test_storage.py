@@ -101,7 +101,7 @@ def test_a_file_of_another_server_or_cluster_is_refused(node_id, members, reopen
     disk = reopen()
     disk.close()
     disk.path.rename(disk.path.with_name(f"raft-{node_id}.sqlite3"))
-    other = rf"server {node_id} of the servers {' '.join(map(str, members))}\. Use the id "
+    other = rf"server {node_id} of the servers {' '.join(map(str, members))}\. Start the "
     with pytest.raises(StorageError, match=f"to server 0 of the servers 0 1 2, not to {other}"):
         reopen(node_id, members)
 
