@@ -128,7 +128,7 @@ def test_a_stored_duplicate_is_marked_and_shown_in_the_file(unhurried, tmp_path)
     work = planted(tmp_path, 1, "server.py", "int(seqno) == session", "int(seqno) <= session")
     out = " ".join(unhurried(1, work, "--only", "duplicate_data_is").split())
     assert re.search(r"> \d\. client 1 sends `d \| 1 \| <\d+ bytes>` again", out)
-    assert "a duplicate was stored" in out and "seen a corrupt file" in out
+    assert "a duplicate was stored" in out and "checks see a corrupt file" in out
 
 
 @pytest.mark.slow

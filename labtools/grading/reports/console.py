@@ -241,7 +241,7 @@ def _closing(lab: LabResult, shown: list[Result], command: str, scope: str, open
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
     checks = "no check was run" if lab.fault else _tally(lab)
     lines.append(f"{words.headline(lab, lab.score, lab.judged, scope)}; {checks}.")
-    if cap := words.capped(lab):
+    if cap := words.capped(lab, is_in_progress=True):
         lines.append(cap)
     if words.lost_under_load(lab):
         lines.append(BUSY)

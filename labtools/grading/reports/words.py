@@ -69,12 +69,13 @@ def excuse(result: Result) -> str:
     return f"It failed, but one fault costs points only once. Make {result.excused_by} pass first."
 
 
-def capped(lab: LabResult, is_whole: bool = True) -> str:
+def capped(lab: LabResult, is_whole: bool = True, *, is_in_progress: bool = False) -> str:
     """Return why a lab cannot have more points, if it has a cap.
 
     Args:
         is_whole: `lab` has all of its checks. The cap is given in points only for such a lab, and
             only if it is out of 100. Otherwise it is given as a percentage.
+        is_in_progress: the reader is still working on the lab, so the cap must not sound final.
     """
     cause = lab.capped_by
     if not cause:
@@ -84,11 +85,13 @@ def capped(lab: LabResult, is_whole: bool = True) -> str:
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
     # After `labs check --only`, a share of the few points that were at stake would mislead.
     is_out_of_100 = is_whole and lab.most == 100
-    if is_out_of_100:
-        limit = f"At most {percent} points, because the checks have seen"
-    else:
-        limit = f"The whole lab gets at most {percent}% of its points as long as the checks see"
-    text = f"{limit} {harm} ({where})."
+    limit = f"At most {percent} points"
+    reason = ", because the checks have seen"
+    if not is_out_of_100:
+        limit = f"The whole lab gets at most {percent}% of its points"
+        if is_in_progress:
+            reason = " as long as the checks see"
+    text = f"{limit}{reason} {harm} ({where})."
     if is_cap_intermittent(lab):
         return f"{text} It shows only in some runs, as a race does, so a repeat may pass."
     if all(violation.failure.untraced == "no time" for violation in lab.violations):
