@@ -54,7 +54,7 @@ def test_a_call_fails_at_its_timeout_with_the_last_answer(scene):
     client = ClusterClient(scene, FakeCluster(scene), lambda reply: reply.n, timeout=0.1)
     with pytest.raises(Failed) as failed:
         client.call("Add", [1], n=2)
-    assert "at node 1" in failed.value.seen and failed.value.seen.endswith("-> n=0")
+    assert failed.value.seen == "the call at node 1 ends with n=0"
 
 
 def test_an_attempt_without_an_answer_may_count_once_but_not_twice(scene):
