@@ -31,8 +31,7 @@ def open_gap(lab: LabResult, folder: Path) -> str:
     No check can report a gap that does not raise, so this reads the source. Whether the gap has
     caused the failure is not known.
     """
-    failed = (result for result in words.by_urgency(lab) if result.status != "unjudged")
-    first = next(failed, None)
+    first = words.first_failure(lab)
     if not first or lab.fault or words.advice(lab):
         return ""
     milestone = first.test.milestone

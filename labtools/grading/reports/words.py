@@ -314,6 +314,11 @@ def by_urgency(lab: LabResult) -> list[Result]:
     return simplest_first([result for result in lab.results if result.status in statuses])
 
 
+def first_failure(lab: LabResult) -> Result | None:
+    """Return the check to fix first, if any has failed."""
+    return next((result for result in by_urgency(lab) if result.status != "unjudged"), None)
+
+
 def _excused(lab: LabResult, cause: Result) -> list[Result]:
     return [result for result in lab.results if result.excused_by == cause.test.test]
 
@@ -347,8 +352,8 @@ def same_gap(alike: list[Result]) -> str:
 
 def advice(lab: LabResult) -> str:
     """Return what the student should do first, if that is not to fix the first failure."""
-    failed = [result for result in by_urgency(lab) if result.status != "unjudged"]
-    if not failed:
+    first = first_failure(lab)
+    if not first:
         return ""
     if lab.fault.startswith(NO_BUILD):
         return "fix the first error of the build"
@@ -361,8 +366,8 @@ def advice(lab: LabResult) -> str:
             " packages that you have installed. For a package that you know, and that your teacher"
             f" allows, add `--with {' '.join(packages)}`"
         )
-    gap = failed[0].failure.gap
-    due = failed[0].test.milestone
+    gap = first.failure.gap
+    due = first.test.milestone
     if 0 < due < gap:  # The check belongs to an earlier milestone than this gap.
         gap = 0
     gap = min(gaps_due(lab.fault, 0), default=gap)
@@ -371,7 +376,7 @@ def advice(lab: LabResult) -> str:
 
 def first_step(lab: LabResult) -> str:
     """Return what the student should do first; nothing if no check failed."""
-    first = next((result for result in by_urgency(lab) if result.status != "unjudged"), None)
+    first = first_failure(lab)
     if not first or advice(lab):
         return advice(lab)
     test = first.test
