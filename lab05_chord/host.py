@@ -49,6 +49,13 @@ class Host(Protocol):
     def spawn(self, awaitable: Awaitable[object]) -> None:
         """Run beside everything else; report any exception but Unreachable."""
 
+    def share(self, work: Awaitable[T]) -> Awaitable[T]:
+        """Begin work after all that is ready to run now; any number of rules may await its result.
+
+        It runs to its end, even if those that await it are cancelled.
+        """
+        return work  # for the subclass of a program for an earlier release; see share() below
+
     def joined(self, id: int, view: View) -> None:
         """Take note that this node has got its place in the ring."""
 
@@ -57,6 +64,14 @@ def reconnect(host: Host, address: str) -> None:
     """Call Host.reconnect, which the host of a program for an earlier release lacks."""
     if hasattr(host, "reconnect"):
         host.reconnect(address)
+
+
+def share(host: Host, work: Awaitable[T]) -> Awaitable[T]:
+    """Call Host.share, which the host of a program for an earlier release lacks.
+
+    With such a host the work begins as soon as it is awaited, so no other rule can have joined it.
+    """
+    return host.share(work) if hasattr(host, "share") else work
 
 
 async def call_node(

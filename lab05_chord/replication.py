@@ -14,11 +14,18 @@ The replica set of a key is its owner and the owner's next two successors.
    out, the next one gets twice the time, as far as its size can need it.
 5. A retry cannot succeed while a replica is silent. So a long text is sent again, to any replica,
    only when those that have missed a copy answer a small call.
+
+A call costs far more than a record in it. So the small writes that begin in one turn of the event
+loop form a *batch* (_batching.py), which takes one call to each replica. No write waits for others
+to come. The rules hold for each record of a batch.
 """
 
+from collections.abc import Sequence
+
 import messages
+from _batching import Batch
 from chord import Node, View
-from host import try_call
+from host import share, try_call
 from store import is_over, refusal, remember, tickets
 from transfer import RETRY_INTERVAL, transfer_time
 
@@ -36,6 +43,7 @@ class Replication:
         self.uncertain: set[str] = set()  # keys of which a replica may have a write that failed
         self.retry_timeout = 0.0  # s for a copy, while keys are uncertain
         self._silent: set[Node] = set()  # replicas that have not answered their last copy
+        self._open_batch: Batch | None = None  # It is not sent yet, so further writes may join it.
 
     # --- the owner ---
 
@@ -103,21 +111,43 @@ class Replication:
         if not self.uncertain and not self.writing:
             self.retry_timeout = 0.0
         self.writing.add(key)
+        return key in await self._batch_for(view, record).written
+
+    def _batch_for(self, view: View, record: messages.Record) -> Batch:
+        """Put a record into the open batch, or else open another; return the batch."""
+        if self._open_batch and self._open_batch.add(view, record):
+            return self._open_batch
+        batch = Batch(view, record)
+        self._open_batch = batch
+        batch.written = share(self.host, self._send(batch))
+        return batch
+
+    async def _send(self, batch: Batch) -> set[str]:
+        """Copy a batch to the replicas; store the records that count, and return their keys."""
+        if batch is self._open_batch:
+            self._open_batch = None
+        view = batch.view
+        records = batch.records
+        is_long = any(len(record.text or "") > SLOWEST_RATE for record in records)
         try:
             replicas = view.next_nodes(self.place.id)
-            copies = (self._copy_to(node, record, view) for node in replicas)
-            may_send = len(text or "") <= SLOWEST_RATE or await self._all_answer(replicas, view)
+            copies = (self._copy_to(node, records, view) for node in replicas)
+            may_send = not is_long or await self._all_answer(replicas, view)
             kept = await self.host.gather(*copies) if may_send else [False]
         finally:
-            self.writing.discard(key)
-        if not all(kept) or view is not self.place.view or not self.place.serves(key):
-            if self.place.owns(key):
-                self.uncertain.add(key)
+            self.writing.difference_update(record.key for record in records)
+        is_copied = all(kept) and view is self.place.view
+        written = set()
+        for record in records:
+            if is_copied and self.place.serves(record.key):
+                self.uncertain.discard(record.key)
+                self.store.put(record)
+                written.add(record.key)
+            elif self.place.owns(record.key):
+                self.uncertain.add(record.key)
+        if len(written) < len(records):
             self.member.repair()
-            return False
-        self.uncertain.discard(key)
-        self.store.put(record)
-        return True
+        return written
 
     async def _all_answer(self, replicas: list[Node], view: View) -> bool:
         """Wait for silent replicas, for as long as a copy would; see rule 5."""
@@ -136,10 +166,10 @@ class Replication:
         old = self.store.records.get(key)
         return await self._write(key, old.text if old else None)
 
-    async def _copy_to(self, node: Node, record: messages.Record, view: View) -> bool:
-        copies = messages.Copies(node.id, view.epoch, (record,), view.ring)
+    async def _copy_to(self, node: Node, records: Sequence[messages.Record], view: View) -> bool:
+        copies = messages.Copies(node.id, view.epoch, tuple(records), view.ring)
         sent = self.host.now()
-        reply = await try_call(self.host, node, "replicate", copies, self._timeout(record))
+        reply = await try_call(self.host, node, "replicate", copies, self._timeout(records))
         if reply is None:
             self.retry_timeout = max(self.retry_timeout, 2 * (self.host.now() - sent))
             self._silent.add(node)
@@ -152,10 +182,11 @@ class Replication:
             await try_call(self.host, node, "install", view)
         return False
 
-    def _timeout(self, record: messages.Record) -> float:
-        """Return the seconds in which a replica has to take a copy; see rule 4."""
-        usual = messages.CALL_TIMEOUT + transfer_time(record.text)
-        longest = usual + (len(record.key) + len(record.text or "")) / SLOWEST_RATE
+    def _timeout(self, records: Sequence[messages.Record]) -> float:
+        """Return the seconds in which a replica has to take the copies of a call; see rule 4."""
+        usual = messages.CALL_TIMEOUT + transfer_time(*(record.text for record in records))
+        characters = sum(len(record.key) + len(record.text or "") for record in records)
+        longest = usual + characters / SLOWEST_RATE
         return min(max(usual, self.retry_timeout), longest)
 
     async def resolve_uncertain(self) -> bool:

@@ -10,7 +10,7 @@ import secrets
 import socket
 import sys
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Generator
 from typing import Any, TypeVar, cast
 
 import cli
@@ -34,6 +34,16 @@ LOOPBACK_TIMEOUT = 0.25  # s
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")
+
+
+class _Shielded(Awaitable[T]):
+    """The result of a task. Awaiting the task itself would let one caller cancel it for all."""
+
+    def __init__(self, task: asyncio.Future[T]) -> None:
+        self._task = task
+
+    def __await__(self) -> Generator[Any, None, T]:
+        return asyncio.shield(self._task).__await__()
 
 
 class AsyncioHost:
@@ -77,6 +87,11 @@ class AsyncioHost:
         task = asyncio.ensure_future(awaitable)
         self.tasks.add(task)
         task.add_done_callback(self._end)
+
+    def share(self, work: Awaitable[T]) -> Awaitable[T]:
+        task = asyncio.ensure_future(work)
+        self.spawn(task)
+        return _Shielded(task)
 
     def _end(self, task: asyncio.Future) -> None:
         self.tasks.discard(task)

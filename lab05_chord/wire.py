@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import chord
 import codec
 import messages
+from _batching import fits_in_batch
 from chord_client._batches import Stream
 from codec import services
 from rpc import CHANNEL_OPTIONS, SERVER_OPTIONS, grpc, target
@@ -42,6 +43,8 @@ def is_bulk(request: object) -> bool:
             return True
         case messages.Operation() | messages.Copies(records=[_]):
             return is_one_large_value(request)
+        case messages.Copies(records=[_, *_] as records):
+            return not fits_in_batch(records)  # Writes must not wait behind a transfer.
     return isinstance(request, messages.Copies | messages.DigestRequest | messages.FetchRequest)
 
 

@@ -63,7 +63,7 @@ def copies(size):
     "method, request_",
     [
         ("replicate", copies(100_000)),
-        ("replicate", values.Copies(1, 1, copies(1).records * 2)),
+        ("replicate", values.Copies(1, 1, copies(1000).records * 2)),
         ("digest", values.DigestRequest(1, wire.chord.View(), 1, 1)),
         ("route", values.Operation(values.Kind.GET, "key")),
     ],

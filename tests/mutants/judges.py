@@ -36,8 +36,8 @@ JUDGES = {
     """,
     "chord": """
         core registry fuzz newcomers registry_restarts place rules node dialogue joining slow_links
-        runtime watching hostile clients assignment scripts library overload watch leaving
-        simulation faults network reachability releases
+        shared_copies runtime watching hostile clients assignment scripts library overload watch
+        leaving simulation faults network reachability releases
     """,
     "raft": """
         core replication fuzz storage damage migration snapshots sending forgetting state_machine

@@ -173,6 +173,17 @@ class Process:
         self.ring.spawned.append(awaitable)
         self.ring.sim.after(0, lambda: self.run(start, awaitable))
 
+    def share(self, work):
+        result = Future()
+
+        async def run():
+            result.finish(await work)
+
+        runner = run()
+        self.ring.spawned += [runner, work]
+        self.ring.sim.after(self.ring.turn, lambda: self.run(start, runner))
+        return result
+
     def joined(self, id, view):
         pass
 

@@ -17,9 +17,12 @@ class Ring:
         beside: another ring in the same network, if there is one.
         delay_of_each: s by which each record or key in a message makes it slower.
         rejects: each process has a machine of its own, and a link that is cut refuses calls.
+        turn: s that a turn of a node's event loop takes. The writes that begin in it share calls.
     """
 
-    def __init__(self, seed, m=5, beside=None, delay_of_each=0.0, rejects=False, **network):
+    def __init__(
+        self, seed, m=5, beside=None, delay_of_each=0.0, rejects=False, turn=0.0, **network
+    ):
         self.seed = seed
         self.sim = beside.sim if beside else Simulation(seed)
         self.random = self.sim.random
@@ -30,6 +33,7 @@ class Ring:
         self.name = "" if beside is None else f" {len(self.rings)}"
         self.delay_of_each = delay_of_each
         self.rejects = rejects
+        self.turn = turn
         # By (caller, address): where its calls go instead; those in `stale` until it reconnects.
         self.detours: dict[tuple[str, str], str] = {}
         self.stale: dict[tuple[str, str], str] = {}

@@ -156,6 +156,18 @@ SCENARIOS: dict[str, tuple[list, dict]] = {
             "m": 4,
         },
     ),
+    "writes in batches": (
+        [storm],
+        {
+            "network": {"delay": (0.001, 0.02), "loss": 0.01, "turn": 0.05},
+            "nodes": 6,
+            "clients": 24,
+            "keys": [f"key {number}" for number in range(10, 40)],
+            "pause": 0.05,
+            "length": 12,
+            "every": 0.6,
+        },
+    ),
     "storm on one key": (
         [storm],
         {"network": QUIET, "clients": 5, "keys": ["Kazan"], "pause": 0.2, "length": 20, "m": 4},
