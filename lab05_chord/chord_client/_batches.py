@@ -80,6 +80,7 @@ class _Queue:
         self._batch = batch
         self._items: dict[int, tuple[dict[str, object], int]] = {}
         self._filled = asyncio.Event()
+        self._is_busy = False  # The last message had several items.
 
     def put(self, id: int, size: int, fields: dict[str, object]) -> None:
         self._items[id] = fields, size
@@ -90,9 +91,12 @@ class _Queue:
 
     async def take(self) -> Message:
         """Wait for an item; return a message with the first ones."""
-        while not self._items:
-            self._filled.clear()
-            await self._filled.wait()
+        await self._wait_for_item()
+        if self._is_busy:
+            # The tasks that are about to run often add items. One more turn of the event loop
+            # costs far less than one more message.
+            await asyncio.sleep(0)
+            await self._wait_for_item()  # All may have been discarded meanwhile.
         batch = self._batch()
         room = BATCH_SIZE
         for id in list(self._items):
@@ -101,7 +105,13 @@ class _Queue:
             room -= size
             if room <= 0:
                 break
+        self._is_busy = len(batch.items) > 1
         return batch
+
+    async def _wait_for_item(self) -> None:
+        while not self._items:
+            self._filled.clear()
+            await self._filled.wait()
 
 
 class _Timer:

@@ -147,6 +147,41 @@ def test_a_burst_of_paced_calls_lets_other_tasks_run_in_between():
     with_node(test)
 
 
+def test_a_busy_stream_waits_one_turn_for_further_calls_and_an_idle_one_does_not():
+    async def ids_of_next_message(queue, now, next_turn):
+        message = asyncio.create_task(queue.take())
+        for id in now:
+            queue.put(id, 1, {"id": id})
+        await asyncio.sleep(0)
+        queue.put(next_turn, 1, {"id": next_turn})
+        return [call.id for call in (await message).items]
+
+    async def scene():
+        queue = batches._Queue(protobuf.Calls)
+        assert await ids_of_next_message(queue, [1], 2) == [1]
+        assert await ids_of_next_message(queue, [3], 4) == [2, 3]
+        assert await ids_of_next_message(queue, [], 5) == [4, 5]
+
+    asyncio.run(scene())
+
+
+def test_no_message_is_empty_if_its_calls_are_given_up_at_the_last_moment():
+    async def scene():
+        queue = batches._Queue(protobuf.Calls)
+        queue.put(1, 1, {"id": 1})
+        queue.put(2, 1, {"id": 2})
+        await queue.take()
+        queue.put(3, 1, {"id": 3})
+        message = asyncio.create_task(queue.take())
+        await asyncio.sleep(0)
+        queue.discard(3)
+        await asyncio.sleep(0)
+        queue.put(4, 1, {"id": 4})
+        assert [call.id for call in (await message).items] == [4]
+
+    asyncio.run(scene())
+
+
 def test_a_large_request_and_a_large_reply_have_calls_of_their_own():
     async def test(node):
         long_key = "x" * batches.LARGE_REQUEST
