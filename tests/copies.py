@@ -21,6 +21,7 @@ SHARED = {
     "{topic}_client/_batches.py": (5, 6),
     "{topic}_client/_bridge.py": (5, 6),
     "{topic}_client/_calls.py": (5, 6),
+    "{topic}_client/_inbox.py": (5, 6),
     "{topic}_client/_loops.py": (5, 6),
     "{topic}_client/_process.py": (5, 6),
     "_contract.py": (6, "library"),

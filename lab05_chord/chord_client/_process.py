@@ -22,6 +22,8 @@ from typing import Any, TypeVar
 
 import grpc
 
+from ._inbox import BlockingCall, Inbox
+
 T = TypeVar("T")
 Closer = Callable[[], Coroutine[Any, Any, None]]
 
@@ -182,6 +184,7 @@ class Background:
         self._ownership = Ownership()
         self._lock = threading.RLock()  # A __del__ may call close() in the middle of submit().
         self._thread: threading.Thread | None = None
+        self._inbox: Inbox  # The thread makes it, with its loop.
         self._last: concurrent.futures.Future[Closer] = concurrent.futures.Future()
         self._is_closed = False
 
@@ -200,18 +203,25 @@ class Background:
             raise
 
     def call_soon(self, callback: Callable[[], None]) -> None:
-        """Do as `submit` for a plain function."""
+        """Call a function in the loop, in the order of these calls; raise as `submit` does."""
         self._ownership.claim()
         with self._lock:
-            self._open_loop().call_soon_threadsafe(callback)
+            self._open_loop()
+            self._inbox.put(callback)
 
     def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
         """Do work, and return its result."""
-        future = self.submit(work)
+        call = BlockingCall(work)
         try:
-            return future.result()
+            try:
+                self.call_soon(call.begin)
+            except Exception:
+                work.close()
+                raise
+            return call.result()
         except KeyboardInterrupt:
-            future.cancel()
+            with contextlib.suppress(ConnectionError):  # The client is closed.
+                self.call_soon(call.cancel)
             raise
 
     def close(self, last: Closer, wait: bool = True) -> None:
@@ -252,6 +262,7 @@ class Background:
             self._loop.set_exception(error)
             return
         hold = loop.create_task(_hold_grpc())  # The thread keeps its result until it ends.
+        self._inbox = Inbox(loop)
         self._loop.set_result(loop)
         loop.run_until_complete(hold)
         last = loop.run_until_complete(asyncio.wrap_future(self._last, loop=loop))

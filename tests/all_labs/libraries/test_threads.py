@@ -1,0 +1,93 @@
+"""How the blocking clients pass work from the threads of a program to their event loop."""
+
+import asyncio
+import concurrent.futures
+import contextvars
+import signal
+import threading
+from unittest import mock
+
+import pytest
+
+from lab05_chord.chord_client._inbox import Inbox
+from lab05_chord.chord_client._process import Background
+from tests.benchmarks.callers import in_threads
+
+
+@pytest.fixture
+def background():
+    background = Background()
+    yield background
+    background.close(lambda: asyncio.sleep(0))
+
+
+def test_callbacks_share_a_wake_up_and_run_in_their_order():
+    loop = mock.Mock()
+    inbox = Inbox(loop)
+    called = []
+    inbox.put(lambda: called.append(1))
+    inbox.put(lambda: called.append(2))
+    (wake_up,) = loop.call_soon_threadsafe.call_args_list
+    wake_up.args[0]()
+    assert called == [1, 2]
+    inbox.put(lambda: called.append(3))
+    assert loop.call_soon_threadsafe.call_count == 2
+
+
+def test_ctrl_c_during_a_wake_up_does_not_strand_later_callbacks():
+    loop = mock.Mock()
+    loop.call_soon_threadsafe.side_effect = [KeyboardInterrupt, None]
+    inbox = Inbox(loop)
+    with pytest.raises(KeyboardInterrupt):
+        inbox.put(print)
+    inbox.put(print)
+    assert loop.call_soon_threadsafe.call_count == 2
+
+
+def test_each_thread_gets_its_own_results_and_errors_in_its_own_context(background):
+    caller = contextvars.ContextVar("caller")
+
+    async def work(fails):
+        if fails:
+            raise LookupError(caller.get())
+        return caller.get()
+
+    def call_often(number):
+        caller.set(number)
+        for _ in range(100):
+            assert background.wait_for(work(fails=False)) == number
+            with pytest.raises(LookupError, match=f"^{number}$"):
+                background.wait_for(work(fails=True))
+
+    in_threads(call_often, range(8))
+
+
+def test_work_that_is_cancelled_raises_an_ordinary_exception(background):
+    async def work():
+        raise asyncio.CancelledError
+
+    with pytest.raises(concurrent.futures.CancelledError):
+        background.wait_for(work())
+
+
+@pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs POSIX signals")
+def test_ctrl_c_cancels_the_work_and_the_thread_goes_on(background):
+    is_cancelled = threading.Event()
+
+    async def work():
+        try:
+            await asyncio.sleep(0.05)  # A signal just before the caller blocks would not wake it.
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+            await asyncio.sleep(20)
+        except asyncio.CancelledError:
+            is_cancelled.set()
+            raise
+
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            background.wait_for(work())
+    finally:
+        signal.signal(signal.SIGINT, handler)
+    assert is_cancelled.wait(20)
+    assert background.wait_for(asyncio.sleep(0, "next")) == "next"
