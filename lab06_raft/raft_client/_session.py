@@ -22,6 +22,7 @@ import grpc
 from ._batches import Message
 from ._calls import Attempts, Connection, Connections, give_up
 from ._contract import MAX_RESULTS, NEEDS_LATER, NEEDS_UPGRADE, NOT_ANSWERED, THIS_ONE
+from ._gathering import Gathering
 from ._identity import ask_status
 from ._leader import Leader
 from ._process import CLOSED, now
@@ -106,6 +107,7 @@ class Session:
         self._refused_from = math.inf  # when the refusals began
         self._method = _PLAIN  # of the latest request
         self._unsent: deque[_Write] = deque()
+        self._gathering = Gathering()
         self._attempts = Attempts()  # each write has its own deadline
         self._oldest = Attempts()  # the place of the oldest write among the client's operations
         self._task: asyncio.Task[None] | None = None
@@ -124,6 +126,7 @@ class Session:
         done = asyncio.get_running_loop().create_future()
         write = _Write(key, value, size, more, _method_for(more), done)
         self._unsent.append(write)
+        self._gathering.note_write()
         self._watch(write)
         if not self._task or self._task.done():
             self._task = asyncio.create_task(self._run())
@@ -156,6 +159,7 @@ class Session:
 
     async def _send_queued(self) -> None:
         while self._drop_finished():
+            await self._gathering.wait()
             writes = self._sent or self._unsent
             self._oldest.queued = writes[0].called
             address = self._leader.address
@@ -169,6 +173,7 @@ class Session:
                     if not self._drop_finished():
                         return
                     send = self._send_one if server.stream.is_missing else self._send_all
+                    began = now()
                     reply = await send(server)
             except grpc.aio.AioRpcError:
                 pass
@@ -176,6 +181,7 @@ class Session:
                 await self._on_refusal(f"{address}: {reason}")
                 continue
             if reply and reply.success:
+                self._gathering.note_commit(len(self._sent), len(self._unsent), now() - began)
                 self._commit(reply)
             else:
                 await self._leader.replace(address, self._attempts, reply is not None)
