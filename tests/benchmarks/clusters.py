@@ -1,16 +1,18 @@
-"""Clusters of three or five servers that agree by Raft: ours, and etcd."""
+"""Clusters of three or five servers that agree by Raft, ours and etcd; and kademlia's nodes."""
 
 import contextlib
 import re
+import socket
 from pathlib import Path
 
 from labtools.common.ports import free_port
 from labtools.common.processes import Script, running
 from labtools.common.waiting import wait_until
-from tests.benchmarks.processes import folder, program, watching
+from tests.benchmarks.processes import folder, library, program, watching
 from tests.lab06.cluster import Cluster
 
 ETCD = "etcd"
+KADEMLIA = "kademlia, k = 3"
 
 
 class Ours(Cluster):
@@ -93,3 +95,19 @@ class Etcd:
     def follows(self, number: int) -> bool:
         err = self.servers[number].err
         return "elected leader" in err and "serving client traffic" in err
+
+
+def kademlia_nodes(stack: contextlib.ExitStack, count: int) -> list[Script]:
+    """Start nodes of the kademlia package, and let them join; peers.py has their commands."""
+    peers = library("kademlia")
+    ports = [free_port(socket.SOCK_DGRAM) for _ in range(count)]
+    nodes = []
+    for port in ports:
+        others = [other for other in ports if other != port]
+        nodes.append(stack.enter_context(running(peers, "kademlia-node", port, *others)))
+    for node in nodes:
+        node.expect("Listening")
+    for node in nodes:
+        node.send("join")
+        node.expect("joined")
+    return nodes

@@ -9,7 +9,6 @@ import hashlib
 import itertools
 import math
 import random
-import socket
 import statistics
 import time
 from collections.abc import Callable, Iterator
@@ -20,9 +19,10 @@ from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.processes import running
 from labtools.common.waiting import wait_until
-from tests.benchmarks import callers, overload, rings
+from tests.benchmarks import callers, concurrent_writes, overload, rings
+from tests.benchmarks.clusters import KADEMLIA, kademlia_nodes
 from tests.benchmarks.measure import Goal, Lazy, Peer, Row
-from tests.benchmarks.processes import BARE_GRPC, library, watching
+from tests.benchmarks.processes import BARE_GRPC, watching
 from tests.support.harness import load
 
 NODES = 16
@@ -33,7 +33,6 @@ CLIENTS = 16
 OPERATIONS = 1600  # in a round, of all clients together
 TIMEOUT = 10.0  # s
 CALLS = "bare gRPC, as many calls"
-KADEMLIA = "kademlia, k = 3"
 
 wire = load(ROOT / "lab05_chord/wire.py")
 REPLICAS = wire.chord.REPLICAS
@@ -67,6 +66,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         ring = Lazy(servers, Ring, MANY_NODES, 8)
         yield p50(ring, MANY_NODES)
         yield hops(ring, MANY_NODES)
+    yield from concurrent_writes.ring_rows()
     yield from rings.rows()
     yield from overload.rows(5)
 
@@ -264,19 +264,7 @@ class Kademlia:
     """Nodes of the kademlia package; a client is in the process of each, as its users do it."""
 
     def __init__(self, stack: contextlib.ExitStack, count: int):
-        peers = library("kademlia")
-        ports = [free_port(socket.SOCK_DGRAM) for _ in range(count)]
-        self.nodes = [
-            stack.enter_context(
-                running(peers, "kademlia-node", port, *(other for other in ports if other != port))
-            )
-            for port in ports
-        ]
-        for node in self.nodes:
-            node.expect("Listening")
-        for node in self.nodes:
-            node.send("join")
-            node.expect("joined")
+        self.nodes = kademlia_nodes(stack, count)
         self.saved = 0
 
     def rate(self, method: str, clients: int) -> float:

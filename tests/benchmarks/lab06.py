@@ -10,7 +10,7 @@ from functools import cache, partial
 
 from labtools.common.processes import processor_time
 from labtools.common.waiting import Failure, pass_time, wait_until
-from tests.benchmarks import elections, overload, store, writes
+from tests.benchmarks import concurrent_writes, elections, overload, store, writes
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import MEMORY, watching
@@ -30,6 +30,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     yield killing_fresh(3)
     yield from writes.rows()
     yield from store.rows()
+    yield from concurrent_writes.cluster_rows()
     yield from overload.rows(6)
     yield from idling()
 

@@ -59,7 +59,10 @@ def py3tftp_server(port: str) -> None:
 
 
 def kademlia_node(port: str, *others: str) -> None:
-    """Run a node; take the commands `join`, `save FIRST COUNT` and `get FIRST COUNT` from stdin."""
+    """Run a node, and take commands from stdin.
+
+    They are `join`, `save FIRST COUNT`, `get FIRST COUNT` and `load COUNT IN-FLIGHT`.
+    """
     import asyncio
 
     from kademlia.network import Server
@@ -74,24 +77,41 @@ def kademlia_node(port: str, *others: str) -> None:
                 await join(server)
                 print("joined", flush=True)
                 continue
+            if command == "load":
+                begun = time.perf_counter()
+                await kademlia_load(server, *map(int, arguments))
+                print(f"in {time.perf_counter() - begun:.6f} s", flush=True)
+                continue
             first, count = map(int, arguments)
             for i in range(first, first + count):
-                await carry_out(server, command, f"set {i}")
+                await kademlia_operation(server, command, f"set {i}")
             print("done", flush=True)
 
     async def join(server: Server) -> None:
         await server.bootstrap([(HOST, int(other)) for other in others])
 
-    async def carry_out(server: Server, command: str, key: str) -> None:
-        if command == "get":
-            value = await server.get(key)
-            assert value == "x", f"the get of {key!r} returned {value!r}"
-        else:
-            is_stored = await server.set(key, "x")
-            assert is_stored, f"no node has stored {key!r}"
-
     exit_on_warning()
     asyncio.run(serve())
+
+
+async def kademlia_operation(server, command: str, key: str) -> None:
+    if command == "get":
+        value = await server.get(key)
+        assert value == "x", f"the get of {key!r} returned {value!r}"
+    else:
+        is_stored = await server.set(key, "x")
+        assert is_stored, f"no node has stored {key!r}"
+
+
+async def kademlia_load(server, count: int, in_flight: int) -> None:
+    """Save so many random keys, and so many of them at a time."""
+    import asyncio
+
+    async def caller(first: int) -> None:
+        for _ in range(first, count, in_flight):
+            await kademlia_operation(server, "save", os.urandom(8).hex())
+
+    await asyncio.gather(*map(caller, range(in_flight)))
 
 
 def pysyncobj_store(folder: str, port: str, *others: str):

@@ -12,7 +12,7 @@ import zmq
 from labtools.common.processes import running
 from labtools.common.waiting import Failure
 from tests.benchmarks import __main__ as command
-from tests.benchmarks import callers, lab03, lab05, overview, report, startup
+from tests.benchmarks import callers, concurrent_writes, lab03, lab05, overview, report, startup
 from tests.benchmarks.measure import Goal, Missing, Peer, Row, measure
 from tests.benchmarks.processes import BARE, PEERS, duration, watching
 from tests.support.marks import next_stage
@@ -246,6 +246,20 @@ def test_rows_of_gets_need_no_rows_of_sets(results, monkeypatch):
     assert command.main(["5", "--rounds", "1", "--only", only]) == 0
     table, _ = table_and_summary(results)
     assert table.count("lab 5: gets") == 3
+
+
+@next_stage
+@pytest.mark.parametrize("lab, only", [("5", "one gather"), ("6", "threads, in memory")])
+def test_concurrent_writes_have_a_figure_of_ours(results, monkeypatch, lab, only):
+    monkeypatch.setattr(concurrent_writes, "SAVES", 100)
+    monkeypatch.setattr(concurrent_writes, "WRITES", 32)
+    monkeypatch.setattr(concurrent_writes.store, "ROUNDS", 1)
+    monkeypatch.setattr(concurrent_writes, "Peer", lambda *arguments: lambda: 1.0)
+    # An election on a busy machine would fail the round.
+    monkeypatch.setattr("tests.benchmarks.clusters.watching", lambda servers, _: watching(servers))
+    assert command.main([lab, "--rounds", "1", "--only", only]) == 0
+    table, _ = table_and_summary(results)
+    assert table.count(f"lab {lab}: ") == 1 and "    ours " in table
 
 
 @next_stage
