@@ -29,7 +29,7 @@ _WRITERS = 3  # of one place, that are followed
 _CARRIED = 3  # steps, whose objects tell which of many hand-overs is the right one
 _DEEPEST = 30  # local variables and results, through which a value is told from a constant
 _TIE = 0.05  # for a step that is not counted, so that the nearer one of two comes first
-# The weights. docs/project/performance.md tells how they fare on bugs that they were not tuned on.
+# The weights. tests/benchmarks/findings.py measures how they fare on bugs they were not tuned on.
 DETOUR = 3.0  # is added where the search leaves the way of the wrong value
 EVIDENCE = 2.0  # the distance of a step that bears on the wrong one, but does not lead to it
 _COMPUTES = 1.0  # A step that has an operator or a condition is likelier to be wrong.

@@ -4,7 +4,8 @@ That number is `MEASURED_RUNS` in commands/options.py. A search that finds nothi
 of the held-out bugs so many runs find.
 
 Each bug is searched from seed 1 on one core, so the result does not depend on the machine. The
-limit rises until enough bugs are found, since a bug that is never found would take all the time.
+limit rises in steps of 100 runs until enough bugs are found, since a bug that is never found would
+take all the time. The tool was tuned on most of the known bugs.
 """
 
 import itertools

@@ -2,8 +2,9 @@
 
 python -m tests.benchmarks.ignoring
 
-It takes the bugs of the held-out designs that a search finds. Each is searched again with its rule
-ignored: alone, and then together with each other such bug of its design that breaks another rule.
+It takes the bugs of the held-out designs that a search finds within 100 runs. Each is searched
+again with its rule ignored. Alone, it should give no finding. Together with another such bug of its
+design that breaks another rule, it should give the finding of that bug.
 """
 
 import itertools

@@ -1,10 +1,12 @@
 """How often `labs check` shows the faulty line: python -m tests.benchmarks.lines
 
 It runs the check that must fail for each bug, as in a terminal of 100 by 40. A row tells whether
-the last screen, and the whole output, has a line that the bug has changed.
+the last screen, and the whole output, has a line that the bug has changed, or one next to a line
+that it has deleted. Whether a reader recognises the bug there is not measured.
 
 Tune with the zoo's bugs (`--zoo`). Those of held_out_bugs.json, which a model has written in the
-same format, tell how the tool fares on new ones only as long as nobody studies their screens.
+same format, tell how the tool fares on new ones only as long as nobody studies their screens. They
+are in labs 1 to 5. The zoo's bugs are harder, since they include bugs of Raft and of timing.
 """
 
 import argparse

@@ -4,6 +4,9 @@ python -m tests.benchmarks.saved_tests
 
 Each bug is searched for and shrunk as `labs simulate --runs 150` does. Its saved test must then
 fail with the same rule, and pass on the program without the bug.
+
+A test either lists the actions that lead to the bug, or repeats the run of a seed. A list of
+actions is better, since it is more likely to still reach the bug after an edit of the program.
 """
 
 import contextlib

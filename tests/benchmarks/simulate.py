@@ -1,8 +1,14 @@
 """`labs simulate` on the plain solutions, beside the same servers in real time.
 
 One worker runs the first seeds of a search, with all their faults and with the judges. The real
-servers have no fault, no client and no judge. The steps of `--watch` are timed as the page makes
-them: a request that moves, and one for the new view. The last rows print the tables of search.py.
+servers have no fault, no client and no judge. Lab 6c is slower than the others, because its servers
+are restarted and write real files.
+
+The steps of `--watch` are timed as the page makes them: a request that moves, and one for the new
+view. The time that a browser needs to draw is not included. A step back only shows a recorded
+state, but an action after it replays the run from its start.
+
+The last rows print the tables of search.py.
 """
 
 import contextlib

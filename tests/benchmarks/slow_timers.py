@@ -1,6 +1,11 @@
 """What a search finds in programs with slow timers: python -m tests.benchmarks.slow_timers
 
+By default the held-out bugs get an election timeout of 3 to 6 s and a heartbeat every 0.5 s. The
+deadlines of their calls stay as they are. The faults are stretched to fit, as in `labs simulate`.
 Each bug is searched from seed 1 on one core, so only the times depend on the machine.
+
+We knew one of these bugs when we chose the limit on the size of a stretched run, so it is not
+strictly held out here. The search misses that bug.
 """
 
 import argparse
