@@ -54,7 +54,8 @@ class Host(Protocol):
 
         It runs to its end, even if those that await it are cancelled.
         """
-        return work  # for the subclass of a program for an earlier release; see share() below
+        # The host of a program for an earlier release may inherit this body; see share() below.
+        return work
 
     def joined(self, id: int, view: View) -> None:
         """Take note that this node has got its place in the ring."""

@@ -16,14 +16,14 @@ The replica set of a key is its owner and the owner's next two successors.
    only when those that have missed a copy answer a small call.
 
 A call costs far more than a record in it. So the small writes that begin in one turn of the event
-loop form a *batch* (_batching.py), which takes one call to each replica. No write waits for others
-to come. The rules hold for each record of a batch.
+loop form a *batch* (_write_batch.py), which takes one call to each replica. No write waits for
+others to come. The rules hold for each record of a batch.
 """
 
 from collections.abc import Sequence
 
 import messages
-from _batching import Batch
+from _write_batch import Batch
 from chord import Node, View
 from host import share, try_call
 from store import is_over, refusal, remember, tickets

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import chord
 import codec
 import messages
-from _batching import fits_in_batch
+from _write_batch import fits_in_batch
 from chord_client._batches import Stream
 from codec import services
 from rpc import CHANNEL_OPTIONS, SERVER_OPTIONS, grpc, target
@@ -44,7 +44,8 @@ def is_bulk(request: object) -> bool:
         case messages.Operation() | messages.Copies(records=[_]):
             return is_one_large_value(request)
         case messages.Copies(records=[_, *_] as records):
-            return not fits_in_batch(records)  # Writes must not wait behind a transfer.
+            # A batch of writes is a prompt call. Anything larger is a piece of a transfer.
+            return not fits_in_batch(records)
     return isinstance(request, messages.Copies | messages.DigestRequest | messages.FetchRequest)
 
 

@@ -184,7 +184,7 @@ class Background:
         self._ownership = Ownership()
         self._lock = threading.RLock()  # A __del__ may call close() in the middle of submit().
         self._thread: threading.Thread | None = None
-        self._inbox: Inbox  # The thread makes it, with its loop.
+        self._inbox: Inbox | None = None  # of the thread's loop, once that exists
         self._last: concurrent.futures.Future[Closer] = concurrent.futures.Future()
         self._is_closed = False
 
@@ -197,7 +197,7 @@ class Background:
         try:
             self._ownership.claim()
             with self._lock:
-                return asyncio.run_coroutine_threadsafe(work, self._open_loop())
+                return asyncio.run_coroutine_threadsafe(work, self._open_inbox().loop)
         except Exception:
             work.close()
             raise
@@ -206,8 +206,7 @@ class Background:
         """Call a function in the loop, in the order of these calls; raise as `submit` does."""
         self._ownership.claim()
         with self._lock:
-            self._open_loop()
-            self._inbox.put(callback)
+            self._open_inbox().put(callback)
 
     def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
         """Do work, and return its result."""
@@ -220,8 +219,7 @@ class Background:
                 raise
             return call.result()
         except KeyboardInterrupt:
-            with contextlib.suppress(ConnectionError):  # The client is closed.
-                self.call_soon(call.cancel)
+            call.cancel()
             raise
 
     def close(self, last: Closer, wait: bool = True) -> None:
@@ -242,15 +240,17 @@ class Background:
         finalizer = weakref.finalize(client, self.close, last, wait=False)
         finalizer.atexit = False
 
-    def _open_loop(self) -> asyncio.AbstractEventLoop:
+    def _open_inbox(self) -> Inbox:
         if self._is_closed or sys.is_finalizing():
             raise ConnectionError(CLOSED)
-        if not self._thread or self._loop.exception():
-            self._start()
-        return self._loop.result()
+        if not self._inbox:
+            if not self._thread or self._started.exception():
+                self._start()
+            self._inbox = self._started.result()
+        return self._inbox
 
     def _start(self) -> None:
-        self._loop = concurrent.futures.Future[asyncio.AbstractEventLoop]()
+        self._started = concurrent.futures.Future[Inbox]()
         thread = threading.Thread(target=self._run, daemon=True)
         thread.start()
         self._thread = thread
@@ -259,11 +259,10 @@ class Background:
         try:
             loop = asyncio.new_event_loop()  # gevent's selector works only in its first thread.
         except Exception as error:
-            self._loop.set_exception(error)
+            self._started.set_exception(error)
             return
         hold = loop.create_task(_hold_grpc())  # The thread keeps its result until it ends.
-        self._inbox = Inbox(loop)
-        self._loop.set_result(loop)
+        self._started.set_result(Inbox(loop))
         loop.run_until_complete(hold)
         last = loop.run_until_complete(asyncio.wrap_future(self._last, loop=loop))
         loop.run_until_complete(last())

@@ -106,6 +106,7 @@ class Session:
         self._since_told = -math.inf  # when a server has told it
         self._refused_from = math.inf  # when the refusals began
         self._method = _PLAIN  # of the latest request
+        self._is_full = False  # It had no room for a further write.
         self._unsent: deque[_Write] = deque()
         self._gathering = Gathering()
         self._attempts = Attempts()  # each write has its own deadline
@@ -181,7 +182,7 @@ class Session:
                 await self._on_refusal(f"{address}: {reason}")
                 continue
             if reply and reply.success:
-                self._gathering.note_commit(len(self._sent), len(self._unsent), now() - began)
+                self._expect_writes(now() - began)
                 self._commit(reply)
             else:
                 await self._leader.replace(address, self._attempts, reply is not None)
@@ -234,6 +235,7 @@ class Session:
                 write.may_be_done = True
                 self._sent.append(write)
                 size += write.size
+        self._is_full = len(self._sent) >= count or size >= REQUEST_SIZE
         self._method = max((write.method for write in self._sent), default=_PLAIN)
         return before
 
@@ -295,6 +297,11 @@ class Session:
         except Refused:
             self._put_back(old)
             raise
+
+    def _expect_writes(self, seconds: float) -> None:
+        """Expect the callers of a committed request back, unless more would not have fitted."""
+        expected = 0 if self._is_full else len(self._sent)
+        self._gathering.note_commit(expected, len(self._unsent), seconds)
 
     def _commit(self, reply: Message) -> None:
         self._connections.note_progress(self._attempts)

@@ -15,12 +15,14 @@ REQUEST = 60.0  # s that a request has taken; no test waits for so long
 
 @pytest.fixture
 def clock(monkeypatch):
+    """Return a clock that is set by hand. By it, a wait may be as long as a request."""
     clock = SimpleNamespace(now=0.0)
+    monkeypatch.setattr(gathering, "_LONGEST_WAIT", REQUEST)
     monkeypatch.setattr(gathering, "time", SimpleNamespace(monotonic=lambda: clock.now))
     return clock
 
 
-def after_rounds(clock, rounds, answered=3, queued=0, pause=0.0):
+def after_rounds(clock, rounds, answered=3, queued=0, pause=REQUEST / 3):
     """Return a Gathering whose callers have come back so often, each time after a pause."""
     state = gathering.Gathering()
     for _ in range(rounds):
@@ -76,6 +78,31 @@ def test_a_caller_that_stays_away_is_waited_for_only_once_and_not_for_long(clock
     assert waits_for(state, 2) == 0
 
 
+def test_callers_that_came_back_at_once_are_not_waited_for_long_after_a_slow_request(clock):
+    state = after_rounds(clock, 10, pause=0.001)
+    state.note_commit(3, 0, REQUEST)
+    clock.now += 0.003
+    with pytest.raises(StopIteration):  # It awaits nothing.
+        state.wait().send(None)
+
+
+def test_callers_that_pause_long_are_not_waited_for_however_slow_the_requests(clock, monkeypatch):
+    monkeypatch.setattr(gathering, "_LONGEST_WAIT", 0.015)
+    assert waits_for(after_rounds(clock, 10, pause=0.02), 3) == 0
+
+
+def test_no_caller_is_waited_for_if_each_write_fills_a_request(one, monkeypatch):
+    expected = []
+    monkeypatch.setattr(
+        raft_client._gathering.Gathering,
+        "note_commit",
+        lambda self, answered, queued, seconds: expected.append(answered),
+    )
+    with raft_client.Client(f"127.0.0.1:{one.ports[0]}") as client:
+        in_threads(lambda number: client.set(f"large {number}", "x" * 40_000), range(4))
+    assert expected == [0] * 4
+
+
 @pytest.mark.slow
 @pytest.mark.ci
 def test_the_threads_of_a_client_come_to_share_each_request(one, monkeypatch):
@@ -92,6 +119,9 @@ def test_the_threads_of_a_client_come_to_share_each_request(one, monkeypatch):
             client.set(f"thread {number}", str(value))
 
     monkeypatch.setattr(session, "_commit", note_size)
+    # A busy machine may hold up a thread for longer than the limits that suit an idle one.
+    monkeypatch.setattr(raft_client._gathering, "_LONGEST_WAIT", REQUEST)
+    monkeypatch.setattr(raft_client._gathering, "_MARGIN", 1000)
     # The link makes a request take far longer than a thread needs to come back.
     with (
         TcpRelay(one.ports[0], delay=0.05) as link,

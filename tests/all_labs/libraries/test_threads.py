@@ -3,13 +3,14 @@
 import asyncio
 import concurrent.futures
 import contextvars
+import gc
 import signal
 import threading
 from unittest import mock
 
 import pytest
 
-from lab05_chord.chord_client._inbox import Inbox
+from lab05_chord.chord_client._inbox import BlockingCall, Inbox
 from lab05_chord.chord_client._process import Background
 from tests.benchmarks.callers import in_threads
 
@@ -42,6 +43,49 @@ def test_ctrl_c_during_a_wake_up_does_not_strand_later_callbacks():
         inbox.put(print)
     inbox.put(print)
     assert loop.call_soon_threadsafe.call_count == 2
+
+
+def test_a_signal_handler_that_interrupts_a_wake_up_makes_one_of_its_own():
+    def wake_up(run):
+        if loop.call_soon_threadsafe.call_count == 1:
+            inbox.put(print)  # as the handler does, which then waits for its result
+            assert loop.call_soon_threadsafe.call_count == 2
+
+    loop = mock.Mock()
+    loop.call_soon_threadsafe.side_effect = wake_up
+    inbox = Inbox(loop)
+    inbox.put(print)
+
+
+def test_work_that_is_cancelled_before_it_has_begun_does_nothing(background):
+    async def work():
+        raise AssertionError("it has begun")
+
+    call = BlockingCall(work())
+    call.cancel()
+    background.call_soon(call.begin)
+    with pytest.raises(concurrent.futures.CancelledError):
+        call.result()
+
+
+def test_ctrl_c_while_the_thread_starts_does_not_start_another(background):
+    work = asyncio.sleep(0)
+    with mock.patch.object(background, "_start", side_effect=KeyboardInterrupt) as start:
+        with pytest.raises(KeyboardInterrupt):
+            background.wait_for(work)
+        assert start.call_count == 1
+    work.close()
+    assert background.wait_for(asyncio.sleep(0, "next")) == "next"
+
+
+def test_the_error_of_work_whose_caller_has_gone_is_not_logged(background, caplog):
+    async def work():
+        raise LookupError("its caller has left by sys.exit")
+
+    background.call_soon(BlockingCall(work()).begin)
+    background.wait_for(asyncio.sleep(0.001))
+    gc.collect()
+    assert "LookupError" not in caplog.text
 
 
 def test_each_thread_gets_its_own_results_and_errors_in_its_own_context(background):

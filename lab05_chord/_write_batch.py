@@ -1,7 +1,8 @@
 """Which records of an owner may share a call to its replicas; see replication.py.
 
-A batch arrives or fails as a whole. So it holds no more than the slowest link carries within one
-timeout: otherwise writes would fail together that would each succeed alone.
+A batch arrives or fails as a whole. So records share one only as far as the slowest link carries
+them all before the call times out: otherwise writes would fail together that would each succeed
+alone. A longer record is a batch by itself.
 """
 
 from collections.abc import Awaitable, Sequence
@@ -10,8 +11,8 @@ from chord import View
 from messages import Record
 
 _MAX_RECORDS = 32
-_MAX_CHARACTERS = 1_000  # replication.SLOWEST_RATE for the time of messages.CALL_TIMEOUT
-_CHARACTERS_OF_AN_ID = 5  # They may take as many bytes as a request id does.
+_MAX_CHARACTERS = 1_000  # A call has 1 s, in which replication.SLOWEST_RATE allows so many.
+_CHARACTERS_OF_AN_ID = 5  # A request id has up to 20 bytes, and a character up to 4.
 
 
 class Batch:
