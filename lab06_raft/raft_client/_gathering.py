@@ -6,7 +6,7 @@ stay in two groups that take turns. Each write then takes the time of two reques
 
 So after a commit, the session waits until as many writes have come as it has just answered. That
 pays only if they come *in time*: sooner than a request takes. So the session waits only if they
-have come in time after each of the last few commits, which spares callers that read or compute
+have come in time after each of the last several commits, which spares callers that read or compute
 between their writes. And it waits little longer than they took last time, since they may be done.
 
 After a commit that has answered one write while no other was queued, the session never waits.
@@ -15,7 +15,7 @@ After a commit that has answered one write while no other was queued, the sessio
 import asyncio
 import time
 
-_PROOF = 4  # commits in a row after which the writes must have come in time
+_PROOF = 7  # commits in a row after which the writes must have come in time
 _LONGEST_WAIT = 0.015  # s, however slow a request is; the wait counts against a write's timeout
 _MARGIN = 2  # The wait may be so many times as long as the writes took to come last time.
 

@@ -48,8 +48,10 @@ class BlockingCall(Generic[T]):
 
     def __init__(self, work: Coroutine[Any, Any, T]) -> None:
         self._work = work
-        self._task: asyncio.Task[T] | None = None
+        self._task: asyncio.Task[None] | None = None  # once it runs
         self._is_cancelled = False
+        self._result: T
+        self._error: BaseException | None = None
         # It is held until the work has ended. gevent would replace a queue, even with thread=False.
         self._unfinished = threading.Lock()
         self._unfinished.acquire()
@@ -57,25 +59,30 @@ class BlockingCall(Generic[T]):
     # --- in the loop ---
 
     def begin(self) -> None:
-        self._task = asyncio.create_task(self._work)
-        self._task.add_done_callback(self._end)
-        if self._is_cancelled:
-            self._task.cancel()
+        asyncio.create_task(self._run())
 
-    def _end(self, task: asyncio.Task[T]) -> None:
-        if not task.cancelled():
-            task.exception()  # Otherwise asyncio would log an error whose caller has gone.
-        self._unfinished.release()
+    async def _run(self) -> None:
+        self._task = asyncio.current_task()
+        try:
+            if self._is_cancelled:
+                self._work.close()
+                raise asyncio.CancelledError
+            self._result = await self._work
+        except asyncio.CancelledError:  # It would get past the caller's `except Exception`.
+            self._error = concurrent.futures.CancelledError()
+        except Exception as error:
+            self._error = error
+        finally:
+            self._unfinished.release()
 
     # --- in the thread that waits ---
 
     def result(self) -> T:
         """Block until the work has ended; return its result, or raise its error."""
         self._unfinished.acquire()
-        assert self._task
-        if self._task.cancelled():  # asyncio's error would get past `except Exception`.
-            raise concurrent.futures.CancelledError
-        return self._task.result()
+        if self._error is not None:
+            raise self._error
+        return self._result
 
     def cancel(self) -> None:
         """Cancel the work, whether or not it has begun."""

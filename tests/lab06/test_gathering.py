@@ -51,11 +51,11 @@ def waits_for(state, answered, queued=0):
 
 @pytest.mark.parametrize("answered, queued", [(3, 0), (1, 1), (8, 8)])
 def test_callers_that_keep_coming_back_at_once_are_waited_for(clock, answered, queued):
-    assert waits_for(after_rounds(clock, 4, answered, queued), answered, queued) == answered
+    assert waits_for(after_rounds(clock, 7, answered, queued), answered, queued) == answered
 
 
-def test_callers_are_not_waited_for_before_they_have_come_back_a_few_times(clock):
-    assert waits_for(after_rounds(clock, 3), 3) == 0
+def test_callers_are_not_waited_for_before_they_have_come_back_several_times(clock):
+    assert waits_for(after_rounds(clock, 6), 3) == 0
 
 
 def test_callers_that_pause_for_longer_than_a_request_takes_are_not_waited_for(clock):
@@ -115,7 +115,7 @@ def test_the_threads_of_a_client_come_to_share_each_request(one, monkeypatch):
         commit(self, reply)
 
     def write_often(number):
-        for value in range(15):
+        for value in range(20):
             client.set(f"thread {number}", str(value))
 
     monkeypatch.setattr(session, "_commit", note_size)
@@ -128,5 +128,5 @@ def test_the_threads_of_a_client_come_to_share_each_request(one, monkeypatch):
         raft_client.Client(f"127.0.0.1:{link.port}") as client,
     ):
         in_threads(write_often, range(8))
-        assert client.list("thread") == {f"thread {number}": "14" for number in range(8)}
+        assert client.list("thread") == {f"thread {number}": "19" for number in range(8)}
     assert sizes.count(8) >= 5, sizes
