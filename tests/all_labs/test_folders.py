@@ -21,6 +21,7 @@ CORES = [
     "lab01_udp/stop_and_wait.py",
     "lab05_chord/_call_backs.py",
     "lab05_chord/_reachability.py",
+    "lab05_chord/_write_batch.py",
     "lab05_chord/chord.py",
     "lab05_chord/failure_detector.py",
     "lab05_chord/host.py",
