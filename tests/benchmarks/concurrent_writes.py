@@ -15,7 +15,7 @@ from labtools.common.waiting import wait_until
 from tests.benchmarks import store
 from tests.benchmarks.callers import LIBRARY
 from tests.benchmarks.clusters import KADEMLIA, kademlia_nodes, ours
-from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row
+from tests.benchmarks.measure import Contestant, Goal, Peer, Row, lazy_contestant
 from tests.benchmarks.processes import earlier_release, watching
 from tests.benchmarks.writes import CLIENTS, PySyncObj
 from tests.lab05.ring import Ring, Rpc
@@ -54,12 +54,7 @@ def ours_and_release(
     stack: contextlib.ExitStack, start: Callable[[contextlib.ExitStack, Path], Contestant]
 ) -> dict[str, Contestant]:
     """Return the two contestants that `start` makes of this tree and of the latest release."""
-    started = Lazy(stack, start, ROOT)
-
-    def our_round() -> float:
-        measure_round = started()
-        return measure_round()
-
+    our_round = lazy_contestant(stack, start, ROOT)
     release = Peer(stack, lambda servers: start(servers, earlier_release(LATEST)))
     return {"ours": our_round, RELEASE: release}
 

@@ -178,6 +178,19 @@ class Lazy(Generic[Started]):
             raise SetUpFailure(self.failure) from error
 
 
+def lazy_contestant(
+    stack: contextlib.ExitStack, start: Callable[..., Contestant], *arguments: object
+) -> Contestant:
+    """Return a contestant of ours that `start` makes before its first round; see Lazy."""
+    started = Lazy(stack, start, *arguments)
+
+    def our_round() -> float:
+        measure_round = started()
+        return measure_round()
+
+    return our_round
+
+
 class Peer:
     """A contestant whose failures are not ours: a program of other authors, or an old release.
 

@@ -14,7 +14,7 @@ from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from tests.benchmarks.callers import LIBRARY
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
-from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row
+from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row, lazy_contestant
 from tests.benchmarks.processes import earlier_release, library
 from tests.benchmarks.writes import CLIENTS, PySyncObj
 from tests.lab06.cluster import SERVER
@@ -97,12 +97,7 @@ def compare(command: str, on_disk: bool, goals: list[Goal]) -> Iterator[Row]:
     }
     with contextlib.ExitStack() as stack:
         peers = {goal.beside: Peer(stack, starts[goal.beside]) for goal in goals}
-        started = Lazy(stack, start_ours, command, on_disk, ROOT)
-
-        def our_round() -> float:
-            measure_round = started()
-            return measure_round()
-
+        our_round = lazy_contestant(stack, start_ours, command, on_disk, ROOT)
         contestants = {"ours": our_round, **peers}
         work = "committed writes" if command == "set" else "compare-and-sets on separate keys"
         storage = "on disk" if on_disk else "in memory"
