@@ -32,6 +32,7 @@ RELEASES = {
     "9ee315ae": "1.10.0",
     "eb4ea1c9": "1.11.0",
     "ba208116": "1.12.0",
+    "5be9efe4": "1.13.0",
 }
 LATEST = list(RELEASES)[-1]
 # These store the same format of rubrics and OUT folders as the release before each.

@@ -56,10 +56,20 @@ def test_the_stored_fields_change_only_with_the_format_s_number():
 
 
 @pytest.mark.slow
-# formats 4 to 11
+# formats 4 to 12
 @pytest.mark.parametrize(
     "commit",
-    ["a9f6c2b", "d73d7a6", "b9e0069", "1255a9c", "4203d1b4", "9ee315ae", "eb4ea1c9", "ba208116"],
+    [
+        "a9f6c2b",
+        "d73d7a6",
+        "b9e0069",
+        "1255a9c",
+        "4203d1b4",
+        "9ee315ae",
+        "eb4ea1c9",
+        "ba208116",
+        "5be9efe4",
+    ],
 )
 def test_a_record_of_an_earlier_format_is_continued(teacher, commit):
     teacher.download("week1.zip", canvas("ann_1", 10, 1, 60))
