@@ -21,8 +21,8 @@ BUGS = {
 }
 
 
-def check_verdict(lab, title):
-    done = python("-m", "tests.grading.zoo", lab, "-k", title)
+def check_verdict(lab, title, *options):
+    done = python("-m", "tests.grading.zoo", lab, "-k", title, *options)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -49,6 +49,17 @@ def test_a_bug_fails_its_check_and_spares_unrelated_ones(lab):
 
 @pytest.mark.ci
 def test_a_server_whose_saving_breaks_after_a_repair_fails_the_check_of_repairs():
-    options = "-k", "case: after a repair", "--only", "replaced_entries_stay_replaced"
-    done = python("-m", "tests.grading.zoo", "6c", *options)
-    assert done.returncode == 0, done.stdout + done.stderr
+    check_verdict("6c", "case: after a repair", "--only", "replaced_entries_stay_replaced")
+
+
+@pytest.mark.ci
+@pytest.mark.alone
+def test_the_full_solution_passes_the_check_that_chooses_the_next_leader():
+    check_verdict("6b", "full solution", "--only", "values_survive_the_leader")
+
+
+@pytest.mark.in_a_row
+@pytest.mark.parametrize("lab", ["6", pytest.param("6b", marks=ALONE_IN_CI), "6c"])
+def test_a_server_that_greets_its_peers_before_it_asks_for_votes_keeps_its_points(lab):
+    unpacked("5be9efe4", "Makefile")  # The habit is an edit of that release: skip without it.
+    check_verdict(lab, "habit: a candidate greets each peer")

@@ -23,7 +23,7 @@ from labtools.author import (
     failure,
     wait,
 )
-from labtools.grading.checks.lab06.programs.added_rpcs import awaiting_an_election
+from labtools.grading.checks.lab06.programs.added_rpcs import Greetings, awaiting_an_election
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import one_leader
 from labtools.grading.checks.lab06.programs.runs import Announced, Formed, Killed, Restarted
@@ -134,14 +134,28 @@ class Cluster:
 
     def contest(self, leader: int, term: int) -> None:
         """Make both followers ask their leader for its vote in the same term."""
-        what = f"only the calls to server {leader} arrive"
-        self.allow(lambda request: request.receiver == leader or is_pre_vote(request.call), what)
+        self._allow_an_election(
+            self.others(leader),
+            lambda request: request.receiver == leader or is_pre_vote(request.call),
+            f"RequestVote and heartbeats arrive only at server {leader}",
+        )
         self._await_candidates(leader, term)
 
     def split(self, leader: int, term: int) -> None:
         """Make both followers stand in the same term, each on its own side of a partition."""
-        self.allow(lambda request: is_pre_vote(request.call), "no call arrives")
+        self._allow_an_election(
+            self.others(leader),
+            lambda request: is_pre_vote(request.call),
+            "no RequestVote or heartbeat arrives",
+        )
         self._await_candidates(leader, term)
+
+    def _allow_an_election(
+        self, candidates: list[int], when: Callable[[Sent], bool], what: str
+    ) -> None:
+        """Do as `allow`, but also let the greetings through that these servers need to stand."""
+        greetings = Greetings(self.scene, candidates)
+        self.allow(lambda request: when(request) or greetings.includes(request.call), what)
 
     def _await_candidates(self, leader: int, above: int) -> None:
         """Wait until the followers have stood, or until their pre-votes have kept them from it."""
@@ -153,13 +167,13 @@ class Cluster:
             are_held_back = all(self._refused_pre_votes(i, [leader], above) for i in others)
             return bool(candidates.intersection(ids)) and are_held_back
 
-        with awaiting_an_election(self.scene):
+        with awaiting_an_election(self.scene, ids):
             self.until(all_stand, f"the servers {ids} hear no leader, and start an election")
 
     def favour(self, candidate: int, voters: list[int]) -> int | None:
         """Let only this server be elected, by these; return its term, or None if they refuse.
 
-        Until the next `allow` or `heal`, no other call arrives, not even its heartbeats.
+        Until the next `allow` or `heal`, no other vote arrives, and no heartbeat, not even its own.
         """
         vote = described(self.scene, VOTE)
 
@@ -167,9 +181,10 @@ class Cluster:
             is_to_a_voter = request.sender == candidate and request.receiver in voters
             return is_to_a_voter and (request.call.method is vote or is_pre_vote(request.call))
 
-        self.allow(
+        self._allow_an_election(
+            [candidate],
             asks_a_voter,
-            f"only RequestVote of server {candidate} arrives, at the servers {voters}",
+            f"only server {candidate} can ask the servers {voters} for votes; no heartbeat arrives",
         )
         for _ in range(_ELECTIONS):
             asked = self._stand_ahead(candidate, voters)
@@ -210,7 +225,7 @@ class Cluster:
             is_over = len(first) < len(asked) or _refusers(first) >= set(voters)
             return first if is_over or self._own(APPEND, candidate, ahead) else []
 
-        with awaiting_an_election(self.scene):
+        with awaiting_an_election(self.scene, [candidate]):
             return self.until(ended, f"{server.lane} stands for election")
 
     def _refused_pre_votes(self, candidate: int, voters: list[int], above: int) -> list[Sent]:

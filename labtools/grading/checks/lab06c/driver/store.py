@@ -26,7 +26,7 @@ from labtools.author import (
 from labtools.common.processor_waits import ProcessorWait
 from labtools.grading.checks.habits import unless_failed_before
 from labtools.grading.checks.lab06.driver.delays import Delay, wait_with_extensions
-from labtools.grading.checks.lab06.programs.added_rpcs import awaiting_an_election
+from labtools.grading.checks.lab06.programs.added_rpcs import Greetings, awaiting_an_election
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.driver.store import pair
 from labtools.rules.pre_votes import is_pre_vote
@@ -216,7 +216,13 @@ class Store(Servers):
 
     def change_leader(self) -> None:
         old = self.leader()
-        self.hold_calls(old)
+        lane = self.cluster.lanes[old]
+        followers = [number for number in self.connected() if number != old]
+        greetings = Greetings(self.scene, followers)
+        self.scene.network.hold(
+            lambda call: call.sender == lane and not greetings.includes(call),
+            f"the requests of {lane} are held back",
+        )
         if any(map(is_pre_vote, self.scene.history.of(Call))):
             # A leader refuses a pre-vote, and the next one may need its consent. So depose it.
             peer = (old + 1) % len(self.cluster.lanes)
