@@ -50,6 +50,8 @@ class Member:
         self.report: Callable[[str], object] = lambda line: None  # takes a line for the user
         self._is_dropped = False  # by the registry's word; this node's view may still list it
         self._rejoin_problem = ""  # the last that was reported
+        # Its records may lack the removals after this time, until the ring is in sync with it.
+        self._absent_since = math.inf
 
     # --- joining ---
 
@@ -63,8 +65,9 @@ class Member:
         request = messages.Registration(self.ipaddr, self.port, wish, True, self.process)
         copied, source, began = Store(0), View(), self.host.now()
         place.start_joining()
+        self._absent_since = min(self._absent_since, place.lease_start)
         # Now, and not with the new place: the reply that tells it may be lost.
-        self.store.demote(self.host.now() - place.lease_start)
+        self.store.demote(self.host.now() - self._absent_since)
         self.replication.uncertain.clear()
         try:
             for _ in range(PREPARATIONS):
@@ -81,6 +84,10 @@ class Member:
             reply = await self._register(request._replace(prepare=False))
         finally:
             place.stop_joining()
+            # The node may have hung meanwhile, and may be admitted even if no reply has come.
+            self.store.expire(self.host.now() - self._absent_since)
+            if not self.store.records:
+                self._absent_since = began  # No copy is older than that.
         if reply.id < 0:
             return reply
         if not self._lives_on(source, reply.view) or self.host.now() - began > COPIES_TIMEOUT:
@@ -205,6 +212,8 @@ class Member:
                 self._note_joined()  # The reply to its registration was lost.
             if reply.all_in_sync and reply.epoch == place.view.epoch == place.in_sync_epoch:
                 await self.sync.sweep()
+                if place.in_sync and self.sync.swept_epoch == place.view.epoch:
+                    self._absent_since = math.inf  # It has no record left that the ring lacks.
         elif view.epoch == place.view.epoch and not place.joining:  # it has dropped this node
             if place.told_to_leave:
                 self.adopt(reply.view)  # which ends leave(): others own what this node had

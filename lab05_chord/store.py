@@ -8,6 +8,9 @@ Versions
     them *demoted*: their versions are lower than all others. A demoted record counts only if no
     other node has a record of the key, as when all that had it hung one after the other.
 
+    An absence lasts until the ring is in sync with the node again. Before that the node may lack
+    tombstones, so if it is dropped once more, its absence still counts from the first time.
+
 Request ids
     A record keeps the ids of the requests that made it. A node that gets no answer asks again under
     the same id, whatever node owns the key by then, and the operation is done once. A request whose
@@ -88,9 +91,14 @@ class Store:
     def demote(self, absence: float) -> None:
         """Demote all records; forget them after an absence of over TOMBSTONE_TIMEOUT seconds."""
         self.generation += 1
-        if absence > TOMBSTONE_TIMEOUT:
-            self.records, self._changes, self._log = {}, {}, []
+        self.expire(absence)
         self.records = {key: demoted(record) for key, record in self.records.items()}
+
+    def expire(self, absence: float) -> None:
+        """Forget all records after an absence of over TOMBSTONE_TIMEOUT seconds."""
+        if absence > TOMBSTONE_TIMEOUT:
+            self.generation += 1
+            self.records, self._changes, self._log = {}, {}, []
 
     def rejoin(self, copied: "Store") -> None:
         """Start again with the records copied for a new place, and add the old ones."""
