@@ -5,6 +5,7 @@ A child of fork() can use gRPC only if gRPC was not running in the parent (doc/f
 grpc/grpc). So a client gets its thread, its channels and its id only with its first operation.
 """
 
+import _thread
 import asyncio
 import concurrent.futures
 import contextlib
@@ -61,13 +62,31 @@ def _has_grpc_objects() -> bool:
     return bool(_grpc_objects)
 
 
+def _in_new_thread(function: Callable[[], T]) -> T:
+    """Call a function in a thread of its own, where no signal handler can interrupt it.
+
+    A handler's exception within Thread.start() may kill the new thread, or turn into another one.
+    """
+    outcome = concurrent.futures.Future[T]()
+    unfinished = threading.Lock()
+    unfinished.acquire()
+
+    def run() -> None:
+        try:
+            outcome.set_result(function())
+        except Exception as error:
+            outcome.set_exception(error)
+        finally:
+            unfinished.release()
+
+    _thread.start_new_thread(run, ())
+    unfinished.acquire()  # The wait of a future is no safer than Thread.start().
+    return outcome.result()
+
+
 def _has_green_threads() -> bool:
     """Tell whether threads share one of the system. That of grpc.aio would then block them all."""
-    native_ids = []
-    probe = threading.Thread(target=lambda: native_ids.append(threading.get_native_id()))
-    probe.start()
-    probe.join()
-    return threading.get_native_id() in native_ids
+    return _in_new_thread(threading.get_native_id) == threading.get_native_id()
 
 
 def _join(threads: list[threading.Thread]) -> None:
@@ -183,10 +202,11 @@ class Background:
     def __init__(self) -> None:
         self._ownership = Ownership()
         self._lock = threading.RLock()  # A __del__ may call close() in the middle of submit().
+        self._starting = threading.Lock()  # A start goes on when its caller is interrupted.
         self._thread: threading.Thread | None = None
-        self._inbox: Inbox | None = None  # of the thread's loop, once that exists
-        self._last: concurrent.futures.Future[Closer] = concurrent.futures.Future()
-        self._is_closed = False
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._inbox: Inbox | None = None
+        self._last: Closer | None = None  # once it is closed
 
     @property
     def is_running(self) -> bool:
@@ -194,13 +214,17 @@ class Background:
 
     def submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
         """Begin work, in the order of these calls; raise ConnectionError after close()."""
+        is_handed_over = False
         try:
             self._ownership.claim()
             with self._lock:
-                return asyncio.run_coroutine_threadsafe(work, self._open_inbox().loop)
-        except Exception:
-            work.close()
-            raise
+                self._open_inbox()
+                assert self._loop
+                is_handed_over = True
+                return asyncio.run_coroutine_threadsafe(work, self._loop)
+        finally:
+            if not is_handed_over:  # Otherwise it may be running in the other thread.
+                work.close()
 
     def call_soon(self, callback: Callable[[], None]) -> None:
         """Call a function in the loop, in the order of these calls; raise as `submit` does."""
@@ -209,29 +233,26 @@ class Background:
             self._open_inbox().put(callback)
 
     def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
-        """Do work, and return its result."""
+        """Do work, and return its result. Any exception in the calling thread cancels the work."""
         call = BlockingCall(work)
         try:
-            try:
-                self.call_soon(call.begin)
-            except Exception:
-                work.close()
-                raise
-            return call.result()
-        except KeyboardInterrupt:
+            self.call_soon(call.begin)
+            call.wait()
+        except BaseException:
             call.cancel()
             raise
+        return call.result()
 
     def close(self, last: Closer, wait: bool = True) -> None:
         """Do a last piece of work, which makes all other work end; then end the thread."""
         if self._ownership.is_inherited or sys.is_finalizing():
             return  # The thread runs neither in a child process nor while Python exits.
-        with self._lock:
-            was_closed, self._is_closed = self._is_closed, True
         if self._thread:
             self._thread.name = _CLOSING
-        if not was_closed:
-            self._last.set_result(last)
+        with self._lock:
+            self._last = self._last or last
+            if self._inbox:
+                self._inbox.close()
         if wait and self._thread and self._thread is not threading.current_thread():
             self._thread.join()
 
@@ -241,31 +262,37 @@ class Background:
         finalizer.atexit = False
 
     def _open_inbox(self) -> Inbox:
-        if self._is_closed or sys.is_finalizing():
+        if self._last or sys.is_finalizing():
             raise ConnectionError(CLOSED)
         if not self._inbox:
-            if not self._thread or self._started.exception():
-                self._start()
-            self._inbox = self._started.result()
+            self._inbox = Inbox()
+        if not self._loop:
+            _in_new_thread(self._start)
         return self._inbox
 
     def _start(self) -> None:
-        self._started = concurrent.futures.Future[Inbox]()
-        thread = threading.Thread(target=self._run, daemon=True)
-        thread.start()
-        self._thread = thread
+        with self._starting:
+            if self._loop:
+                return
+            started = concurrent.futures.Future[asyncio.AbstractEventLoop]()
+            thread = threading.Thread(target=self._run, args=[started], daemon=True)
+            thread.start()
+            self._thread = thread
+            self._loop = started.result()
 
-    def _run(self) -> None:
+    def _run(self, started: concurrent.futures.Future[asyncio.AbstractEventLoop]) -> None:
         try:
             loop = asyncio.new_event_loop()  # gevent's selector works only in its first thread.
         except Exception as error:
-            self._started.set_exception(error)
+            started.set_exception(error)
             return
         hold = loop.create_task(_hold_grpc())  # The thread keeps its result until it ends.
-        self._started.set_result(Inbox(loop))
+        started.set_result(loop)
         loop.run_until_complete(hold)
-        last = loop.run_until_complete(asyncio.wrap_future(self._last, loop=loop))
-        loop.run_until_complete(last())
+        assert self._inbox
+        loop.run_until_complete(self._inbox.serve())
+        assert self._last
+        loop.run_until_complete(self._last())
         if unfinished := asyncio.all_tasks(loop):
             loop.run_until_complete(asyncio.wait(unfinished))
         loop.close()

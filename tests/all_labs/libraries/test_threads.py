@@ -22,38 +22,44 @@ def background():
     background.close(lambda: asyncio.sleep(0))
 
 
-def test_callbacks_share_a_wake_up_and_run_in_their_order():
-    loop = mock.Mock()
-    inbox = Inbox(loop)
+@pytest.fixture
+def sender():
+    """The fake socket by which an inbox wakes its loop."""
+    return mock.Mock()
+
+
+@pytest.fixture
+def inbox(sender):
+    with mock.patch("socket.socketpair", return_value=(sender, None)):
+        return Inbox()
+
+
+def test_callbacks_share_a_wake_up_and_run_in_their_order(inbox, sender):
     called = []
     inbox.put(lambda: called.append(1))
     inbox.put(lambda: called.append(2))
-    (wake_up,) = loop.call_soon_threadsafe.call_args_list
-    wake_up.args[0]()
+    assert sender.send.call_count == 1
+    inbox.buffer_updated(1)
     assert called == [1, 2]
     inbox.put(lambda: called.append(3))
-    assert loop.call_soon_threadsafe.call_count == 2
+    assert sender.send.call_count == 2
 
 
-def test_ctrl_c_during_a_wake_up_does_not_strand_later_callbacks():
-    loop = mock.Mock()
-    loop.call_soon_threadsafe.side_effect = [KeyboardInterrupt, None]
-    inbox = Inbox(loop)
+def test_ctrl_c_during_a_wake_up_does_not_strand_later_callbacks(inbox, sender):
+    sender.send.side_effect = [KeyboardInterrupt, None]
     with pytest.raises(KeyboardInterrupt):
         inbox.put(print)
     inbox.put(print)
-    assert loop.call_soon_threadsafe.call_count == 2
+    assert sender.send.call_count == 2
 
 
-def test_a_signal_handler_that_interrupts_a_wake_up_makes_one_of_its_own():
-    def wake_up(run):
-        if loop.call_soon_threadsafe.call_count == 1:
+def test_a_signal_handler_that_interrupts_a_wake_up_makes_one_of_its_own(inbox, sender):
+    def wake_up(data):
+        if sender.send.call_count == 1:
             inbox.put(print)  # as the handler does, which then waits for its result
-            assert loop.call_soon_threadsafe.call_count == 2
+            assert sender.send.call_count == 2
 
-    loop = mock.Mock()
-    loop.call_soon_threadsafe.side_effect = wake_up
-    inbox = Inbox(loop)
+    sender.send.side_effect = wake_up
     inbox.put(print)
 
 
@@ -64,18 +70,9 @@ def test_work_that_is_cancelled_before_it_has_begun_does_nothing(background):
     call = BlockingCall(work())
     call.cancel()
     background.call_soon(call.begin)
+    call.wait()
     with pytest.raises(concurrent.futures.CancelledError):
         call.result()
-
-
-def test_ctrl_c_while_the_thread_starts_does_not_start_another(background):
-    work = asyncio.sleep(0)
-    with mock.patch.object(background, "_start", side_effect=KeyboardInterrupt) as start:
-        with pytest.raises(KeyboardInterrupt):
-            background.wait_for(work)
-        assert start.call_count == 1
-    work.close()
-    assert background.wait_for(asyncio.sleep(0, "next")) == "next"
 
 
 def test_the_error_of_work_whose_caller_has_gone_is_not_logged(background, caplog):
@@ -115,8 +112,12 @@ def test_work_that_is_cancelled_raises_an_ordinary_exception(background):
 
 
 @pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs POSIX signals")
-def test_ctrl_c_cancels_the_work_and_the_thread_goes_on(background):
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit, TimeoutError, Exception])
+def test_a_signal_handler_that_raises_cancels_the_work_and_the_thread_goes_on(background, kind):
     is_cancelled = threading.Event()
+
+    def interrupt(number, frame):
+        raise kind
 
     async def work():
         try:
@@ -127,9 +128,9 @@ def test_ctrl_c_cancels_the_work_and_the_thread_goes_on(background):
             is_cancelled.set()
             raise
 
-    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    handler = signal.signal(signal.SIGINT, interrupt)
     try:
-        with pytest.raises(KeyboardInterrupt):
+        with pytest.raises(kind):
             background.wait_for(work())
     finally:
         signal.signal(signal.SIGINT, handler)
