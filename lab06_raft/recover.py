@@ -8,10 +8,14 @@ cluster.
 """
 
 import argparse
+import os
+import shutil
 import sqlite3
 import sys
 import tempfile
-from contextlib import closing
+import threading
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import cli
@@ -20,6 +24,33 @@ from _version_words import upgraded_words
 from config import add_config, members_of, parse_id
 from protocol import Record, Saved, UnsavedRecord
 from storage import Disk, StorageError
+
+
+class _Interruption:
+    """Lets a stop signal remove the temporary directory and end the script, during a long step.
+
+    The short steps in between make and rename directories, so the signal waits for their end.
+    """
+
+    def __init__(self) -> None:
+        self.temporary: str | None = None
+        self._deferred = threading.Lock()
+        self._deferred.acquire()
+        cli.on_signal(self._end)
+
+    @contextmanager
+    def allowed(self) -> Iterator[None]:
+        self._deferred.release()
+        try:
+            yield
+        finally:
+            self._deferred.acquire()  # After a signal, the script stays here until it ends.
+
+    def _end(self) -> None:
+        self._deferred.acquire()
+        if self.temporary:
+            shutil.rmtree(self.temporary, ignore_errors=True)
+        os._exit(cli.complain("interrupted", 130))
 
 
 def _read(directory: Path, node_id: int, members: list[int]) -> Saved:
@@ -36,7 +67,7 @@ def _read(directory: Path, node_id: int, members: list[int]) -> Saved:
     return saved
 
 
-def _write(saved: Saved, directory: Path, members: list[int]) -> None:
+def _write(saved: Saved, directory: Path, members: list[int], interruption: _Interruption) -> None:
     """Write a file for each server; the directory appears only when all are complete."""
     index = saved.snapshot.index
     snapshot = saved.snapshot if index else None
@@ -45,11 +76,12 @@ def _write(saved: Saved, directory: Path, members: list[int]) -> None:
     copy.record = Record(ids, committed=index + len(saved.log))
     directory.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=directory.parent) as temporary:
+        interruption.temporary = temporary
         unfinished = Path(temporary, "unfinished")
         for member in members:
             # Every server that can open these files has version 1 at least.
             copy.upgraded = upgraded_words({peer: 1 for peer in members if peer != member})
-            with closing(Disk(unfinished, member, members)) as disk:
+            with closing(Disk(unfinished, member, members)) as disk, interruption.allowed():
                 disk.save(copy)
         unfinished.rename(directory)
 
@@ -71,14 +103,14 @@ def main(argv: list[str] | None = None) -> int:
     cli.start()
     args = parse_args(argv)
     directory = args.old
+    interruption = _Interruption()
     try:
-        saved = _read(directory, args.id, args.members)
+        with interruption.allowed():  # For the old files that is a crash, which they survive.
+            saved = _read(directory, args.id, args.members)
         directory = args.new
-        _write(saved, directory, args.members)
+        _write(saved, directory, args.members, interruption)
     except (OSError, sqlite3.Error, StorageError) as error:
         return cli.complain(f"{directory}: {error}")
-    except KeyboardInterrupt:
-        return cli.complain("interrupted")
     last = saved.snapshot.index + len(saved.log)
     term = saved.log[-1].term if saved.log else saved.snapshot.term
     cli.say(f"{args.new} has the files of all servers, up to entry {last} of term {term}")

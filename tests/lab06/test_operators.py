@@ -8,6 +8,7 @@ from contextlib import closing, suppress
 
 import pytest
 
+from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
@@ -206,6 +207,35 @@ def test_recover_copies_snapshot_and_log_and_refuses_what_would_lose_data(spawn,
     assert "old exists already" in recover(0, "old", "old")[1]
     assert recover(0, "old", "new") == (0, "")
     assert [opened(tmp_path / "new", member)[1] for member in MEMBERS] == [LATER_VALUES] * 3
+
+
+# Runs recover.py on a disk that hangs for a minute, in the method that an argument names.
+RECOVER_ON_A_HUNG_DISK = """
+import sys, time
+sys.path.insert(0, sys.argv[1])
+import recover
+
+def hang(*arguments):
+    print("the disk hangs", flush=True)
+    time.sleep(60)
+
+setattr(recover.Disk, sys.argv[2], hang)
+sys.exit(recover.main(["0", "old", "new"]))
+"""
+
+
+@pytest.mark.parametrize("method, signum", [("load", signal.SIGINT), ("save", signal.SIGTERM)])
+def test_a_stop_signal_ends_recover_and_leaves_only_the_old_data(spawn, tmp_path, method, signum):
+    folder = tmp_path / "server"
+    unpack("format4/0", folder / "old")
+    (tmp_path / "recover_slowly.py").write_text(RECOVER_ON_A_HUNG_DISK)
+    script = spawn(tmp_path / "recover_slowly.py", ROOT / "lab06_raft", method, cwd=folder)
+    script.expect("the disk hangs")
+    script.signal(signum)
+    assert script.wait() == 130
+    assert script.err == "recover_slowly.py: interrupted\n"
+    assert os.listdir(folder) == ["old"]
+    assert opened(folder / "old")[1] == LATER_VALUES
 
 
 @next_stage
