@@ -1,7 +1,7 @@
 """The gRPC channels to another server's address, and their replacement by new ones.
 
-A channel keeps the IP address of a host name for as long as some server answers there, and asks
-for a name that has failed to resolve only after up to two minutes. A new channel asks at once.
+Channels lead to fixed IP addresses. If the server is not found there, its name is looked up again
+(_resolver.py), and other addresses get new channels.
 """
 
 import asyncio
@@ -9,6 +9,7 @@ from typing import Any
 
 import proto_stubs
 import rpc
+from _resolver import Resolver
 from rpc import grpc
 
 with proto_stubs.up_to_date("raft.proto"):
@@ -37,10 +38,11 @@ SMALL_OPTIONS = {
 class _Channels:
     """One channel for small messages, and one for large ones. Each connects on its first use."""
 
-    def __init__(self, address: str) -> None:
-        target = rpc.target(address)
-        self.small = grpc.aio.insecure_channel(target, options=[*SMALL_OPTIONS.items()])
-        self.large = grpc.aio.insecure_channel(target, options=LARGE_OPTIONS)
+    def __init__(self, address: str, target: str) -> None:
+        self.target = target
+        authority = "grpc.default_authority", address  # A proxy may route calls by the name.
+        self.small = grpc.aio.insecure_channel(target, options=[*SMALL_OPTIONS.items(), authority])
+        self.large = grpc.aio.insecure_channel(target, options=[*LARGE_OPTIONS, authority])
         self.small_stub = services.RaftStub(self.small)
         self.large_stub = services.RaftStub(self.large)
         self.calls = 0  # in flight
@@ -57,26 +59,37 @@ class Link:
 
     def __init__(self, address: str) -> None:
         self.address = address
-        self._channels = _Channels(address)
+        self._resolver = Resolver(address)
+        self._channels = self._open() if self.is_resolved else None
+
+    @property
+    def is_resolved(self) -> bool:
+        return bool(self._resolver.target)
 
     async def call(self, method: str, message: Any, timeout: float, is_large: bool = False) -> Any:
         """Return the reply, or None if it cannot be read; raise AioRpcError if there is none."""
+        while not self._channels or self._channels.target != self._resolver.target:
+            timeout = await self._await_target(timeout)
+            await self._replace(self._open())
         channels = self._channels
         stub = channels.large_stub if is_large else channels.small_stub
         channels.calls += 1
         try:
             return await getattr(stub, method)(message, timeout=timeout)
+        except grpc.aio.AioRpcError as error:
+            if error.code() is grpc.StatusCode.UNAVAILABLE:
+                self._resolver.refresh()
+            raise
         finally:
             channels.calls -= 1
             if channels is not self._channels:
                 await channels.close_if_unused()
 
     async def call_anew(self, method: str, message: Any, timeout: float) -> Any:
-        """Do as `call` on new channels, which replace the old ones if a server replies.
-
-        Until then the old ones stay, since they know an IP address even if the name server is down.
-        """
-        channels = _Channels(self.address)
+        """Do as `call` with a new look-up and new channels, which stay if a server replies."""
+        await self._resolver.refresh_now()
+        timeout = await self._await_target(timeout)
+        channels = self._open()
         try:
             reply = await getattr(channels.small_stub, method)(message, timeout=timeout)
         except (grpc.aio.AioRpcError, asyncio.CancelledError):
@@ -86,10 +99,34 @@ class Link:
         return reply
 
     async def reopen(self) -> None:
-        """Give up the channels, because one of them leads to the wrong process."""
-        await self._replace(_Channels(self.address))
+        """Give up the channels, because one of them has led to another process than before."""
+        await self._replace(None)
 
-    async def _replace(self, new: _Channels) -> None:
+    async def abandon(self) -> None:
+        """Give up the name's IP addresses too, because they belong to another server."""
+        self._resolver.forget()
+        await self.reopen()
+
+    async def _await_target(self, timeout: float) -> float:
+        """Wait until an IP address is known; return the time left, or fail as gRPC would."""
+        if self.is_resolved:
+            return timeout
+        now = asyncio.get_running_loop().time
+        deadline = now() + timeout
+        self._resolver.refresh()
+        await self._resolver.wait(timeout)
+        if self.is_resolved:
+            return deadline - now()
+        is_slow = self._resolver.is_busy
+        code = grpc.StatusCode.DEADLINE_EXCEEDED if is_slow else grpc.StatusCode.UNAVAILABLE
+        no_metadata = grpc.aio.Metadata()
+        raise grpc.aio.AioRpcError(code, no_metadata, no_metadata, f"cannot resolve {self.address}")
+
+    def _open(self) -> _Channels:
+        return _Channels(self.address, self._resolver.target)
+
+    async def _replace(self, new: _Channels | None) -> None:
         old = self._channels
         self._channels = new
-        await old.close_if_unused()
+        if old:
+            await old.close_if_unused()

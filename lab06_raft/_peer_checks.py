@@ -11,12 +11,12 @@ import math
 import re
 import secrets
 from collections.abc import Awaitable
-from typing import Any
+from typing import Any, TypeAlias
 
 import cli
 from _link import Link, messages
 from _peer_warnings import Warnings
-from _trust import Message, Trust, Verdict, has_other_id
+from _trust import Message, StatusReply, Trust, Verdict, has_other_id
 from raft import Raft
 from rpc import grpc
 
@@ -40,6 +40,9 @@ class _NoStatus(enum.Enum):
     DECLINED = enum.auto()  # a server or a relay has failed the call, or the connection has ended
 
 
+_Outcome: TypeAlias = StatusReply | _NoStatus
+
+
 class CheckedLink:
     """Carries calls only to the process that counts as a certain peer.
 
@@ -58,7 +61,6 @@ class CheckedLink:
         self._latest: asyncio.Task[None] | None = None  # the check that began last
         self._last_begun = -math.inf  # and when
         self._last_judged = -math.inf  # when that check began whose result counts
-        self._next_reopening = -math.inf  # no check tries new channels before this time
         self.address = self._link.address
         self.finding = checks.trust.findings[peer_id]
         self.checked_at = -math.inf  # when the last check ended
@@ -117,12 +119,12 @@ class CheckedLink:
     async def _run_check(self, begun: float) -> None:
         if self._peer.is_muted:
             return
-        # A leader checks a dead peer at each heartbeat, which is too often for a name server.
-        may_reopen = self._now() >= self._next_reopening
-        if may_reopen:
-            self._next_reopening = self._now() + CHECK_INTERVAL
         timeout = _CHECK_TIMEOUT * self._peer.slowdown
-        status = await self._status(self._checks.question, timeout, may_reopen)
+        question = self._checks.question()
+        status = await _outcome(self._link.call("Status", question, timeout))
+        # A dead peer gets no new channels, since the old ones find it when it is back.
+        if self._is_other_server(status):
+            status = await self._retry(status, question, timeout)
         if begun == self._last_begun:  # An earlier one that times out must not put the next off.
             self.checked_at = self._now()
         if status is _NoStatus.SLOW or begun < self._last_judged:
@@ -136,17 +138,33 @@ class CheckedLink:
             self._trust.note_status(self._peer_id, status, self._now())
             self._checks.warnings.about_peer(self._peer_id, self.address, status)
             if not self.finding.counts:
-                await self._link.reopen()
+                await self._link.abandon()
+
+    async def _retry(self, missed: _Outcome, request: Message, timeout: float) -> _Outcome:
+        """Repeat a call of Status that has missed the peer, on new channels."""
+        if self._is_other_server(missed):
+            await self._link.abandon()
+        if self._peer.is_muted:
+            return missed
+        return await _outcome(self._link.call_anew("Status", request, timeout))
+
+    def _is_other_server(self, status: _Outcome) -> bool:
+        return not isinstance(status, _NoStatus) and has_other_id(status, self._peer_id)
 
     # The peer, or a client, asks which process this server reaches
 
     async def call_back(self) -> int | None:
         """Return the peer's process; 0 if it is slow or tells none, None if it cannot be called."""
         request = messages.StatusRequest(at_once=True)
-        status = await self._status(request, _CALL_BACK_TIMEOUT, may_reopen=True)
+        status: _Outcome = _NoStatus.UNREACHABLE
+        if self._link.is_resolved:  # Else it could wait for a look-up from before the peer's start.
+            status = await _outcome(self._link.call("Status", request, _CALL_BACK_TIMEOUT))
+        # The old channels may have a stale IP address, or still back off.
+        if status in (_NoStatus.UNREACHABLE, _NoStatus.DECLINED) or self._is_other_server(status):
+            status = await self._retry(status, request, _CALL_BACK_TIMEOUT)
         if status is _NoStatus.SLOW:
             return 0
-        if self._is_elsewhere(status):
+        if isinstance(status, _NoStatus) or self._is_other_server(status):
             if self.finding.counts:
                 self._trust.doubt(self._peer_id)
             return None
@@ -156,26 +174,9 @@ class CheckedLink:
             self.begin_check()
         return status.process
 
-    async def _status(self, request: Message, timeout: float, may_reopen: bool) -> Message:
-        """Return a StatusReply, which is empty for a server without Status, or a _NoStatus.
 
-        If the peer is not found, try new channels too. The old ones may have a stale IP address,
-        or still back off from the time before the peer started.
-        """
-        status = await _outcome(self._link.call("Status", request, timeout))
-        if may_reopen and self._is_elsewhere(status) and not self._peer.is_muted:
-            return await _outcome(self._link.call_anew("Status", request, timeout))
-        return status
-
-    def _is_elsewhere(self, status: Message) -> bool:
-        """Tell whether a call has missed the peer, rather than found it slow."""
-        if isinstance(status, _NoStatus):
-            return status is not _NoStatus.SLOW
-        return has_other_id(status, self._peer_id)
-
-
-async def _outcome(call: Awaitable[Message]) -> Message:
-    """Return the reply to a call of Status, or a _NoStatus."""
+async def _outcome(call: Awaitable[StatusReply | None]) -> _Outcome:
+    """Return the reply to a call of Status, which is empty for a server without that RPC."""
     try:
         return await call or messages.StatusReply()
     except grpc.aio.AioRpcError as error:
@@ -211,18 +212,23 @@ class PeerChecks:
         self._now = asyncio.get_running_loop().time
         self.trust = Trust(raft, process=secrets.randbits(62) + 1)
         self.warnings = Warnings(raft, self.trust, _complain)
-        self.question = messages.StatusRequest(
-            at_once=True,
-            peer_id=raft.node_id,
-            process=self.trust.process,
-            ids=[raft.node_id, *raft.peers],
-        )
         self._links: dict[int, CheckedLink] = {}
         for peer_id, peer in peers.items():
             # A program written against an earlier release may have its own channels.
             if isinstance(getattr(peer, "link", None), Link):
                 peer.link = CheckedLink(self, peer_id, peer)
                 self._links[peer_id] = peer.link
+
+    def question(self) -> Message:
+        """Return the StatusRequest of a check."""
+        raft = self._raft
+        return messages.StatusRequest(
+            at_once=True,
+            peer_id=raft.node_id,
+            process=self.trust.process,
+            ids=[raft.node_id, *raft.peers],
+            leader_term=raft.current_term if raft.leadership else 0,
+        )
 
     def tick(self) -> None:
         """Begin the checks that are due."""
@@ -244,7 +250,10 @@ class PeerChecks:
         if request.ids:
             self.warnings.about_ids(request.peer_id, request.ids)
         if request.HasField("peer_id"):
+            has_put_off = self.trust.put_off_election(request, self._now())
             await self._call_back(request, reply)
+            if has_put_off and reply.peer_process == request.process:
+                self.trust.note_leader_reached(self._now())
         reply.process = self.trust.process
         reply.partners.update(self.trust.partners())
         reply.names_sender = True

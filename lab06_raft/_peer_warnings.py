@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 
-from _trust import LASTING, Message, Trust, Verdict
+from _trust import LASTING, Message, StatusReply, Trust, Verdict
 from raft import Raft
 
 _ONE_WAY = (
@@ -47,7 +47,7 @@ class Warnings:
         self._told: set[tuple[str, int | None]] = set()  # each text, and the peer that it was about
         self._unreached: dict[int, tuple[int, float]] = {}  # by id: a caller's process, since when
 
-    def about_peer(self, peer_id: int, address: str, status: Message) -> None:
+    def about_peer(self, peer_id: int, address: str, status: StatusReply) -> None:
         """Warn of what a check has just found at a peer's address."""
         finding = self._trust.findings[peer_id]
         if finding.counts and status.addresses:

@@ -15,6 +15,9 @@ server calls an address, it checks the way there and back with Status:
 5. A server that cannot be called is a bad leader, since no follower can pass a write to it. And it
    hears no heartbeat, so it would depose every other leader. It therefore stands back, but only
    while a peer has a majority without it.
+6. A leader's heartbeats wait for its check, which takes several round trips. So the check restarts
+   the election timer as they would. But two checks in a row do not, or a leader whose heartbeats
+   never arrive could prevent every election.
 
 Older and plain servers cannot answer these questions, and count as they are.
 
@@ -22,14 +25,28 @@ Like raft.py, this has no clock, network or disk. _peer_checks.py drives it.
 """
 
 import enum
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 from raft import Raft
 
 Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
 
 LASTING = 1.0  # s after which a problem that is seen again is more than a restart or a lost packet
+
+
+class StatusReply(Protocol):
+    """The fields of that message of raft.proto which the checks read."""
+
+    id: int
+    addresses: Mapping[int, str]
+    recovering: bool
+    process: int
+    peer_process: int
+    peer_is_unreachable: bool
+    partners: Mapping[int, int]
+    names_sender: bool
 
 
 class Verdict(enum.Enum):
@@ -52,7 +69,7 @@ def name_of(server_id: int, process: int) -> bytes:
     return f"{server_id}:{process:x}".encode()
 
 
-def has_other_id(status: Message, peer_id: int) -> bool:
+def has_other_id(status: StatusReply, peer_id: int) -> bool:
     """Tell whether a StatusReply names another id. An empty one, with no addresses, names none."""
     return bool(status.addresses) and status.id != peer_id
 
@@ -93,10 +110,11 @@ class Trust:
         self.name = name_of(raft.node_id, process)
         self.findings = {peer_id: Finding() for peer_id in raft.peers}
         self._foreign: dict[int, int] = {}  # by id, the process that has last proved foreign
+        self._put_off_until: float | None = None  # the deadline that a check has last set
 
     # Checks
 
-    def note_status(self, peer_id: int, status: Message, now: float) -> None:
+    def note_status(self, peer_id: int, status: StatusReply, now: float) -> None:
         """Judge the StatusReply from a peer's address."""
         finding = self.findings[peer_id]
         verdict = self._judge(peer_id, status)
@@ -118,7 +136,7 @@ class Trust:
         elif self.is_foreign(peer_id, status.process):
             del self._foreign[peer_id]
 
-    def _judge(self, peer_id: int, status: Message) -> Verdict:
+    def _judge(self, peer_id: int, status: StatusReply) -> Verdict:
         if has_other_id(status, peer_id):
             return Verdict.WRONG_ID
         if not (status.addresses and status.process):
@@ -189,6 +207,33 @@ class Trust:
         if not sender:
             return not self.findings[peer_id].names_sender
         return sender == addressee or addressee == name_of(peer_id, 0)
+
+    # The election timer, see rule 6
+
+    def put_off_election(self, check: Message, now: float) -> bool:
+        """Restart the timer if this StatusRequest comes from a leader; tell whether it has."""
+        raft = self._raft
+        if raft.leadership or raft.deadline == self._put_off_until:
+            return False
+        if not check.leader_term or check.leader_term < raft.current_term:
+            return False
+        sender = name_of(check.peer_id, check.process)
+        if check.peer_id not in self.findings or not self.admits(check.peer_id, sender):
+            return False
+        self._restart_timer(now)
+        return True
+
+    def note_leader_reached(self, now: float) -> None:
+        """Restart the timer once more, since the call back for that check has reached its sender.
+
+        The first heartbeat is now a round trip away.
+        """
+        if self._raft.deadline == self._put_off_until:
+            self._restart_timer(now)
+
+    def _restart_timer(self, now: float) -> None:
+        self._raft.restart_timer(now)
+        self._put_off_until = self._raft.deadline
 
     # Leading
 

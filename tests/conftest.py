@@ -17,6 +17,7 @@ from labtools.catalog import LABS, ROOT
 from labtools.common.processes import STATE, leftovers, spawning
 from labtools.common.waiting import Failure, wait_until
 from tests.support import chromium, environment, namespaces
+from tests.support.names import FakeNames, SilentNameServer
 from tests.support.packages import MISSING, TOOLS, need
 from tests.support.sharing import SharedServers
 
@@ -238,6 +239,20 @@ def network(spawn):
         pytest.skip(str(reason))
     with network:
         yield network
+
+
+@pytest.fixture
+def name_server(network, tmp_path):
+    """A host whose scripts wait long for each name that the test has not published."""
+    with SilentNameServer(network.host(), tmp_path) as name_server:
+        yield name_server
+
+
+@pytest.fixture
+def names(monkeypatch):
+    """The names that end in ".test", for the code in this process."""
+    with FakeNames(monkeypatch) as names:
+        yield names
 
 
 @pytest.fixture(scope="package")

@@ -25,6 +25,7 @@ SHARED = {
     "{topic}_client/_loops.py": (5, 6),
     "{topic}_client/_process.py": (5, 6),
     "_contract.py": (6, "library"),
+    "_names.py": (5, 6),
     "pipeline.py": (5, 6),
     "web.py": (5, 6),
     "web_server.py": (5, 6, "live"),

@@ -4,7 +4,7 @@ import pytest
 
 from tests.lab06.sim_servers import lasting
 from tests.lab06.sim_servers.cluster import Cluster
-from tests.lab06.sim_servers.network import Detour
+from tests.lab06.sim_servers.network import NO_CONNECTION, Detour
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.lab06.test_simulated_servers import writes
 from tests.support.marks import next_stage, seeds
@@ -12,6 +12,7 @@ from tests.support.releases import run_on_labs_of
 
 FAULTS = {fault.__name__: fault for fault in lasting.FAULTS}
 WITHOUT_CHECKS = "ba208116"
+WITH_SILENT_CHECKS = "5be9efe4"  # Its checks hold heartbeats back, and restart no timer.
 
 
 def endure(name, seed):
@@ -107,6 +108,39 @@ def test_restarts_and_pauses_cause_no_warning(seed):
         assert cluster.complaints == []
 
 
+@pytest.mark.parametrize("seed", seeds(10))
+def test_a_follower_that_returns_on_a_slow_line_deposes_no_leader(seed):
+    """The leader's check takes two round trips, and so outlasts many an election timeout."""
+    with led(seed) as (cluster, leader):
+        cluster.network.line.delay = 0.04, 0.04
+        for _ in range(10):
+            follower = cluster.pick(*followers(cluster, leader))
+            if cluster.pick(True, False):
+                cluster.kill(follower.member)
+                cluster.advance(cluster.random.uniform(0.1, 1))
+                cluster.start(follower.member)
+            else:
+                follower.loop.call_soon(follower.node.suspend, cluster.random.uniform(0.2, 1))
+            cluster.advance(2.0)
+            assert list(cluster.leaders.values()) == [leader], "the leader is deposed"
+
+
+@pytest.mark.parametrize("seed", seeds(10))
+def test_a_leader_whose_checks_arrive_but_whose_heartbeats_fail_is_replaced(seed):
+    """After each failed heartbeat it checks the follower anew, many times per election timeout."""
+    with led(seed) as (cluster, leader):
+        carry = cluster.network.carry
+
+        def fail_heartbeats(call):
+            if call.source == cluster.addresses[leader] and not call.path.endswith("Status"):
+                call.fail(*NO_CONNECTION)
+            else:
+                carry(call)
+
+        cluster.network.carry = fail_heartbeats
+        cluster.wait(lambda: len(cluster.leaders) > 1, 1.5, "no other leader")
+
+
 ON_A_RELEASE = """
 from tests.lab06 import test_lasting_faults as tests
 for seed in range(10):
@@ -131,3 +165,10 @@ UNDER_A_LASTING_FAULT = "Violation: Liveness"
 def test_servers_that_trust_every_address_fail_under_these_faults(tmp_path, scene, finding):
     done = run_on_labs_of(WITHOUT_CHECKS, tmp_path, "-c", ON_A_RELEASE.format(scene))
     assert finding in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.slow
+def test_a_follower_deposes_the_leader_if_checks_restart_no_timer(tmp_path):
+    scene = "tests.test_a_follower_that_returns_on_a_slow_line_deposes_no_leader(seed)"
+    done = run_on_labs_of(WITH_SILENT_CHECKS, tmp_path, "-c", ON_A_RELEASE.format(scene))
+    assert "the leader is deposed" in done.stderr.splitlines()[-1]

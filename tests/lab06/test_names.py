@@ -1,0 +1,178 @@
+"""Lab 6 with host names that are slow to resolve, that vanish, or that get another IP address."""
+
+import asyncio
+import contextlib
+
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.common.waiting import pass_time, wait_until
+from tests.lab06.cluster import CLIENT, SERVER, messages, rpc, services, wait_for_followers
+from tests.support.harness import load
+from tests.support.machine import needs_ipv6
+from tests.support.marks import next_stage
+
+Link = load(ROOT / "lab06_raft/peers.py").Link
+grpc = rpc.grpc
+
+
+class Answering(services.RaftServicer):
+    async def Status(self, request, context):
+        return messages.StatusReply(id=7)
+
+
+@contextlib.asynccontextmanager
+async def linked(host="127.0.0.1"):
+    """Yield a link to the name peer.test, and to the port of a server that listens on this host."""
+    server = grpc.aio.server()
+    services.add_RaftServicer_to_server(Answering(), server)
+    port = server.add_insecure_port(f"{host}:0")
+    await server.start()
+    link = Link(f"peer.test:{port}")
+    try:
+        yield link
+    finally:
+        await link.reopen()
+        await server.stop(None)
+
+
+async def outcome(call, timeout=20.0) -> str:
+    """Return the name of the status code with which a call of a link ends."""
+    try:
+        await call("Status", messages.StatusRequest(), timeout)
+    except grpc.aio.AioRpcError as error:
+        return error.code().name
+    return "OK"
+
+
+async def until_answered(link):
+    while await outcome(link.call) != "OK":
+        await asyncio.sleep(0.05)
+
+
+def run(scene):
+    asyncio.run(asyncio.wait_for(scene, 20))
+
+
+def test_a_name_that_hangs_is_asked_for_once_and_its_late_answer_counts(names):
+    async def scene():
+        async with linked() as link:
+            for _ in range(30):
+                assert await outcome(link.call, 0.05) == "DEADLINE_EXCEEDED"
+            names.ips["peer.test"] = ["127.0.0.1"]
+            names.answer()
+            assert await outcome(link.call) == "OK"
+
+    run(scene())
+    assert names.asked == ["peer.test"]
+
+
+def test_a_peer_that_is_back_does_not_wait_for_the_look_up_that_hangs(names):
+    async def scene():
+        async with linked() as link:
+            await outcome(link.call, 0.05)
+            wait_until(lambda: names.asked, "a look-up")
+            names.ips["peer.test"] = ["127.0.0.1"]
+            assert await outcome(link.call_anew) == "OK"
+
+    run(scene())
+
+
+def test_calls_back_add_only_one_look_up_to_the_one_that_hangs(names):
+    async def scene():
+        async with linked() as link:
+            await asyncio.gather(*(outcome(link.call_anew, 0.05) for _ in range(10)))
+
+    run(scene())
+    assert len(names.asked) == 2
+
+
+@pytest.mark.parametrize("later", [{}, {"peer.test": []}], ids=["hangs", "fails"])
+def test_the_known_ip_address_serves_while_the_name_does_not_resolve(names, later):
+    async def scene():
+        async with linked() as link:
+            assert await outcome(link.call) == "OK"
+            names.ips = later
+            assert await outcome(link.call_anew) == "OK"
+            await link.reopen()
+            assert await outcome(link.call) == "OK"
+
+    names.ips["peer.test"] = ["127.0.0.1"]
+    run(scene())
+
+
+def test_an_abandoned_ip_address_is_not_used_again_for_a_name_that_is_gone(names):
+    async def scene():
+        async with linked() as link:
+            assert await outcome(link.call) == "OK"
+            names.ips["peer.test"] = []
+            await link.abandon()
+            assert await outcome(link.call) == "UNAVAILABLE"
+
+    names.ips["peer.test"] = ["127.0.0.1"]
+    run(scene())
+
+
+@needs_ipv6
+@pytest.mark.parametrize("host", ["127.0.0.1", "[::1]"])
+def test_a_name_with_both_kinds_of_address_leads_to_the_one_that_answers(names, host):
+    async def scene():
+        async with linked(host) as link:
+            assert await outcome(link.call) == "OK"
+
+    names.ips["peer.test"] = ["::1", "127.0.0.1"]
+    run(scene())
+
+
+@needs_ipv6
+def test_a_failed_call_has_the_name_looked_up_again(names):
+    async def scene():
+        async with linked() as link:
+            assert await outcome(link.call) == "UNAVAILABLE"
+            names.ips["peer.test"] = ["127.0.0.1"]
+            await until_answered(link)
+
+    names.ips["peer.test"] = ["::1"]
+    run(scene())
+
+
+def ips_of(members):
+    return {f"raft{member}": f"127.0.0.{10 + member}" for member in members}
+
+
+@next_stage
+def test_three_of_five_go_on_although_the_names_of_the_dead_ones_hang(name_server, spawn, tmp_path):
+    options = {"cwd": tmp_path, "interpreter": name_server.interpreter}
+    (tmp_path / "config.conf").write_text("".join(f"{n} raft{n} 50000\n" for n in range(5)))
+    name_server.publish(ips_of(range(5)))
+    servers = [spawn(SERVER, n, **options) for n in range(5)]
+    leader = wait_for_followers(servers)
+    dead = [n for n in range(5) if n != leader][:2]
+    alive = [n for n in range(5) if n not in dead]
+    name_server.publish(ips_of(alive))
+    for n in dead:
+        servers[n].kill()
+    wait_until(name_server.count_look_ups, "a look-up")
+    pass_time(6)
+    commands = "-c", f"connect raft{leader}:50000", "-c", "setval a b"
+    wait_until(lambda: spawn(CLIENT, *commands, **options).wait() == 0, "a write")
+    assert name_server.count_look_ups() <= len(alive) * len(dead)
+    assert [servers[n].err for n in alive] == ["", "", ""]
+
+
+@next_stage
+def test_a_server_at_a_dead_one_s_old_ip_address_causes_no_warning(name_server, spawn, tmp_path):
+    options = {"cwd": tmp_path, "interpreter": name_server.interpreter}
+    (tmp_path / "config.conf").write_text("".join(f"{n} raft{n} 50000\n" for n in range(3)))
+    name_server.publish(ips_of(range(3)))
+    servers = [spawn(SERVER, n, **options) for n in range(3)]
+    leader = wait_for_followers(servers)
+    dead, heir = {0, 1, 2} - {leader}
+    servers[dead].kill()
+    servers[heir].kill()
+    name_server.publish(ips_of([leader]) | {f"raft{heir}": f"127.0.0.{10 + dead}"})
+    servers[heir] = spawn(SERVER, heir, **options)
+    commands = "-c", f"connect raft{heir}:50000", "-c", "setval a b"
+    wait_until(lambda: spawn(CLIENT, *commands, **options).wait() == 0, "a write")
+    pass_time(3)  # A warning needs two checks, a second apart.
+    assert servers[leader].err == servers[heir].err == ""
