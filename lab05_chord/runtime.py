@@ -14,6 +14,8 @@ from collections.abc import Awaitable, Callable, Generator
 from typing import Any, TypeVar, cast
 
 import cli
+from _names import has_name, look_up
+from _opener import Opener
 from chord import REPLICAS, View
 from codec import from_message, protobuf, to_message
 from lookup import OPERATION_TIMEOUT
@@ -53,6 +55,7 @@ class AsyncioHost:
         self.joined = joined
         self.view: Callable[[], View] = View  # returns the node's present view
         self.channels = Channels(grpc.aio.insecure_channel, lambda old: self.spawn(close(old)))
+        self._opener = Opener(self.channels)
         self.tasks: set[asyncio.Future] = set()  # the event loop keeps only weak references
 
     def now(self) -> float:
@@ -114,7 +117,10 @@ class AsyncioHost:
     # --- calls ---
 
     async def call(self, address: str, method: str, request: Any, timeout: float) -> Any:
-        channel = self.channels.to(address, is_bulk(request))
+        channel = await self._opener.channel_to(address, is_bulk(request), timeout)
+        if not channel:
+            log.info("%s: %s fails: %s", address, method, grpc.StatusCode.UNAVAILABLE.name)
+            raise Unreachable(address)
         stub = channel.node if hasattr(channel.node, method) else channel.registry
         channel.calls += 1
         try:
@@ -151,7 +157,16 @@ class AsyncioHost:
         self.channels.forget_all_to(address)
 
     async def can_connect(self, address: str, timeout: float) -> bool:
-        channel = Channel(address, False, grpc.aio.insecure_channel, connect_timeout(timeout))
+        resolved = ""
+        if has_name(address):
+            try:
+                resolved = await asyncio.wait_for(look_up(address), timeout)
+            except asyncio.TimeoutError:
+                return True  # A slow name server says nothing about the node.
+            if not resolved:
+                return False
+        option = connect_timeout(timeout)
+        channel = Channel(address, False, grpc.aio.insecure_channel, option, resolved=resolved)
         try:
             # It outlasts the attempt to connect, so it times out only on a connection that stands.
             await channel.node.get_finger_table(protobuf.Empty(), timeout=timeout + CALL_TIMEOUT)

@@ -60,14 +60,24 @@ def is_one_large_value(request: object) -> bool:
 
 
 class Channel:
-    """A channel to a node or the registry, with a connection of its own."""
+    """A channel to a node or the registry, with a connection of its own.
+
+    With `resolved`, a target of _names.py, it leads to these IP addresses and looks no name up.
+    """
 
     def __init__(
-        self, address: str, bulk: bool, connect: Callable = grpc.insecure_channel, *more: tuple
+        self,
+        address: str,
+        bulk: bool,
+        connect: Callable = grpc.insecure_channel,
+        *more: tuple,
+        resolved: str = "",
     ):
         idle = "grpc.client_idle_timeout_ms", int(CONNECTION_IDLE_TIMEOUT * 1000)
         options = [*more, *(BULK_OPTIONS if bulk else ()), *CHANNEL_OPTIONS, ANY_LENGTH, idle]
-        channel = connect(target(address), options=options)
+        if resolved:
+            options.append(("grpc.default_authority", address))  # A proxy may route by the name.
+        channel = connect(resolved or target(address), options=options)
         self.close = channel.close
         self.registry = services.RegistryServiceStub(channel)
         self.node = services.NodeServiceStub(channel)
@@ -95,16 +105,27 @@ class Channels:
         self._lock = threading.Lock()
         self._current: dict[tuple[str, bool], Channel] = {}
 
-    def to(self, address: str, bulk: bool = False) -> Channel:
-        """Return the channel to take now."""
+    def to(self, address: str, bulk: bool = False, resolved: str = "") -> Channel:
+        """Return the channel to take now; `resolved` is for a new one."""
         with self._lock:
             now, current = time.monotonic(), self._current
             if (address, bulk) not in current:
                 for key in [k for k in current if now - current[k].used > CHANNEL_IDLE_TIMEOUT]:
                     self._retire(current.pop(key))
-                current[address, bulk] = Channel(address, bulk, self._connect)
+                current[address, bulk] = Channel(address, bulk, self._connect, resolved=resolved)
             current[address, bulk].used = now
             return current[address, bulk]
+
+    def in_use(self, address: str, bulk: bool) -> Channel | None:
+        """Do as `to`, but open none. An idle one is forgotten, as its host may have moved since."""
+        channel = self._current.get((address, bulk))
+        if not channel:
+            return None
+        idle_time = time.monotonic() - max(channel.used, channel.heard)
+        if not channel.calls and idle_time > CONNECTION_IDLE_TIMEOUT:
+            self.forget(channel)
+            return None
+        return self.to(address, bulk)
 
     def reopen(self, address: str, *options: tuple) -> Channel:
         """Replace the channel for prompt calls by one with further options, and return it."""

@@ -37,12 +37,12 @@ JUDGES = {
     "chord": """
         core registry fuzz newcomers registry_restarts place rules node dialogue joining slow_links
         shared_copies runtime watching hostile clients assignment scripts library overload watch
-        leaving simulation faults network reachability releases
+        leaving simulation faults network reachability releases absences names
     """,
     "raft": """
         core replication fuzz storage damage migration snapshots sending forgetting state_machine
         swaps log lost_disks node reads saves times reports timeline lines parts follower_reads
-        simulated_servers
+        simulated_servers trust names
         tests/lab06/test_simulation.py::test_no_seed_violates_a_property_or_loses_what_was_acknowledged
         service durability hostile faults client library store growth operators commands watch
         assignment scripts
