@@ -69,7 +69,9 @@ class Link:
     async def call(self, method: str, message: Any, timeout: float, is_large: bool = False) -> Any:
         """Return the reply, or None if it cannot be read; raise AioRpcError if there is none."""
         while not self._channels or self._channels.target != self._resolver.target:
-            timeout = await self._await_target(timeout)
+            if not self.is_resolved:
+                self._resolver.refresh()
+                timeout = await self._await_look_up(timeout)
             await self._replace(self._open())
         channels = self._channels
         stub = channels.large_stub if is_large else channels.small_stub
@@ -87,8 +89,8 @@ class Link:
 
     async def call_anew(self, method: str, message: Any, timeout: float) -> Any:
         """Do as `call` with a new look-up and new channels, which stay if a server replies."""
-        await self._resolver.refresh_now()
-        timeout = await self._await_target(timeout)
+        self._resolver.refresh_now()
+        timeout = await self._await_look_up(timeout)
         channels = self._open()
         try:
             reply = await getattr(channels.small_stub, method)(message, timeout=timeout)
@@ -107,18 +109,14 @@ class Link:
         self._resolver.forget()
         await self.reopen()
 
-    async def _await_target(self, timeout: float) -> float:
-        """Wait until an IP address is known; return the time left, or fail as gRPC would."""
-        if self.is_resolved:
-            return timeout
+    async def _await_look_up(self, timeout: float) -> float:
+        """Return the time that is left after it. Fail as gRPC would, if it is slow or in vain."""
         now = asyncio.get_running_loop().time
         deadline = now() + timeout
-        self._resolver.refresh()
-        await self._resolver.wait(timeout)
-        if self.is_resolved:
+        has_ended = await self._resolver.wait(timeout)
+        if has_ended and self.is_resolved:
             return deadline - now()
-        is_slow = self._resolver.is_busy
-        code = grpc.StatusCode.DEADLINE_EXCEEDED if is_slow else grpc.StatusCode.UNAVAILABLE
+        code = grpc.StatusCode.UNAVAILABLE if has_ended else grpc.StatusCode.DEADLINE_EXCEEDED
         no_metadata = grpc.aio.Metadata()
         raise grpc.aio.AioRpcError(code, no_metadata, no_metadata, f"cannot resolve {self.address}")
 

@@ -6,13 +6,13 @@ the name server takes.
 
 import asyncio
 import math
+from functools import partial
 
 import rpc
 from _names import has_name, look_up
 
 _INTERVAL = 1.0  # s between two look-ups of a peer that does not answer
 _MOST_IN_FLIGHT = 2  # one that hangs since the peer was down, and one for its return
-_BRIEF_WAIT = 0.25  # s; a look-up that takes longer helps only later calls
 
 
 class Resolver:
@@ -23,11 +23,8 @@ class Resolver:
         self._has_name = has_name(address)
         self._in_flight: list[asyncio.Future[str]] = []
         self._last_begun = -math.inf
+        self._last_taken = -math.inf  # when that look-up began whose result counts
         self.target = "" if self._has_name else rpc.target(address)  # for gRPC; "" while unknown
-
-    @property
-    def is_busy(self) -> bool:
-        return bool(self._in_flight)
 
     def refresh(self) -> None:
         """Begin a look-up, unless one is in flight or has just been made."""
@@ -35,11 +32,10 @@ class Resolver:
         if self._has_name and is_due and not self._in_flight:
             self._begin()
 
-    async def refresh_now(self) -> None:
-        """Begin a look-up although one may hang, and wait a moment for its result."""
+    def refresh_now(self) -> None:
+        """Begin a look-up although one may hang."""
         if self._has_name and len(self._in_flight) < _MOST_IN_FLIGHT:
             self._begin()
-        await self.wait(_BRIEF_WAIT)
 
     def forget(self) -> None:
         """Give up the name's IP addresses, so that calls wait for a new look-up."""
@@ -47,20 +43,22 @@ class Resolver:
             self.target = ""
             self._last_begun = -math.inf
 
-    async def wait(self, timeout: float) -> None:
-        """Wait until one of the look-ups in flight has ended, or for `timeout` seconds."""
-        if self._in_flight:
-            await asyncio.wait(
-                self._in_flight, timeout=timeout, return_when=asyncio.FIRST_COMPLETED
-            )
+    async def wait(self, timeout: float) -> bool:
+        """Wait for the latest look-up in flight; return False if it outlasts `timeout` seconds."""
+        if not self._in_flight:
+            return True
+        ended, _ = await asyncio.wait(self._in_flight[-1:], timeout=timeout)
+        return bool(ended)
 
     def _begin(self) -> None:
         self._last_begun = asyncio.get_running_loop().time()
         found = look_up(self._address)
-        found.add_done_callback(self._end)
+        found.add_done_callback(partial(self._end, self._last_begun))
         self._in_flight.append(found)
 
-    def _end(self, found: asyncio.Future[str]) -> None:
+    def _end(self, begun: float, found: asyncio.Future[str]) -> None:
         self._in_flight.remove(found)
         # The old addresses stay after a failure: the name server may be down while the peer is not.
-        self.target = found.result() or self.target
+        if found.result() and begun >= self._last_taken:
+            self.target = found.result()
+            self._last_taken = begun

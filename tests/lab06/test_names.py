@@ -93,11 +93,42 @@ def test_the_known_ip_address_serves_while_the_name_does_not_resolve(names, late
         async with linked() as link:
             assert await outcome(link.call) == "OK"
             names.ips = later
-            assert await outcome(link.call_anew) == "OK"
+            await outcome(link.call_anew, 0.05)
+            assert await outcome(link.call) == "OK"
             await link.reopen()
             assert await outcome(link.call) == "OK"
 
     names.ips["peer.test"] = ["127.0.0.1"]
+    run(scene())
+
+
+@needs_ipv6
+def test_a_call_back_is_slow_and_not_refused_while_the_new_ip_address_is_looked_up(names):
+    """A refusal would be reported as a firewall."""
+
+    async def scene():
+        async with linked() as link:
+            assert await outcome(link.call) == "UNAVAILABLE"
+            names.ips = {}
+            assert await outcome(link.call_anew, 0.5) == "DEADLINE_EXCEEDED"
+
+    names.ips["peer.test"] = ["::1"]
+    run(scene())
+
+
+@needs_ipv6
+def test_the_late_answer_to_an_older_look_up_does_not_replace_a_newer_one(names):
+    async def scene():
+        async with linked() as link:
+            await outcome(link.call, 0.05)
+            wait_until(lambda: names.asked, "a look-up")
+            names.ips["peer.test"] = ["127.0.0.1"]
+            assert await outcome(link.call_anew) == "OK"
+            names.ips["peer.test"] = ["::1"]
+            names.answer()
+            assert await link._resolver.wait(20)
+            assert await outcome(link.call) == "OK"
+
     run(scene())
 
 

@@ -60,8 +60,9 @@ class FakeNames(contextlib.AbstractContextManager):
     def _getaddrinfo(self, host, *arguments, **options):
         if not str(host).endswith(".test"):
             return self._real(host, *arguments, **options)
+        hangs = host not in self.ips  # It is decided before a test can see that it was asked.
         self.asked.append(host)
-        if host not in self.ips:
+        if hangs:
             self._may_answer.wait()
         if not self.ips.get(host):
             raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
