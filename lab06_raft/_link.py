@@ -101,7 +101,7 @@ class Link:
         return reply
 
     async def reopen(self) -> None:
-        """Give up the channels, because one of them has led to another process than before."""
+        """Give up the channels, because one of them leads to the wrong process."""
         await self._replace(None)
 
     async def abandon(self) -> None:
@@ -110,7 +110,11 @@ class Link:
         await self.reopen()
 
     async def _await_look_up(self, timeout: float) -> float:
-        """Return the time that is left after it. Fail as gRPC would, if it is slow or in vain."""
+        """Wait for the latest look-up, and return what is left of the timeout.
+
+        Raises:
+            AioRpcError: the look-up outlasts the timeout, or no IP address is known after it.
+        """
         now = asyncio.get_running_loop().time
         deadline = now() + timeout
         has_ended = await self._resolver.wait(timeout)
