@@ -6,12 +6,14 @@ from dataclasses import replace
 import pytest
 
 from labtools import __version__
+from labtools.catalog import ROOT
 from labtools.course.starter import starter
 from labtools.grading.common.jobs import SIMULATION, Outcome
 from labtools.grading.common.simulations import Simulation
 from labtools.grading.term import basis
+from tests.grading.term.test_formats import stored_by
 from tests.grading.term.works import RUBRIC, work
-from tests.support.releases import each_format_in_ci, since
+from tests.support.releases import each_format_in_ci, since, unpacked
 
 ONE_VOTE = "A server votes once in a term (R4 of lab 6)"
 BROKEN = f"broken rule: {ONE_VOTE}"
@@ -216,7 +218,13 @@ def test_the_marks_of_an_earlier_release_stay_when_their_work_is_searched(teache
     assert teacher.marks() == {"ann": ["10"]}
     assert column(teacher) == [BROKEN]
     assert "Explained it" in teacher.section("marks")
-    assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)
+    released_format, _ = stored_by(unpacked(release))
+    own_format, _ = stored_by(ROOT)
+    if released_format < own_format:
+        assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)
+    else:
+        teacher.grade_with(release, "week6.zip")
+        assert teacher.marks() == {"ann": ["10"]}
 
 
 def test_a_finding_of_format_8_is_kept_and_names_its_own_kit(teacher):
