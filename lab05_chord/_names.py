@@ -6,6 +6,7 @@ machine may take 10 s to fail, and a few such look-ups stop every call of the pr
 """
 
 import asyncio
+import functools
 import ipaddress
 import socket
 import threading
@@ -13,6 +14,7 @@ from concurrent.futures import Future
 from typing import Any
 
 
+@functools.lru_cache(maxsize=1024)  # Chord asks at each call.
 def has_name(address: str) -> bool:
     """Tell whether "host:port" needs a look-up."""
     host, _, port = address.rpartition(":")

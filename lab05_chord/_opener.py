@@ -22,9 +22,10 @@ class Opener:
         """Return the channel to take now, or None if the name has not resolved in time."""
         if not has_name(address):
             return self._channels.to(address, bulk)
-        if not self._channels.in_use(address, bulk):
-            found = self._look_ups.get((address, bulk)) or self._begin(address, bulk)
-            await asyncio.wait([found], timeout=timeout)
+        if channel := self._channels.in_use(address, bulk):
+            return channel
+        found = self._look_ups.get((address, bulk)) or self._begin(address, bulk)
+        await asyncio.wait([found], timeout=timeout)
         return self._channels.in_use(address, bulk)
 
     def _begin(self, address: str, bulk: bool) -> asyncio.Future[str]:
