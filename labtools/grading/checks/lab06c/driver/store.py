@@ -203,10 +203,16 @@ class Store(Servers):
         self.cut_off.clear()
         self.scene.network.heal()
 
-    def hold_calls(self, number: int, replies: bool = False) -> Fault:
+    def hold_calls(
+        self, number: int, replies: bool = False, spared: Greetings | None = None
+    ) -> Fault:
         lane = self.cluster.lanes[number]
         what = f"the {'replies to' if replies else 'requests of'} {lane} are held back"
-        return self.scene.network.hold(lambda call: call.sender == lane, what, replies=replies)
+
+        def is_held(call: Call) -> bool:
+            return call.sender == lane and not (spared and spared.includes(call))
+
+        return self.scene.network.hold(is_held, what, replies=replies)
 
     def lose_calls_to(self, number: int) -> Fault:
         lane = self.cluster.lanes[number]
@@ -216,13 +222,8 @@ class Store(Servers):
 
     def change_leader(self) -> None:
         old = self.leader()
-        lane = self.cluster.lanes[old]
         followers = [number for number in self.connected() if number != old]
-        greetings = Greetings(self.scene, followers)
-        self.scene.network.hold(
-            lambda call: call.sender == lane and not greetings.includes(call),
-            f"the requests of {lane} are held back",
-        )
+        self.hold_calls(old, spared=Greetings(self.scene, followers))
         if any(map(is_pre_vote, self.scene.history.of(Call))):
             # A leader refuses a pre-vote, and the next one may need its consent. So depose it.
             peer = (old + 1) % len(self.cluster.lanes)
