@@ -1,7 +1,6 @@
 """Lab 6 with host names that are slow to resolve, that vanish, or that get another IP address."""
 
 import asyncio
-import contextlib
 
 import pytest
 
@@ -21,19 +20,22 @@ class Answering(services.RaftServicer):
         return messages.StatusReply(id=7)
 
 
-@contextlib.asynccontextmanager
-async def linked(host="127.0.0.1"):
-    """Yield a link to the name peer.test, and to the port of a server that listens on this host."""
-    server = grpc.aio.server()
-    services.add_RaftServicer_to_server(Answering(), server)
-    port = server.add_insecure_port(f"{host}:0")
-    await server.start()
-    link = Link(f"peer.test:{port}")
-    try:
-        yield link
-    finally:
-        await link.reopen()
-        await server.stop(None)
+def run(scene, host="127.0.0.1"):
+    """Give a scene a link to the name peer.test, at the port of a server on this host."""
+
+    async def serve_and_play():
+        server = grpc.aio.server()
+        services.add_RaftServicer_to_server(Answering(), server)
+        port = server.add_insecure_port(f"{host}:0")
+        await server.start()
+        link = Link(f"peer.test:{port}")
+        try:
+            await scene(link)
+        finally:
+            await link.reopen()
+            await server.stop(None)
+
+    asyncio.run(asyncio.wait_for(serve_and_play(), 20))
 
 
 async def outcome(call, timeout=20.0) -> str:
@@ -50,121 +52,108 @@ async def until_answered(link):
         await asyncio.sleep(0.05)
 
 
-def run(scene):
-    asyncio.run(asyncio.wait_for(scene, 20))
-
-
 def test_a_name_that_hangs_is_asked_for_once_and_its_late_answer_counts(names):
-    async def scene():
-        async with linked() as link:
-            for _ in range(30):
-                assert await outcome(link.call, 0.05) == "DEADLINE_EXCEEDED"
-            names.ips["peer.test"] = ["127.0.0.1"]
-            names.answer()
-            assert await outcome(link.call) == "OK"
+    async def scene(link):
+        for _ in range(30):
+            assert await outcome(link.call, 0.05) == "DEADLINE_EXCEEDED"
+        names.ips["peer.test"] = ["127.0.0.1"]
+        names.answer()
+        assert await outcome(link.call) == "OK"
 
-    run(scene())
+    run(scene)
     assert names.asked == ["peer.test"]
 
 
 def test_a_peer_that_is_back_does_not_wait_for_the_look_up_that_hangs(names):
-    async def scene():
-        async with linked() as link:
-            await outcome(link.call, 0.05)
-            wait_until(lambda: names.asked, "a look-up")
-            names.ips["peer.test"] = ["127.0.0.1"]
-            assert await outcome(link.call_anew) == "OK"
+    async def scene(link):
+        await outcome(link.call, 0.05)
+        wait_until(lambda: names.asked, "a look-up")
+        names.ips["peer.test"] = ["127.0.0.1"]
+        assert await outcome(link.call_anew) == "OK"
 
-    run(scene())
+    run(scene)
 
 
 def test_calls_back_add_only_one_look_up_to_the_one_that_hangs(names):
-    async def scene():
-        async with linked() as link:
-            await asyncio.gather(*(outcome(link.call_anew, 0.05) for _ in range(10)))
+    async def scene(link):
+        await asyncio.gather(*(outcome(link.call_anew, 0.05) for _ in range(10)))
 
-    run(scene())
+    run(scene)
     assert len(names.asked) == 2
 
 
 @pytest.mark.parametrize("later", [{}, {"peer.test": []}], ids=["hangs", "fails"])
 def test_the_known_ip_address_serves_while_the_name_does_not_resolve(names, later):
-    async def scene():
-        async with linked() as link:
-            assert await outcome(link.call) == "OK"
-            names.ips = later
-            await outcome(link.call_anew, 0.05)
-            assert await outcome(link.call) == "OK"
-            await link.reopen()
-            assert await outcome(link.call) == "OK"
+    async def scene(link):
+        assert await outcome(link.call) == "OK"
+        names.ips = later
+        await outcome(link.call_anew, 0.05)
+        assert await outcome(link.call) == "OK"
+        await link.reopen()
+        assert await outcome(link.call) == "OK"
 
     names.ips["peer.test"] = ["127.0.0.1"]
-    run(scene())
+    run(scene)
 
 
 @needs_ipv6
 def test_a_call_back_is_slow_and_not_refused_while_the_new_ip_address_is_looked_up(names):
     """A refusal would be reported as a firewall."""
 
-    async def scene():
-        async with linked() as link:
-            assert await outcome(link.call) == "UNAVAILABLE"
-            names.ips = {}
-            assert await outcome(link.call_anew, 0.5) == "DEADLINE_EXCEEDED"
+    async def scene(link):
+        assert await outcome(link.call) == "UNAVAILABLE"
+        names.ips = {}
+        assert await outcome(link.call_anew, 0.5) == "DEADLINE_EXCEEDED"
 
     names.ips["peer.test"] = ["::1"]
-    run(scene())
+    run(scene)
 
 
 @needs_ipv6
 def test_the_late_answer_to_an_older_look_up_does_not_replace_a_newer_one(names):
-    async def scene():
-        async with linked() as link:
-            await outcome(link.call, 0.05)
-            wait_until(lambda: names.asked, "a look-up")
-            names.ips["peer.test"] = ["127.0.0.1"]
-            assert await outcome(link.call_anew) == "OK"
-            names.ips["peer.test"] = ["::1"]
-            names.answer()
-            assert await link._resolver.wait(20)
-            assert await outcome(link.call) == "OK"
+    async def scene(link):
+        await outcome(link.call, 0.05)
+        wait_until(lambda: names.asked, "a look-up")
+        names.ips["peer.test"] = ["127.0.0.1"]
+        assert await outcome(link.call_anew) == "OK"
+        names.ips["peer.test"] = ["::1"]
+        names.answer()
+        assert await link._resolver.wait(20)
+        assert await outcome(link.call) == "OK"
 
-    run(scene())
+    run(scene)
 
 
 def test_an_abandoned_ip_address_is_not_used_again_for_a_name_that_is_gone(names):
-    async def scene():
-        async with linked() as link:
-            assert await outcome(link.call) == "OK"
-            names.ips["peer.test"] = []
-            await link.abandon()
-            assert await outcome(link.call) == "UNAVAILABLE"
+    async def scene(link):
+        assert await outcome(link.call) == "OK"
+        names.ips["peer.test"] = []
+        await link.abandon()
+        assert await outcome(link.call) == "UNAVAILABLE"
 
     names.ips["peer.test"] = ["127.0.0.1"]
-    run(scene())
+    run(scene)
 
 
 @needs_ipv6
 @pytest.mark.parametrize("host", ["127.0.0.1", "[::1]"])
 def test_a_name_with_both_kinds_of_address_leads_to_the_one_that_answers(names, host):
-    async def scene():
-        async with linked(host) as link:
-            assert await outcome(link.call) == "OK"
+    async def scene(link):
+        assert await outcome(link.call) == "OK"
 
     names.ips["peer.test"] = ["::1", "127.0.0.1"]
-    run(scene())
+    run(scene, host)
 
 
 @needs_ipv6
 def test_a_failed_call_has_the_name_looked_up_again(names):
-    async def scene():
-        async with linked() as link:
-            assert await outcome(link.call) == "UNAVAILABLE"
-            names.ips["peer.test"] = ["127.0.0.1"]
-            await until_answered(link)
+    async def scene(link):
+        assert await outcome(link.call) == "UNAVAILABLE"
+        names.ips["peer.test"] = ["127.0.0.1"]
+        await until_answered(link)
 
     names.ips["peer.test"] = ["::1"]
-    run(scene())
+    run(scene)
 
 
 def ips_of(members):
