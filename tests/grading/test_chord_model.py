@@ -1,5 +1,7 @@
 """The model and the scenarios of lab 5, against a ring in memory."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from labtools.author import Failed, Unsafe
@@ -53,6 +55,13 @@ def test_the_example_of_the_task_has_its_fingers_and_its_route():
     assert (EXAMPLE.fingers(2), EXAMPLE.fingers(24)) == ([16, 24], [25, 26, 31, 2, 16])
     assert (EXAMPLE.next_hops(24, 3)[0], EXAMPLE.next_hops(2, 3)) == (2, [16])
     assert EXAMPLE.arc(2) == [0, 1, 2] and len(Topology(5, (24,)).arc(24)) == 32
+
+
+def test_a_wrong_hop_does_not_pass_the_right_table_off_as_that_of_the_node():
+    answer = SimpleNamespace(step=SimpleNamespace(key=Key(3, 0)), hops=[(24, 25)])
+    with pytest.raises(Failed) as raised:
+        model.judge_hops(EXAMPLE, answer, certain=True)
+    assert "the right finger table, nearest first, is [25, 26, 31, 2, 16]" in raised.value.seen
 
 
 @pytest.mark.parametrize("read", ["get", "find"])

@@ -91,7 +91,9 @@ def judge_hops(ring: Topology, answer: Answer, certain: bool) -> None:
         if right and receiver not in right:
             best = k if k in right else right[0]
             expected = f"node {sender} passes a request for the id {k} to its finger {best}"
-            seen = f"it chose node {receiver}; its fingers are {ring.fingers(sender)}"
+            # The node's own table may differ from this one, if only in its order.
+            table = ring.fingers(sender)
+            seen = f"it chose node {receiver}; the right finger table, nearest first, is {table}"
             raise Failed(expected, seen, certain=certain)
 
 
