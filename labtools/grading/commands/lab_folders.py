@@ -1,7 +1,8 @@
-"""A cache of the folder from which this user last loaded each of a teacher's own labs.
+"""Read the lab that `labs check` is given, and tell a user who gave a folder in its place.
 
-A report names such a lab by its name, as a kit does, so that students do not learn where its
-solution is. With this cache the report's command also works where the class was graded.
+A cache has the folder from which this user last loaded each of a teacher's own labs. A report names
+such a lab by its name, as a kit does, so that students do not learn where its solution is. With
+this cache the report's command also works where the class was graded.
 """
 
 import argparse
@@ -10,11 +11,16 @@ import os
 import sys
 from pathlib import Path
 
-from labtools.catalog import LAB_NAME, PACKAGE, LabId
+from labtools.catalog import LAB_NAME, PACKAGE, LabId, label, order
+from labtools.common.words import typed
+from labtools.grading import submissions
 from labtools.grading.commands.last_failures import cache_folder
 from labtools.grading.common.files import Unusable
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
+from labtools.grading.submissions.folders import is_source, lab_in_name
+
+_FOR_TEACHERS = "For a teacher's own lab, write the path of its folder, which has checks.py"
 
 
 def remember(lab: known.KnownLab) -> None:
@@ -32,14 +38,47 @@ def parse_lab(text: str) -> LabId:
     try:
         return known.parse_lab(text)
     except argparse.ArgumentTypeError as error:
-        if not LAB_NAME.fullmatch(text) or Path(text, "checks.py").is_file():
+        path = Path(os.path.expanduser(text.strip()))
+        if not text.strip() or (path / "checks.py").is_file():
             raise
-        folder = _recall(text)
+        folder = _recall(text) if LAB_NAME.fullmatch(text) else None
         if not folder:
-            hint = "For a teacher's own lab, write the path of its folder"
-            raise argparse.ArgumentTypeError(f"{error}. {hint}") from None
+            raise argparse.ArgumentTypeError(_advice(text, path, str(error))) from None
     print(f"Using the checks in {folder}", file=sys.stderr)
     return known.parse_lab(str(folder))
+
+
+def _advice(text: str, path: Path, error: str) -> str:
+    """Return what to tell a user whose word is neither a lab nor a folder with checks."""
+    has_task = (path / "TASK.md").is_file()
+    if has_task and (path / "solution").is_dir():  # It is a teacher's lab that lacks its checks.
+        return error
+    if not path.is_dir():
+        if LAB_NAME.fullmatch(text):
+            return f"{error}. {_FOR_TEACHERS}"
+        lab = lab_in_name(path.name)
+        if lab and lab in known.ids():
+            return f"{error}. For lab {label(lab)}, write: {typed(['check', label(lab)])} FOLDER"
+        return error
+    if lab := _lab_in(path):
+        return f"name the lab before its folder: {typed(['check', label(lab), path])}"
+    command = typed(["check", "LAB", path])
+    return f"name the lab (1 to 6, 6b or 6c) before its folder: {command}\n{_FOR_TEACHERS}"
+
+
+def _lab_in(folder: Path) -> LabId | None:
+    """Return the lab that a student's folder is for, by its programs and its name."""
+    top = folder.resolve()
+    named = lab_in_name(top.name)
+    found = {}
+    with contextlib.suppress(OSError, Unusable):
+        if any(map(is_source, top.iterdir())):  # It would take long to search a home folder.
+            found = submissions.find(top)
+    labs = [lab for lab in found if found[lab].folder == top]
+    if named in known.ids() and (named in labs or not labs):
+        return named
+    # The programs of lab 6b also fit lab 6, so the latest lab is meant.
+    return max(labs, key=order, default=None)
 
 
 def default_rubric(lab: LabId) -> list[Test]:
