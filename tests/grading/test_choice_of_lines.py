@@ -3,11 +3,15 @@
 import re
 import subprocess
 import sys
+from dataclasses import replace
 
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.course.starter import starter
+from labtools.grading.loader import known
 from labtools.grading.runner import source
+from labtools.grading.runner.given_lines import given_lines
 from labtools.grading.runner.line_log import LineLog
 from tests.grading.failing import THREADS, planted
 from tests.grading.samples import put
@@ -256,3 +260,44 @@ def test_the_last_screen_has_the_faulty_line(unhurried, tmp_path, monkeypatch, l
     work = specimens.plant(row, tmp_path / "work")
     out = unhurried(lab, work, "--only", row["test"], "--seed", 1)
     assert line in "\n".join(out.splitlines()[-40:])
+
+
+def test_a_line_of_the_starter_is_given_only_in_its_own_function(tmp_path):
+    files = starter(5, milestone=3)
+    files["Node.py"] += "def mine(self):\n    self.poll()\n"
+    put(tmp_path, files)
+    given = given_lines(known.get(5), source.Sources(tmp_path))
+    assert ("route", "self.poll()") in given and ("mine", "self.poll()") not in given
+    assert not any("adler32" in text for function, text in given if text.startswith("return"))
+
+
+def test_work_that_does_not_come_from_the_starter_has_no_given_lines():
+    assert not given_lines(known.get(7), source.Sources(ROOT / "tests/designs/paper6b"))
+
+
+GAP = "def f():\n    x = 1\n    # Milestone 1: return it.\n    return x\n    # End.\n"
+NO_GAP = "def f():\n    x = 1\n    return x\n"
+
+
+@pytest.mark.parametrize(
+    "solution, given",
+    [(GAP, {("f", "x=1")}), (NO_GAP, set()), (GAP.replace("# End.", ""), set()), (None, set())],
+    ids=["with a gap", "without gaps", "with a wrong mark", "in a kit"],
+)
+def test_only_a_teacher_s_solution_with_gaps_gives_lines(tmp_path, solution, given):
+    put(tmp_path, {"work/server.py": NO_GAP})
+    if solution:
+        put(tmp_path, {"lab/solution/server.py": solution})
+    lab = replace(known.get(1), folder=tmp_path / "lab")
+    assert given_lines(lab, source.Sources(tmp_path / "work")) == given
+
+
+@pytest.mark.slow
+def test_the_student_s_own_lines_come_before_those_of_the_starter(unhurried, tmp_path):
+    wrong = "a < k < b if a < b else k > a or k < b"
+    work = planted(tmp_path, 5, "Node.py", "a < k <= b if a < b else k > a or k <= b", wrong)
+    node = work / "Node.py"
+    node.write_text(node.read_text("utf-8").replace(">>>", "   "), "utf-8")  # They show it too.
+    out = unhurried(5, work, "--only", "save_goes_to_the_owner", "--seed", 1)
+    brief = out.rpartition("What Node.py ran")[2]
+    assert wrong in brief.partition("calls stub()")[0]

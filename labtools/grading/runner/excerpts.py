@@ -1,11 +1,16 @@
 """Sort the steps behind a failure by their functions, and mark the few that fit on one screen."""
 
+from collections import defaultdict
+from collections.abc import Callable, Hashable
+
 from labtools.grading.common.failures import Excerpt
 from labtools.grading.harness.steps import Span, step_at
+from labtools.grading.runner.given_lines import Line, line_of
 from labtools.slicing.causes import Cause, Causes, Link, fitting
 from labtools.slicing.statements import Function, Statement
 from labtools.slicing.trace import Frame, Step
 
+_PartOf = Callable[[Frame], Hashable]  # Frames with the same result share an excerpt.
 _MAX_STATEMENTS = 40  # in all
 # What one screen has room for.
 _MAX_HEIGHT = 17  # lines, and titles of functions
@@ -13,9 +18,55 @@ _MAX_FUNCTIONS = 5
 
 
 def excerpts_of(
-    answer: Step, causes: Causes, spans: dict[int, Span], wrong_step: int
+    answer: Step, causes: Causes, spans: dict[int, Span], wrong_step: int, given: set[Line]
 ) -> list[Excerpt]:
-    """Return an excerpt for each call of a function, first for that which has made the answer."""
+    """Return an excerpt for each call of a function, first for that which has made the answer.
+
+    Args:
+        given: the lines that the work has from a starter. If there are any, the student's own come
+            first, and the calls of a function in one step of the check share an excerpt.
+    """
+
+    def part_of(frame: Frame) -> Hashable:
+        if not given:
+            return frame
+        first = frame.steps[0]
+        return first.statement.function, step_at(first.time, spans)
+
+    def fits(steps: list[Step]) -> bool:
+        return _fit_one_screen(steps, part_of)
+
+    ranked = _best_steps(answer, causes, spans)
+    steps = ranked[:_MAX_STATEMENTS]
+    few = fitting(steps, fits)
+    own = _own_steps(ranked, given, part_of) if given else []
+    leading_parts = dict.fromkeys(part_of(step.frame) for step in [answer, *own])
+    if own:
+        # The student's lines take the room of the given ones, but keep what their rank has won.
+        kept = [step for step in few if step in own]
+        # A small screen loses the last excerpts, so given lines must not make the first longer.
+        others = [step for step in steps if part_of(step.frame) not in leading_parts]
+        candidates = dict.fromkeys([answer, *kept, *own, *others])
+        few = fitting(candidates, fits)
+        steps += [step for step in few if step not in steps]
+
+    excerpts: dict[Hashable, Excerpt] = {}
+    nearest_first = sorted(steps[1:], key=lambda step: causes.of[step].distance)
+    for step in answer, *nearest_first:
+        part = part_of(step.frame)
+        if part not in excerpts:
+            number = step_at(step.time, spans)
+            excerpts[part] = _new_excerpt(causes.of[step], answer, number, wrong_step)
+        excerpt = excerpts[part]
+        excerpt.lines = sorted({*excerpt.lines, *step.statement.numbers})
+        if step in few:
+            excerpt.few = sorted({*excerpt.few, *step.statement.numbers})
+    order = dict.fromkeys([*leading_parts, *excerpts])
+    return [excerpts[part] for part in order if part in excerpts]
+
+
+def _best_steps(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:
+    """Return a step for each statement that is worth showing: the answer, and then the best."""
     best: dict[Statement, Step] = {}
     for step in answer, *_ranked(answer, causes, spans):
         best.setdefault(step.statement, step)
@@ -26,19 +77,30 @@ def excerpts_of(
         caller = step.frame.caller
         if caller and caller in causes.of and caller.statement.is_bare_call:
             best.setdefault(caller.statement, caller)
-    steps = list(best.values())[:_MAX_STATEMENTS]
-    few = fitting(steps, _fit_one_screen)
-    excerpts: dict[Frame, Excerpt] = {}
-    nearest_first = sorted(steps[1:], key=lambda step: causes.of[step].distance)
-    for step in answer, *nearest_first:
-        if step.frame not in excerpts:
-            number = step_at(step.time, spans)
-            excerpts[step.frame] = _new_excerpt(causes.of[step], answer, number, wrong_step)
-        excerpt = excerpts[step.frame]
-        excerpt.lines = sorted({*excerpt.lines, *step.statement.numbers})
-        if step in few:
-            excerpt.few = sorted({*excerpt.few, *step.statement.numbers})
-    return list(excerpts.values())
+    return list(best.values())
+
+
+def _own_steps(ranked: list[Step], given: set[Line], part_of: _PartOf) -> list[Step]:
+    """Return the steps that the student has written, excerpt by excerpt, the best first.
+
+    A line cannot be judged without the student's functions that it calls, so these follow at once.
+    """
+    waiting = defaultdict[Hashable, list[Step]](list)
+    for step in ranked:
+        if line_of(step.statement) not in given:
+            waiting[part_of(step.frame)].append(step)
+    own: list[Step] = []
+
+    def take(part: Hashable) -> None:
+        steps = waiting.pop(part, [])
+        own.extend(steps)
+        for step in steps:
+            for callee in step.callees:
+                take(part_of(callee))
+
+    for part in list(waiting):
+        take(part)
+    return own
 
 
 def _ranked(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:
@@ -60,9 +122,9 @@ def _ranked(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:
     return sorted([*causes.ranked(), *plain], key=rank)
 
 
-def _fit_one_screen(steps: list[Step]) -> bool:
+def _fit_one_screen(steps: list[Step], part_of: _PartOf) -> bool:
     lines = sum(len(step.statement.numbers) for step in steps)
-    functions = len({step.frame for step in steps})
+    functions = len({part_of(step.frame) for step in steps})
     return lines + functions <= _MAX_HEIGHT and functions <= _MAX_FUNCTIONS
 
 

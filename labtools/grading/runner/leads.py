@@ -12,6 +12,7 @@ from labtools.grading.harness.steps import OwnStep, step_at
 from labtools.grading.harness.verdicts import Failed, Unsafe
 from labtools.grading.loader.known import KnownLab
 from labtools.grading.runner import lines
+from labtools.grading.runner.given_lines import Line, given_lines
 from labtools.grading.runner.line_log import LineLog
 from labtools.grading.runner.source import Sources
 from labtools.grading.runner.stacks import Crash, Stacks, unanswered
@@ -77,12 +78,15 @@ class Leads:
         self._lock = threading.Lock()
         self._stacks = Stacks(scene, sources)
         self._log = None
+        self._given = set[Line]()
         self._is_python = ".py" in lab.suffixes
         self.failures: list[tuple[Failed, Outcome]] = []  # that `add` has yet to examine
         if job.is_traced:
             file = scene.enter_context(python.add_probe("tracer", scene.sandbox.environment))
             rpcs = {method.name for method in scene.services.methods}
             self._log = LineLog(file, sources, rpcs)
+            # Once the sandbox is sealed, the judge may be unable to read the solution.
+            self._given = given_lines(lab, sources)
         scene._on_row_failure = self._go_on_after
 
     def add(self) -> None:
@@ -118,7 +122,7 @@ class Leads:
         # Without its leads a failure is still judged, as when the student's code recurses deeply.
         with self._lock, contextlib.suppress(RecursionError, OSError):
             if self._log:
-                found.code = lines.behind(failure, scene, self._log, has_waited)
+                found.code = lines.behind(failure, scene, self._log, has_waited, self._given)
             elif crash := self._stacks.of_crash(failure.lane, notes.culprit):
                 self._note_crash(crash, failure, found)
                 is_located = bool(found.stacks)

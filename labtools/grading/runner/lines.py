@@ -14,6 +14,7 @@ from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.runner.excerpts import excerpts_of
+from labtools.grading.runner.given_lines import Line
 from labtools.grading.runner.line_log import LineLog
 from labtools.records.calls import Call
 from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus
@@ -26,8 +27,10 @@ _NEAREST = 10  # causes, which are about as many as a screen shows
 _IDLE_AFTER = 0.3  # s of a step, after which a silent program only waits
 
 
-def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> list[Excerpt]:
-    """Return `Failure.code`."""
+def behind(
+    failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool, given: set[Line]
+) -> list[Excerpt]:
+    """Return `Failure.code`. `given` has the lines that the work has from the starter."""
     steps, spans = steps_of(scene, failure)
     marked = wrong_step(scene, failure)
     number = marked if marked > 0 else len(steps)
@@ -65,7 +68,8 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
             answers = [step for step in answers if step.time > span.began]
     if not answers:
         return []
-    return excerpts_of(answers[0], _causes(answers, span, spans, log, is_missing), spans, number)
+    causes = _causes(answers, span, spans, log, is_missing)
+    return excerpts_of(answers[0], causes, spans, number, given)
 
 
 def _causes(
