@@ -168,3 +168,4 @@ def test_a_client_that_works_with_no_arguments_is_excused_and_keeps_the_points(t
     status, text = checked("1", work, "--only", "command_lines", "--report", report)
     assert status == 0 and "-- 5/5 Both programs take the task's arguments (excused)" in text
     assert "client.py does not work yet" in text and "client.py does not work" in report.read_text()
+    assert "So its command line cannot be checked yet" in text

@@ -238,8 +238,8 @@ def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], objec
         if is_demanded and role not in working:
             script = scene.scripts.get(role.name, f"The {role.name}")
             scene.remark(
-                f"{script} does not work yet, with the task's arguments or with others. So it is"
-                " not known whether it takes the task's; only its own checks lose points."
+                f"{script} does not work yet, whichever arguments it gets. So its command line"
+                " cannot be checked yet. It loses points only in its other checks."
             )
             scene._is_excused = True
 
