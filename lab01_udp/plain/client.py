@@ -2,6 +2,10 @@
 
 The client numbers its messages, and repeats each until the ack asks for the next number. Any other
 ack is a late duplicate, which says nothing about the message in flight.
+
+The examples (>>>) compare results only, so the first one sends what you print to stderr:
+>>> import functools, sys
+>>> sys.modules[__name__].print = functools.partial(print, file=sys.stderr)
 """
 
 import socket
@@ -35,6 +39,28 @@ def send(sock: socket.socket, server: Address, message: bytes, seqno: int) -> li
 
 
 def send_file(sock: socket.socket, server: Address, data: bytes, name: str) -> None:
+    """Send the start message, and then the data.
+
+    Here a fake takes the place of `send`, and answers as a server with a buf_size of 500 (R10):
+    >>> from unittest.mock import Mock, patch
+    >>> sent, data = [], bytes(range(250)) * 6
+    >>> def fake_send(sock, server, message, seqno):
+    ...     sent.append(message)
+    ...     return [b"a", b"%d" % (seqno + 1), b"500"]
+    >>> with patch(f"{__name__}.send", fake_send):
+    ...     send_file(Mock(), ("127.0.0.1", 1), data, "copy.jpg")
+    >>> sent[0]  # doctest: +ELLIPSIS
+    b's | ... | copy.jpg | 1500'
+
+    The header counts towards buf_size (R12):
+    >>> [len(message) for message in sent if len(message) > 500]
+    []
+
+    The pieces make up the whole file (R11):
+    >>> pieces = [message.split(b" | ", 2)[2] for message in sent[1:]]
+    >>> sum(map(len, pieces)), b"".join(pieces) == data
+    (1500, True)
+    """
     # Milestone 4: send the start message, and take buf_size from its ack (R10).
     buf_size = int(send(sock, server, f"s | 0 | {name} | {len(data)}".encode(), 0)[2])
     # End.
@@ -51,10 +77,16 @@ def send_file(sock: socket.socket, server: Address, data: bytes, name: str) -> N
 
 
 def main() -> None:
+    if len(sys.argv) != 4:
+        sys.exit("Usage: python3 client.py HOST:PORT FILE NAME")
     address, path, name = sys.argv[1:]
     host, port = address.split(":")
+    try:
+        server = socket.gethostbyname(host), int(port)  # Else each datagram would look the name up.
+    except socket.gaierror as error:
+        sys.exit(f"Cannot find the host {host}: {error}")
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-        send_file(sock, (host, int(port)), Path(path).read_bytes(), name)
+        send_file(sock, server, Path(path).read_bytes(), name)
     print(f"Sent {name}")
 
 

@@ -25,6 +25,8 @@ def ask_all(host: str, port: int) -> None:
 
 
 def main() -> None:
+    if len(sys.argv) < 2:
+        sys.exit("Usage: python3 client.py HOST:PORT")
     host, port = sys.argv[1].split(":")
     try:
         ask_all(host, int(port))

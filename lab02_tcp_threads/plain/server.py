@@ -22,6 +22,13 @@ TIMEOUT = 0.2  # s for each wait
 
 
 def is_prime(n: int) -> bool:
+    """Tell whether n is prime.
+
+    >>> [n for n in range(1, 30) if is_prime(n)]
+    [2, 3, 5, 7, 11, 13, 17, 19, 23, 29]
+    >>> is_prime(101), is_prime(101 * 101), is_prime(101 * 103)
+    (True, False, False)
+    """
     # Milestone 2: tell whether n is prime (R4, R5).
     return n > 1 and all(n % divisor for divisor in range(2, math.isqrt(n) + 1))
     # End.
@@ -61,6 +68,8 @@ def work(connections: Queue, stopping: Event) -> None:
 
 
 def main() -> None:
+    if len(sys.argv) < 2:
+        sys.exit("Usage: python3 server.py PORT")
     if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
         sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     try:

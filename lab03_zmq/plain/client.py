@@ -13,6 +13,8 @@ QUIET = 100  # ms without an answer, after which the prompt returns
 
 
 def main() -> None:
+    if len(sys.argv) < 3:
+        sys.exit("Usage: python3 client.py CLIENT_INPUTS CLIENT_OUTPUTS")
     context = zmq.Context()
     client_outputs = context.socket(zmq.SUB)
     client_outputs.subscribe("")

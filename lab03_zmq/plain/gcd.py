@@ -10,6 +10,15 @@ import zmq
 
 
 def gcd(a: int, b: int) -> int:
+    """Return the greatest common divisor.
+
+    >>> gcd(12, 18), gcd(18, 12), gcd(7, 15)
+    (6, 6, 1)
+    >>> gcd(0, 5), gcd(5, 0)
+    (5, 5)
+    >>> gcd(-12, 18), gcd(12, -18), gcd(-5, 0)
+    (6, 6, 5)
+    """
     # Milestone 2: return the greatest common divisor, which is never negative (R2).
     while b:
         a, b = b, a % b
@@ -18,6 +27,8 @@ def gcd(a: int, b: int) -> int:
 
 
 def main() -> None:
+    if len(sys.argv) < 3:
+        sys.exit("Usage: python3 gcd.py WORKER_INPUTS WORKER_OUTPUTS")
     context = zmq.Context()
     # Milestone 2: connect the two sockets as prime.py does, with another subscription (R9).
     worker_outputs = context.socket(zmq.PUB)

@@ -11,12 +11,21 @@ import zmq
 
 
 def is_prime(n: int) -> bool:
+    """Tell whether n is prime.
+
+    >>> [n for n in range(30) if is_prime(n)]
+    [2, 3, 5, 7, 11, 13, 17, 19, 23, 29]
+    >>> is_prime(101), is_prime(101 * 101), is_prime(101 * 103)
+    (True, False, False)
+    """
     # Milestone 1: tell whether n is prime (R1).
     return n > 1 and all(n % divisor for divisor in range(2, math.isqrt(n) + 1))
     # End.
 
 
 def main() -> None:
+    if len(sys.argv) < 3:
+        sys.exit("Usage: python3 prime.py WORKER_INPUTS WORKER_OUTPUTS")
     context = zmq.Context()
     worker_outputs = context.socket(zmq.PUB)
     worker_outputs.connect(f"tcp://127.0.0.1:{sys.argv[2]}")

@@ -14,6 +14,9 @@ import zmq
 
 
 def main() -> None:
+    if len(sys.argv) != 5:
+        ports = "CLIENT_INPUTS CLIENT_OUTPUTS WORKER_INPUTS WORKER_OUTPUTS"
+        sys.exit(f"Usage: python3 server.py {ports}")
     context = zmq.Context()
     sockets = [context.socket(kind) for kind in (zmq.REP, zmq.PUB, zmq.PUB, zmq.SUB)]
     for sock, port in zip(sockets, sys.argv[1:], strict=True):

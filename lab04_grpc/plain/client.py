@@ -13,7 +13,9 @@ import service_pb2 as pb
 import service_pb2_grpc as rpc
 
 TIMEOUT = 10  # s for a call
-OPTIONS = [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
+# By default gRPC waits up to two minutes before it tries a server again that was down.
+OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
+OPTIONS += [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call to $http_proxy.
 
 
 def run(server: rpc.TextToolsStub, command: str, rest: str) -> None:
@@ -44,6 +46,8 @@ def run(server: rpc.TextToolsStub, command: str, rest: str) -> None:
 
 
 def main() -> None:
+    if len(sys.argv) < 2:
+        sys.exit("Usage: python3 client.py HOST:PORT")
     logging.basicConfig()  # Without this, gRPC hides the exceptions of a generator of requests.
     channel = grpc.insecure_channel(sys.argv[1], OPTIONS)
     with channel, suppress(KeyboardInterrupt, EOFError):

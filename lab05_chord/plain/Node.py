@@ -5,6 +5,10 @@ passes any other request to the finger that is closest before the key (Chord pap
 
 One rule keeps keys safe while nodes come and go: a node answers only for its own arc, and an arc
 moves together with its keys, in one call. A stale finger then costs a detour, never a key.
+
+The examples (>>>) compare results only, so the first one sends what you print to stderr:
+>>> import functools, sys
+>>> sys.modules[__name__].print = functools.partial(print, file=sys.stderr)
 """
 
 import logging
@@ -32,7 +36,15 @@ OPTIONS += [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call t
 
 
 def between(k: int, a: int, b: int) -> bool:
-    """Tell whether k lies on the arc (a, b]."""
+    """Tell whether k lies on the arc (a, b].
+
+    >>> [k for k in range(32) if between(k, 16, 24)]
+    [17, 18, 19, 20, 21, 22, 23, 24]
+    >>> [k for k in range(32) if between(k, 26, 2)]
+    [0, 1, 2, 27, 28, 29, 30, 31]
+    >>> between(3, 24, 24), between(24, 24, 24), between(25, 24, 24)
+    (True, True, True)
+    """
     # Milestone 3: an arc may wrap past 0, and (a, a] is the whole ring.
     return a < k <= b if a < b else k > a or k <= b
     # End.
@@ -65,7 +77,18 @@ class Node(rpc.NodeServiceServicer):
     # Fingers
 
     def poll(self) -> pb.Node:
-        """Get a new finger table from the registry; return the predecessor that it names."""
+        """Get a new finger table from the registry; return the predecessor that it names.
+
+        In milestone 2, the node keeps its fingers in the registry's order, the successor first:
+        >>> from unittest.mock import Mock
+        >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
+        >>> reply = pb.HeartbeatReply(finger_table=[pb.Node(id=i) for i in (25, 26, 31, 2, 16)])
+        >>> node.registry.populate_finger_table.return_value = reply
+        >>> node.finger_table = [pb.Node(id=26)]
+        >>> predecessor = node.poll()
+        >>> [finger.id for finger in node.finger_table]
+        [25, 26, 31, 2, 16]
+        """
         with self.polling:
             reply = self.registry.populate_finger_table(pb.Heartbeat(id=self.me.id), TIMEOUT)
             # Milestone 2: keep the reply's finger table (R7).
@@ -84,7 +107,18 @@ class Node(rpc.NodeServiceServicer):
         return pb.FingerTable(id=self.me.id, finger_table=self.finger_table)
 
     def closest_preceding_finger(self, k: int) -> pb.Node:
-        """Return the node to ask for an id that this node does not own."""
+        """Return the node to ask for an id that this node does not own.
+
+        >>> from unittest.mock import Mock
+        >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
+        >>> node.finger_table = [pb.Node(id=i) for i in (26, 31, 2, 16)]  # without node 25
+        >>> node.closest_preceding_finger(30).id, node.closest_preceding_finger(0).id
+        (26, 31)
+        >>> node.closest_preceding_finger(3).id
+        2
+        >>> node.closest_preceding_finger(25).id  # Every finger passes this id.
+        26
+        """
         fingers = self.finger_table or [self.predecessor]
         # Milestone 3: the farthest of `fingers` that does not pass k, or else the first (R10).
         before = [finger for finger in fingers if between(finger.id, self.me.id, k)]
@@ -106,6 +140,13 @@ class Node(rpc.NodeServiceServicer):
         return self.route("get", request, context)
 
     def id_of(self, key: str) -> int:
+        """Return the place of a key on the ring.
+
+        >>> from unittest.mock import Mock
+        >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
+        >>> node.id_of("Kazan"), node.id_of("Samara"), node.id_of("Madrid"), node.id_of("Paris")
+        (22, 22, 18, 0)
+        """
         # Milestone 3: return the id of a key (R9).
         return zlib.adler32(key.encode()) % 2**self.m
         # End.
@@ -132,6 +173,20 @@ class Node(rpc.NodeServiceServicer):
         context.abort(grpc.StatusCode.UNAVAILABLE, f"node {self.me.id} cannot reach the owner")
 
     def carry_out(self, method: str, request: pb.KeyRequest) -> pb.Result:
+        """Answer a request as the key's owner.
+
+        >>> from unittest.mock import Mock
+        >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
+        >>> def ask(method, key):
+        ...     result = node.carry_out(method, pb.SaveRequest(key=key, text="a city"))
+        ...     return result.success and f"True, node {result.node_id}"
+        >>> ask("find", "Kazan"), ask("save", "Kazan"), ask("save", "Kazan")
+        (False, 'True, node 24', False)
+        >>> ask("save", "Samara"), node.texts  # Both keys have the id 22.
+        ('True, node 24', {'Kazan': 'a city', 'Samara': 'a city'})
+        >>> ask("find", "Kazan"), ask("remove", "Kazan"), ask("remove", "Kazan")
+        ('True, node 24', 'True, node 24', False)
+        """
         # Milestone 3: "save", "remove", "find" or "get" in self.texts; return a pb.Result (R11).
         key, owner = request.key, self.me.id
         if method == "save":
@@ -172,6 +227,17 @@ class Node(rpc.NodeServiceServicer):
             # End. Starter: pass
 
     def hand_over(self, new: pb.Node, context: Context) -> pb.Arc:
+        """Give a node that joins its part of this node's arc.
+
+        In milestone 4, node 20 gets the keys of (16, 20]. Rome has the id 20, and Kazan 22:
+        >>> from unittest.mock import Mock
+        >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
+        >>> node.state, node.predecessor = "member", pb.Node(id=16)
+        >>> node.texts = {"Rome": "on the Tiber", "Kazan": "on the Volga"}
+        >>> arc = node.hand_over(pb.Node(id=20), Mock())
+        >>> dict(arc.texts), node.texts
+        ({'Rome': 'on the Tiber'}, {'Kazan': 'on the Volga'})
+        """
         with self.lock:
             # Milestone 5: abort unless this is a "member" with the new node on its arc (R16).
             if self.state != "member" or not between(new.id, self.predecessor.id, self.me.id):
@@ -200,6 +266,19 @@ class Node(rpc.NodeServiceServicer):
             raise
 
     def take_over(self, arc: pb.Arc, context: Context) -> pb.Empty:
+        """Add the arc of a predecessor that leaves to this node's own.
+
+        In milestone 4, node 20 gives (16, 20] back to node 24:
+        >>> from unittest.mock import Mock
+        >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
+        >>> node.state, node.predecessor = "member", pb.Node(id=20)
+        >>> node.texts = {"Kazan": "on the Volga"}
+        >>> texts = {"Rome": "on the Tiber"}
+        >>> arc = pb.Arc(predecessor=pb.Node(id=16), owner=pb.Node(id=20), texts=texts)
+        >>> reply = node.take_over(arc, Mock())
+        >>> sorted(node.texts), node.predecessor.id
+        (['Kazan', 'Rome'], 16)
+        """
         with self.lock:
             # Milestone 5: abort unless this is a "member" whose arc follows the given one (R16).
             if self.state != "member" or arc.owner != self.predecessor:
@@ -249,6 +328,8 @@ def catch_stops() -> SimpleQueue:
 
 
 def main() -> None:
+    if len(sys.argv) != 3:
+        sys.exit("Usage: python3 Node.py REGISTRY_HOST:PORT HOST:PORT")
     registry_address, address = sys.argv[1:]
     host, port = address.split(":")
     if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.

@@ -5,6 +5,10 @@ entry that a majority has is committed. A server votes only for a log as new as 
 later leader has that entry too, and all servers apply the same entries in the same order.
 
 The elections are those of lab 6: election.py is that lab's server.py. This file adds the log.
+
+The examples (>>>) compare results only, so the first one sends what you print to stderr:
+>>> import functools, sys
+>>> election.print = sys.modules[__name__].print = functools.partial(print, file=sys.stderr)
 """
 
 import threading
@@ -65,6 +69,16 @@ class Server(election.Server):
             # End.
 
     def commit(self, index: int) -> None:
+        """Raise the commit index to this index, and apply the entries that it passes.
+
+        >>> server = example_server(log=[1, 1, 3])  # x = 1, x = 2, x = 3
+        >>> server.commit(2)
+        >>> server.commit_index, server.values["x"]
+        (2, '2')
+        >>> server.commit(3)
+        >>> server.commit_index, server.values["x"]
+        (3, '3')
+        """
         # Milestone 2: apply the entries up to this index; self.committed.notify_all() (R5).
         while self.commit_index < index:
             self.commit_index += 1
@@ -99,6 +113,17 @@ class Server(election.Server):
         # End.
 
     def append_entries(self, peer: int) -> None:
+        """Send a peer what it lacks, or else a heartbeat.
+
+        >>> server = example_server(log=[1, 1, 3, 4], state="leader")
+        >>> server.next_index[2], server.commit_index = 3, 1
+        >>> server.append_entries(2)
+        >>> request = server.ask.call_args.args[1]
+        >>> request.prev_log_index, request.prev_log_term, request.leader_commit
+        (2, 1, 1)
+        >>> [entry.term for entry in request.entries][:1]  # It may send just the first few.
+        [3]
+        """
         request = pb.AppendEntriesRequest(term=self.current_term, leader_id=self.id)
         # Milestone 2: add a batch of the entries that this peer lacks, and the other fields (R3).
         request.prev_log_index = self.next_index[peer] - 1
@@ -111,7 +136,22 @@ class Server(election.Server):
     def appended(
         self, peer: int, request: pb.AppendEntriesRequest, reply: pb.AppendEntriesReply
     ) -> None:
-        """Act on a reply. It may be late, so it tells only of the request that it answers."""
+        """Act on a reply. It may be late, so it tells only of the request that it answers.
+
+        In milestone 2, the request had entry 2, and entry 3 was appended meanwhile (R3, R4):
+        >>> server = example_server(log=[4, 4, 4], state="leader")
+        >>> server.next_index[1] = 2
+        >>> request = pb.AppendEntriesRequest(term=4, prev_log_index=1, entries=server.log[2:3])
+        >>> server.appended(1, request, pb.AppendEntriesReply(term=4, success=True))
+        >>> server.match_index[1], server.next_index[1], server.commit_index
+        (2, 3, 2)
+
+        In milestone 3, that peer has restarted. The leader goes back, and still leads (R8):
+        >>> request = pb.AppendEntriesRequest(term=4, prev_log_index=2, entries=server.log[3:])
+        >>> server.appended(1, request, pb.AppendEntriesReply(term=4, success=False))
+        >>> server.next_index[1] in (1, 2), server.state
+        (True, 'leader')
+        """
         if self.state != "leader":
             return
         if reply.success:
@@ -130,6 +170,21 @@ class Server(election.Server):
             # End. Starter: pass
 
     def commit_what_a_majority_has(self) -> None:
+        """Commit as far as the match indexes allow.
+
+        In Figure 8, two of three servers have entry 2, but it is not of the leader's term 4:
+        >>> server = example_server(log=[1, 2, 4], state="leader")
+        >>> server.match_index = {1: 2, 2: 0}
+        >>> server.commit_what_a_majority_has()
+        >>> server.commit_index
+        0
+
+        Once two of three have entry 3, the leader commits it, and entry 2 with it (R4):
+        >>> server.match_index = {1: 3, 2: 0}
+        >>> server.commit_what_a_majority_has()
+        >>> server.commit_index
+        3
+        """
         # Milestone 2: find the index to commit (R4).
         index = sorted([len(self.log) - 1, *self.match_index.values()])[-self.majority]
         # An entry of an earlier term may yet be replaced, however many have it (Figure 8).
@@ -148,7 +203,36 @@ class Server(election.Server):
             return reply
 
     def store(self, request: pb.AppendEntriesRequest) -> bool:
-        """Take the leader's entries; return whether they fit onto this log."""
+        """Take the leader's entries; return whether they fit onto this log.
+
+        In milestone 2, follower (f) of Figure 7 replaces all from its first conflict on (R9):
+        >>> server = example_server(log=[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3])
+        >>> request = pb.AppendEntriesRequest(term=4, prev_log_index=3, prev_log_term=1)
+        >>> request.entries.extend([pb.Entry(term=4), pb.Entry(term=4)])
+        >>> server.store(request), [entry.term for entry in server.log[1:]]
+        (True, [1, 1, 1, 4, 4])
+
+        A delayed request, which has only entry 4, does not delete entry 5 (R9):
+        >>> del request.entries[1]
+        >>> server.store(request), [entry.term for entry in server.log[1:]]
+        (True, [1, 1, 1, 4, 4])
+
+        It commits no more than the leader has, nor past entry 4, which it has confirmed (R5):
+        >>> request.leader_commit = 2
+        >>> server.store(request), server.commit_index, server.values["x"]
+        (True, 2, '2')
+        >>> request.leader_commit = 5
+        >>> server.store(request), server.commit_index
+        (True, 4)
+
+        In milestone 3, follower (b) lacks entry 5, and follower (e) has another entry 6 (R7):
+        >>> request = pb.AppendEntriesRequest(term=8, prev_log_index=5, prev_log_term=4)
+        >>> example_server(log=[1, 1, 1, 4], term=8).store(request)
+        False
+        >>> request = pb.AppendEntriesRequest(term=8, prev_log_index=6, prev_log_term=5)
+        >>> example_server(log=[1, 1, 1, 4, 4, 4, 4], term=8).store(request)
+        False
+        """
         previous = request.prev_log_index
         # Milestone 3: refuse them unless this log has the entry before them (R7).
         if previous >= len(self.log) or self.log[previous].term != request.prev_log_term:
@@ -166,6 +250,14 @@ class Server(election.Server):
     # Votes
 
     def request_vote(self, peer: int) -> None:
+        """Ask a peer for its vote.
+
+        >>> server = example_server(log=[1, 1, 2], state="candidate")
+        >>> server.request_vote(1)
+        >>> request = server.ask.call_args.args[1]
+        >>> request.last_log_index, request.last_log_term
+        (3, 2)
+        """
         request = pb.RequestVoteRequest(term=self.current_term, candidate_id=self.id)
         # Milestone 3: add the index and the term of the last entry (R10).
         request.last_log_index, request.last_log_term = len(self.log) - 1, self.log[-1].term
@@ -173,6 +265,19 @@ class Server(election.Server):
         self.ask(self.peers[peer].RequestVote, request, lambda it: self.count_vote(peer, it.result))
 
     def RequestVote(self, request: pb.RequestVoteRequest, context: Context) -> pb.RequestVoteReply:
+        """Answer a candidate, whose log must be as new as this one.
+
+        This log ends with entry 2 of term 2, as that of server 1 in Figure 8 (R10):
+        >>> from unittest.mock import Mock
+        >>> def vote(**last):
+        ...     request = pb.RequestVoteRequest(term=5, candidate_id=2, **last)
+        ...     reply = example_server(log=[1, 2]).RequestVote(request, Mock())
+        ...     return reply.term, reply.result
+        >>> vote(last_log_index=2, last_log_term=3), vote(last_log_index=2, last_log_term=2)
+        ((5, True), (5, True))
+        >>> vote(last_log_index=2, last_log_term=1), vote(last_log_index=1, last_log_term=2)
+        ((5, False), (5, False))
+        """
         with self.lock:
             self.refuse_if_suspended(context)
             # Milestone 3: refuse an older log than this one, but still observe the term (R10).
@@ -182,6 +287,21 @@ class Server(election.Server):
                 return pb.RequestVoteReply(term=self.current_term, result=False)
             # End. Starter: pass
             return super().RequestVote(request, context)
+
+
+def example_server(log: list[int], state: str = "follower", term: int = 4) -> Server:
+    """Return server 0 of three for the examples. `log` has the terms of x = 1, x = 2 and so on."""
+    from unittest.mock import Mock  # A real server need not load this.
+
+    server = Server(0, dict.fromkeys(range(3), "nowhere"))
+    server.state, server.current_term = state, term
+    for index, entry_term in enumerate(log, 1):
+        server.log.append(pb.Entry(term=entry_term, key="x", value=str(index)))
+    server.next_index = dict.fromkeys(server.peers, len(server.log))
+    server.match_index = dict.fromkeys(server.peers, 0)
+    server.ask = Mock()  # type: ignore[method-assign]  # It notes each call, and sends nothing.
+    server.lock.acquire()  # The callers of most methods hold it.
+    return server
 
 
 if __name__ == "__main__":

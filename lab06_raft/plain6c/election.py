@@ -3,6 +3,10 @@
 A follower that hears from no leader begins a new term and asks for votes. A server has one vote in
 a term, and a leader needs a majority. Any two majorities share a server, so no term has two
 leaders. Every message carries its sender's term, so a server that is behind finds out.
+
+The examples (>>>) compare results only, so the first one sends what you print to stderr:
+>>> import functools, sys
+>>> sys.modules[__name__].print = functools.partial(print, file=sys.stderr)
 """
 
 import logging
@@ -50,6 +54,22 @@ class Server(rpc.RaftServicer):
     # What other servers and clients call
 
     def RequestVote(self, request: pb.RequestVoteRequest, context: Context) -> pb.RequestVoteReply:
+        """Answer a candidate.
+
+        In milestone 1, the first candidate of a term gets the vote, also server 0 (R4):
+        >>> from unittest.mock import Mock
+        >>> server = Server(1, dict.fromkeys(range(3), "nowhere"))
+        >>> def vote(term, candidate):
+        ...     request = pb.RequestVoteRequest(term=term, candidate_id=candidate)
+        ...     reply = server.RequestVote(request, Mock())
+        ...     return reply.term, reply.result
+        >>> vote(term=1, candidate=0), vote(term=1, candidate=2)
+        ((1, True), (1, False))
+
+        A new term brings a new vote, and a stale term gets none (R3):
+        >>> vote(term=2, candidate=2), vote(term=1, candidate=2)
+        ((2, True), (2, False))
+        """
         with self.lock:
             self.refuse_if_suspended(context)
             # Milestone 1: self.observe the term, vote or refuse, and return the reply (R4).
@@ -64,9 +84,30 @@ class Server(rpc.RaftServicer):
     def AppendEntries(
         self, request: pb.AppendEntriesRequest, context: Context
     ) -> pb.AppendEntriesReply:
+        """Answer a leader's heartbeat.
+
+        In milestone 1, a candidate follows the leader of its term, and keeps its vote (R4, R5):
+        >>> from unittest.mock import Mock
+        >>> server = Server(1, dict.fromkeys(range(3), "nowhere"))
+        >>> server.state, server.current_term, server.voted_for = "candidate", 2, 1
+        >>> reply = server.AppendEntries(pb.AppendEntriesRequest(term=2, leader_id=0), Mock())
+        >>> reply.success, server.state, server.leader_id, server.voted_for is not None
+        (True, 'follower', 0, True)
+
+        A stale leader is refused (R3):
+        >>> reply = server.AppendEntries(pb.AppendEntriesRequest(term=1, leader_id=2), Mock())
+        >>> reply.success, reply.term, server.leader_id
+        (False, 2, 0)
+
+        From milestone 2 on, an accepted heartbeat resets the timer (R7):
+        >>> server.timeout, server.deadline = 0.3, 0.0
+        >>> reply = server.AppendEntries(pb.AppendEntriesRequest(term=2, leader_id=0), Mock())
+        >>> server.deadline > 0
+        True
+        """
         with self.lock:
             self.refuse_if_suspended(context)
-            # Milestone 1: self.observe the term, follow or refuse, and return the reply (R5).
+            # Milestone 1: self.observe the term; follow and reset the timer, or refuse (R5, R7).
             self.observe(request.term)
             success = request.term == self.current_term
             if success:
@@ -114,7 +155,19 @@ class Server(rpc.RaftServicer):
         print(f"I am a {state}. Term: {self.current_term}")
 
     def observe(self, term: int) -> None:
-        """Act on the term of a request or a reply."""
+        """Act on the term of a request or a reply.
+
+        In milestone 1, only a higher term changes anything (R3):
+        >>> server = Server(1, dict.fromkeys(range(3), "nowhere"))
+        >>> server.state, server.current_term = "leader", 2
+        >>> server.voted_for = server.leader_id = 1
+        >>> server.observe(2)
+        >>> server.state, server.current_term, server.voted_for, server.leader_id
+        ('leader', 2, 1, 1)
+        >>> server.observe(5)
+        >>> server.state, server.current_term, server.voted_for, server.leader_id
+        ('follower', 5, None, None)
+        """
         # Milestone 1: take a higher term, and become a follower without vote or leader (R3).
         if term > self.current_term:
             if self.state != "follower":
@@ -143,6 +196,26 @@ class Server(rpc.RaftServicer):
         # End.
 
     def count_vote(self, voter: int, is_granted: bool) -> None:
+        """Act on a server's answer to this candidate.
+
+        Of five servers, three are a majority (R8):
+        >>> from unittest.mock import Mock
+        >>> server = Server(1, dict.fromkeys(range(5), "nowhere"))
+        >>> server.state, server.votes, server.ask = "candidate", {1}, Mock()
+        >>> server.count_vote(0, True)
+        >>> server.count_vote(2, False)
+        >>> server.state
+        'candidate'
+        >>> server.count_vote(3, True)
+        >>> server.state
+        'leader'
+
+        A vote that comes after the election has ended does not count:
+        >>> server.state = "follower"
+        >>> server.count_vote(4, True)
+        >>> server.state
+        'follower'
+        """
         # Milestone 3: count it while the election is on; with a majority, self.lead (R8).
         if is_granted and self.state == "candidate":
             self.votes.add(voter)
@@ -225,6 +298,8 @@ class Server(rpc.RaftServicer):
 
 
 def main(kind: type[Server] = Server) -> None:
+    if len(sys.argv) < 2:
+        sys.exit("Usage: python3 server.py ID")
     if hasattr(sys.stdout, "reconfigure"):  # The console of an editor such as IDLE lacks it.
         sys.stdout.reconfigure(line_buffering=True)  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.

@@ -5,6 +5,10 @@ Each server remembers the last write of each client, so a retry is applied once.
 a read only when it has heard from a majority again, so that read is fresh.
 
 The log is that of lab 6b: replication.py is that lab's server.py.
+
+The examples (>>>) compare results only, so the first one sends what you print to stderr:
+>>> import functools, sys
+>>> sys.modules[__name__].print = functools.partial(print, file=sys.stderr)
 """
 
 import argparse
@@ -65,6 +69,22 @@ class Server(replication.Server):
         # End.
 
     def save(self) -> None:
+        """Bring the disk up to date, in a form that `load` reads.
+
+        A conflict can change the log and leave its length as it was (R3, R5):
+        >>> from tempfile import TemporaryDirectory
+        >>> with TemporaryDirectory() as folder:
+        ...     server = Server(Path(folder), 0, {0: "nowhere"})
+        ...     server.current_term, server.voted_for = 3, 0
+        ...     for term in 2, 3:
+        ...         server.log[1:] = [pb.Entry(term=term, key="x", value="1")]
+        ...         server.save()
+        ...     restarted = Server(Path(folder), 0, {0: "nowhere"})
+        >>> restarted.current_term, restarted.voted_for, [entry.term for entry in restarted.log[1:]]
+        (3, 0, [3])
+        >>> restarted.values  # It does not know whether the entry is committed.
+        {}
+        """
         began = time.monotonic()
         # Milestone 1: if term, vote or log have changed, write them; see json_format (R2 to R4).
         # The index and the term of its last entry identify a whole log (§5.3).
@@ -154,7 +174,16 @@ class Server(replication.Server):
         # End.
 
     def apply(self, entry: pb.Entry) -> bool | None:
-        """Execute an entry unless it is a duplicate; return its first result, if that is known."""
+        """Execute an entry unless it is a duplicate; return its first result, if that is known.
+
+        A retry gets the first result, and does not undo another client's write (R8):
+        >>> server = Server(Path("nowhere"), 0, {0: "nowhere"})
+        >>> write = pb.Entry(key="x", value="1", client_id=7, sequence=1)
+        >>> server.apply(write), server.apply(pb.Entry(key="x", value="2")), server.apply(write)
+        (True, True, True)
+        >>> server.values
+        {'x': '2'}
+        """
         # Milestone 2: consult and update self.sessions, if the entry has a client (R8, R9).
         if entry.client_id:
             sequence, result = self.sessions.get(entry.client_id, (0, False))
@@ -167,7 +196,18 @@ class Server(replication.Server):
         return self.execute(entry)
 
     def execute(self, entry: pb.Entry) -> bool:
-        """Change the store; return False if a comparison forbids that."""
+        """Change the store; return False if a comparison forbids that.
+
+        To expect the empty string is not the same as to expect no value (R6):
+        >>> server = Server(Path("nowhere"), 0, {0: "nowhere"})
+        >>> server.execute(pb.Entry(key="x", value="1", compares=True, expected="")), server.values
+        (False, {})
+        >>> server.execute(pb.Entry(key="x", value="", compares=True)), server.values
+        (True, {'x': ''})
+        >>> deletion = pb.Entry(key="x", compares=True, expected="", deletes=True)
+        >>> server.execute(deletion), server.values
+        (True, {})
+        """
         # Milestone 2: compare, and delete, if the entry says so (R6, R7).
         if entry.compares and self.values.get(entry.key) != optional(entry, "expected"):
             return False
