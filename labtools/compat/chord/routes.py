@@ -102,7 +102,7 @@ def wrong_hop(operation: Operation, operations: list[Operation]) -> Unsafe | Non
             best = right[-1] if k == owner else right[0]
             fingers = sorted(layout.fingers(sender), key=lambda it: layout.distance(sender, it))
             expected = f"node {sender} passes a request for the id {k} to its finger {best}"
-            seen = f"it chose node {receiver}: {operation.way()}\nits fingers are {fingers}"
+            seen = f"it chose node {receiver}: {operation.way()}\nthe right fingers are {fingers}"
             evidence, picture = operation.evidence, operation.picture()
             return Unsafe(expected, seen, hop.sender, evidence=evidence, picture=picture)
     return None

@@ -10,6 +10,8 @@ from labtools.grading.common.failures import Kind
 from labtools.grading.common.results import LOST, Result, capping
 from labtools.grading.loader import basic_jobs
 
+_COMMAND_LINES = "command_lines_are_as_assigned"  # of lab 5; in other labs it would be excused
+
 
 def simplest_first(results: list[Result]) -> list[Result]:
     """Return the results of a lab in that order; those without a failure come last."""
@@ -19,7 +21,27 @@ def simplest_first(results: list[Result]) -> list[Result]:
         *sorted(results, key=_rank),
     ]
     each_once = {id(result): result for result in ordered}
-    return list(each_once.values())
+    return _without_blaming_arguments(list(each_once.values()))
+
+
+def _without_blaming_arguments(ordered: list[Result]) -> list[Result]:
+    """Let the check of the command lines lead only if no other check has seen the same failure.
+
+    The others take any arguments that work, so a failure that they share has another cause.
+    """
+    if not ordered or ordered[0].test.test != _COMMAND_LINES or ordered[0].status not in LOST:
+        return ordered
+    first, *others = ordered
+    lost = [other for other in others if other.status in LOST]
+    due = [other for other in lost if other.test.milestone == first.test.milestone]
+    if not any(other.seen == first.seen for other in due):
+        return ordered
+    leading = min(due, key=_requirement)
+    return [leading, *(result for result in ordered if result is not leading)]
+
+
+def _requirement(result: Result) -> int:
+    return int(re.sub(r"\D", "", result.test.requirement) or 0)
 
 
 def _behind_a_broken_job(results: list[Result]) -> list[Result]:
@@ -65,7 +87,7 @@ def _rank(result: Result) -> tuple[float, ...]:
     """
     test = result.test
     failure = result.failure
-    requirement = int(re.sub(r"\D", "", test.requirement) or 0)
+    requirement = _requirement(result)
     steps = len(failure.steps)
     within_kind = (requirement, steps) if failure.kind == Kind.TIMEOUT else (steps, requirement)
     return (
