@@ -2,6 +2,7 @@
 
 If the output is not a terminal, it begins with a line for each check: `ok`, `FAIL`, or `--`
 for any other result, such as excused or not judged.
+The examples (doctests) in your files run first. They change neither points nor the exit status.
 The exit status is 0 if every check passes, 1 if one fails, and 2 if one could not be judged.
 """
 
@@ -18,6 +19,7 @@ from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, lab_folders, last_failures, milestones
 from labtools.grading.commands.attach import attach
 from labtools.grading.commands.progress import STOPPED, Lines
+from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.results import LOST, LabResult, Test
 from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.engine import second_run
@@ -120,6 +122,8 @@ def check(args: argparse.Namespace) -> int:
             _say(reports.plain(f"Taken for this lab: {submissions.describe(found, top)}"))
         options.failed_cases = last_failures.failed_cases(top, args.lab)
         lines = Lines(machine, args.exitfirst)
+        examples = Grader(machine, options).run_examples(found)
+        lines.show_examples(examples.examples)
         if args.repeat:
             grader = Grader(machine, options)
             result = _repeat(args, grader, found, chosen)
@@ -130,9 +134,34 @@ def check(args: argparse.Namespace) -> int:
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     _remember(top, grader, result)
     _say_what_is_left(lines, len(chosen) - len(result.results), len(chosen))
-    are_listed = not (lines.is_live or args.repeat)
-    tests = options.tests(args.lab)
-    is_a_milestone = args.milestone and not args.only and len(result.results) == len(chosen)
+    if not result.fault:  # Programs that do not start cannot be imported either.
+        result.notes += examples.notes
+    _conclude(
+        args,
+        result,
+        options.tests(args.lab),
+        found,
+        examples.examples,
+        are_listed=not (lines.is_live or args.repeat),
+        is_a_milestone=args.milestone and not args.only and len(result.results) == len(chosen),
+    )
+    return _status(result, args)
+
+
+def _conclude(
+    args: argparse.Namespace,
+    result: LabResult,
+    tests: list[Test],
+    found: Found,
+    examples: list[FailedExample],
+    *,
+    are_listed: bool,
+    is_a_milestone: bool,
+) -> None:
+    """Print the closing report and what to do next, and write the report's files."""
+    next_steps = _next_steps(args, result, tests, found, is_a_milestone)
+    paths = _report_paths(args, result)
+    below = [*next_steps, *(f"Report: {path}" for path in paths)]
     report = reports.terminal(
         result,
         _max_explained(args),
@@ -140,18 +169,43 @@ def check(args: argparse.Namespace) -> int:
         are_listed=are_listed,
         scope=milestones.scope(tests, args.milestone) if is_a_milestone else "",
         open_gap=milestones.open_gap(result, found.folder),
+        reading=_reading(result),
+        examples=examples,
+        rows_below=sum(map(console.height, below)),
     )
     _say(f"\n{report}" if are_listed else report)
-    status = _status(result, args)
-    following = milestones.following(tests, args.milestone) if is_a_milestone else None
-    if following and status == 0:
-        _say(f"Milestone {args.milestone} is done. Next, write milestone {following} of the task.")
-        _say(f"To check it: {_command(args, following)}")
-    is_whole = len(result.results) == len(tests)
-    if is_whole and result.score == result.most and args.lab in SIMULATED_LABS:
-        _say(f"To search for bugs of timing: {typed(['simulate', args.path])}")
-    _write_reports(args, top.name, result)
-    return status
+    for line in next_steps:
+        _say(line)
+    for path in paths:
+        write_report(path, args.path.resolve().name, result)
+
+
+def _reading(lab: LabResult) -> str:
+    """Point to the task's list of common mistakes, if the first failure is in written code."""
+    is_our_task = not known.get(lab.lab).folder
+    if is_our_task and words.first_failure(lab) and not (lab.fault or words.advice(lab)):
+        return 'If you do not find the cause, read "Common mistakes" at the end of the task.'
+    return ""
+
+
+def _next_steps(
+    args: argparse.Namespace, lab: LabResult, tests: list[Test], found: Found, is_a_milestone: bool
+) -> list[str]:
+    """Return the lines that follow the report."""
+    lines = []
+    if is_a_milestone and _status(lab, args) == 0:
+        lines += milestones.unfinished(lab, args.milestone, found.folder, _command(args, None))
+        if following := milestones.following(tests, args.milestone):
+            done = "" if lines else f"Milestone {args.milestone} is done. "
+            lines.append(f"{done}Next, write milestone {following} of the task.")
+            lines.append(f"To check it: {_command(args, following)}")
+    is_whole = len(lab.results) == len(tests)
+    if is_whole and lab.score == lab.most and args.lab in SIMULATED_LABS:
+        lines.append(f"To search for bugs of timing: {typed(['simulate', args.path])}")
+    has_diagram = lab.trace or any(row.trace for row in lab.results)
+    if has_diagram and not (_report_paths(args, lab) or _max_explained(args)):
+        lines.append("For a diagram of each failed run, add: --report report.html")
+    return lines
 
 
 def _run_once(
@@ -198,15 +252,10 @@ def _add_lines(args: argparse.Namespace, grader: Grader, lab: LabResult) -> None
     grader.add_lines(failures, _LAST_TIME)
 
 
-def _write_reports(args: argparse.Namespace, name: str, result: LabResult) -> None:
-    paths = args.report
-    if args.repeat and _status(result, args) and not paths:  # a rare failure may not come again
-        paths = [Path(f"report-seed-{result.seed}.html")]
-    for path in paths:
-        write_report(path, name, result)
-    has_diagram = result.trace or any(row.trace for row in result.results)
-    if has_diagram and not (paths or _max_explained(args)):
-        _say("For a diagram of each failed run, add: --report report.html")
+def _report_paths(args: argparse.Namespace, lab: LabResult) -> list[Path]:
+    if args.repeat and _status(lab, args) and not args.report:  # a rare failure may not come again
+        return [Path(f"report-seed-{lab.seed}.html")]
+    return args.report
 
 
 def _repeat(

@@ -8,7 +8,7 @@ from labtools.grading.common.files import work_files
 from labtools.grading.common.results import LabResult, Test
 from labtools.grading.reports import words
 
-__all__ = ["following", "open_gap", "scope"]
+__all__ = ["following", "open_gap", "scope", "unfinished"]
 
 
 def scope(tests: list[Test], milestone: int) -> str:
@@ -34,7 +34,25 @@ def open_gap(lab: LabResult, folder: Path) -> str:
     first = words.first_failure(lab)
     if not first or lab.fault or words.advice(lab):
         return ""
-    milestone = first.test.milestone
+    return _about_a_gap(folder, first.test.milestone)
+
+
+def unfinished(lab: LabResult, milestone: int, folder: Path, command: str) -> list[str]:
+    """Return what is left to do in a milestone without points, of which the mark says nothing."""
+    results = [result for result in lab.results if result.test.milestone == milestone]
+    if not results or any(result.test.points for result in results):
+        return []
+    unmet = [result.test.test for result in results if result.status == "remarked"]
+    gap = _about_a_gap(folder, milestone)
+    if not (unmet or gap):
+        return []
+    lines = [f"Milestone {milestone} gives no points, and is not done yet.", gap]
+    if unmet:
+        lines.append(f"To check it alone: {command} --only {unmet[0]} --seed {lab.seed}")
+    return list(filter(None, lines))
+
+
+def _about_a_gap(folder: Path, milestone: int) -> str:
     place = next(_open_gaps(folder, milestone), "")
     return f'A gap marked "TODO milestone {milestone}" is still open, at {place}.' if place else ""
 

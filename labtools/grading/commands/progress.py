@@ -7,11 +7,13 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 
+from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.jobs import GATE
 from labtools.grading.common.results import LOST, LabResult, Result
 from labtools.grading.engine.listener import Listener
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import console
+from labtools.grading.reports.examples import heading
 from labtools.grading.runner.machine import Machine
 
 STOPPED = "stopped at the first failure"
@@ -37,6 +39,13 @@ class Lines(Listener):
         self.has_stopped_a_check = False  # before all of its test cases have ended
         self._failed_tries: dict[tuple[str, int], Result] = {}  # by check and scenario
         self._drawn: list[str] = []
+        self._examples: list[FailedExample] = []
+
+    def show_examples(self, examples: list[FailedExample]) -> None:
+        """Name the first failed example at once, and keep it at the top of the view."""
+        self._examples = examples
+        if examples and not self.is_live:  # Programs read stdout as one row for each check.
+            print(console.wrap(heading(examples[0])), file=sys.stderr, flush=True)
 
     def tried(self, result: Result, scenario: int) -> None:
         key = result.test.test, scenario
@@ -106,7 +115,7 @@ class Lines(Listener):
                 tracer = threading.Thread(target=trace, args=[first])
                 tracer.start()
             if self.is_live:
-                self._draw(console.so_far(self.lab, first, is_final))
+                self._draw(console.so_far(self.lab, first, is_final, self._examples))
 
     def _draw(self, rows: list[str]) -> None:
         """Replace the view row by row, since a terminal may keep what is cleared all at once."""

@@ -7,6 +7,7 @@ from typing import Any
 
 from labtools.catalog import LabId
 from labtools.grading.common.editions import Task
+from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.results import LOST
 from labtools.grading.common.simulations import Simulation
@@ -16,6 +17,7 @@ GATE = "gate"
 BUILD = "the build"  # in place of a check, before the gate; no function can have this name
 WALK = "the walk"  # in place of a check: see Lab.walk
 SIMULATION = "the simulation"  # in place of a check: see runner/simulating.py
+EXAMPLES = "the examples"  # in place of a check: see runner/examples.py
 NEEDS = "the needs of programs"  # in place of a check: see runner/lacks.py
 TEST_TIME = 240.0  # s for a try
 EARLY = b"+"  # begins a line with a failure, or the outcome of one check, while the job goes on
@@ -113,6 +115,7 @@ class Outcome:
     simulation: Simulation | None = None  # the result of the job SIMULATION
     failed_rows: list[str] = field(default_factory=list, kw_only=True)  # RowPaths.failed
     case: str = field(default="", kw_only=True)  # of a failure: the function of its test case
+    examples: list[FailedExample] = field(default_factory=list, kw_only=True)  # of the job EXAMPLES
 
     def __post_init__(self) -> None:
         if self.status in LOST and not self.failure.kind:  # It does not come from a judge.
@@ -147,6 +150,7 @@ def _outcome(fields: dict[str, Any]) -> Outcome:
         "others": list(map(_outcome, fields["others"])),
         "batch": _outcomes_by_check(fields["batch"]),
         "simulation": fields["simulation"] and Simulation(**fields["simulation"]),
+        "examples": [FailedExample(**example) for example in fields["examples"]],
     }
     return Outcome(**fields | nested)
 

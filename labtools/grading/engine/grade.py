@@ -15,7 +15,16 @@ from typing import TypeVar
 from labtools import __version__
 from labtools.catalog import HAS_SOLUTIONS, LabId, label, parse_lab
 from labtools.grading import submissions
-from labtools.grading.common.jobs import BUILD, GATE, SIMULATION, WALK, Findings, Job, Outcome
+from labtools.grading.common.jobs import (
+    BUILD,
+    EXAMPLES,
+    GATE,
+    SIMULATION,
+    WALK,
+    Findings,
+    Job,
+    Outcome,
+)
 from labtools.grading.common.results import (
     BUSY,
     LOST,
@@ -37,11 +46,13 @@ from labtools.grading.engine.scoring import Tally, scored, without_unsafe_parts
 from labtools.grading.engine.tries import Tries, with_notice_of_doubt
 from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
+from labtools.grading.runner.examples import has_examples
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
 _SIMULATION_TIME = 1800.0  # s; a last resort, as runner/simulating.py limits its processor time
+_EXAMPLES_TIME = 15.0  # s; a last resort, as sandbox/examples.py limits each example
 T = TypeVar("T")
 R = TypeVar("R")
 _Conclude = Callable[[Test, Job, Outcome], None]  # takes the job that has decided the check
@@ -118,6 +129,18 @@ class Grader:
             return replace(outcome.simulation, ignored=job.ignored, release=__version__)
         why = outcome.seen if outcome.status == "unjudged" else "the search has timed out"
         return Simulation(obstacle=why, is_final=False)
+
+    def run_examples(self, found: Found) -> Outcome:
+        """Run the doctests of a lab's files. The outcome has only `examples` and `notes`."""
+        if not has_examples(found.folder, found.scripts.values()):
+            return Outcome("passed")
+        findings = Findings(time_limit=_EXAMPLES_TIME)
+        job = replace(self._job(found), test=EXAMPLES, findings=findings, ports=[])
+        outcome = self.machine.run(job, (), False, self._owner)
+        if outcome.status != "passed" and not self.machine.stopped:
+            why = outcome.seen if outcome.status == "unjudged" else "they have timed out"
+            outcome.notes = [f"The examples were not run: {why}"]
+        return outcome
 
     def _add_lines_to_visible(self, labs: list[LabResult], seconds: float) -> None:
         for lab in labs:

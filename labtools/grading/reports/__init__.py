@@ -9,6 +9,7 @@ formats      Gradescope's JSON, JUnit XML and CSV
 review       what the teacher should see before the marks are released
 words        the wording that all reports share
 own_lines    shows the student's code behind a failure
+examples     shows a failed doctest, with its function
 diagram      lays out a check's sequence diagram; pictures lays out the state above it
 packages     describes what a program cannot import
 simulations  describes the results of `labs grade --simulate`

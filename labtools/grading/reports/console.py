@@ -1,17 +1,22 @@
 """The report on a terminal: one failure on one screen, or all of them in full."""
 
+import math
 import re
 import shutil
 import sys
 import textwrap
 from collections import Counter
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from textwrap import indent
+from typing import Any
 
 from labtools.common.words import counted, plain
-from labtools.grading.common.failures import Kind
+from labtools.grading.common.examples import FailedExample
+from labtools.grading.common.failures import Excerpt, Kind
 from labtools.grading.common.jobs import GATE, WALK
 from labtools.grading.common.results import BUSY, LOST, LabResult, Result
+from labtools.grading.reports import examples as example_texts
 from labtools.grading.reports import words
 from labtools.grading.reports.words import number
 
@@ -79,6 +84,9 @@ def terminal(
     are_listed: bool = False,
     scope: str = "",
     open_gap: str = "",
+    reading: str = "",
+    examples: Sequence[FailedExample] = (),
+    rows_below: int = 0,
 ) -> str:
     """Return the closing report of one lab. The mark and one command come last.
 
@@ -88,36 +96,41 @@ def terminal(
         are_listed: the `line` of each check has been printed already.
         scope: words that follow the points, if these are not of the whole lab.
         open_gap: a sentence on a gap of the starter that no check has reported.
+        reading: a sentence on where to read more about a failure.
+        examples: those that have failed. The last screen begins with the first of them.
+        rows_below: how many rows the caller prints after the report.
     """
     brief = bool(most)
     groups = [[lab.gate]] if lab.gate else words.to_explain(lab)
     shown = [alike[0] for alike in groups[:most]]
-    rest = _others(lab, shown) if brief and not are_listed and not lab.fault else []
-    rest += _notes_and_remarks(lab, shown, brief)
-    closing = _closing(lab, shown if brief else [], command, scope, open_gap)
+    others = _others(lab, shown) if brief and not are_listed and not lab.fault else []
+    rest = "\n".join([*others, *_notes_and_remarks(lab, shown, brief and bool(shown))])
+    closing = _closing(lab, shown if brief else [], command, scope, [open_gap, reading])
     if lab.fault and not (brief and lab.gate):
         code = (words.lines_of(result) for result in shown)
         blocks = [f"No check was run:\n{indent(lab.fault, '    ')}", *code]
     elif brief:
-        blocks = [_on_one_screen(result, "\n".join(rest), closing) for result in shown]
+        blocks = [_one_screen(examples, shown, closing, rows_below)]
     else:
         blocks = [words.tried_rules(lab), *(_in_full(lab, alike, command) for alike in groups)]
-    text = _joined(*blocks, "\n".join(rest), closing)
-    # A long list goes first, or it would push the explanation off the screen.
-    if brief and not are_listed and not _fits(text):
-        text = _joined("\n".join(rest), *blocks, closing)
+    is_in_full = not brief or bool(lab.fault and not lab.gate)
+    lead = next(example_texts.longest_first(examples)) if is_in_full else ""
+    text = _joined(lead, *blocks, rest, closing)
+    if _fits(text, rows_below):
+        return text
+    if not is_in_full:  # The list goes first, or it would push the explanation off the screen.
+        return _joined(rest, *blocks, closing)
     # The details have pushed the verdict off the screen, so it comes again.
-    if not brief and shown and shown[0].status in LOST and not _fits(text):
-        verdict = f"In short:\n{_on_one_screen(shown[0], closing)}"
-        text = _joined(*blocks, "\n".join(rest), verdict, closing)
-    return text
+    verdict = [result for result in shown[:1] if result.status in LOST]
+    in_short = _one_screen(examples, verdict, closing, rows_below + 1)
+    return _joined(*blocks, rest, in_short and f"In short:\n{in_short}", closing)
 
 
-def _notes_and_remarks(lab: LabResult, shown: list[Result], brief: bool) -> list[str]:
+def _notes_and_remarks(lab: LabResult, shown: list[Result], are_cut: bool) -> list[str]:
     """Return a row for each note and remark. The walk's finding is one, unless it is `shown`."""
     rows = [f"Note: {note}" for note in lab.notes]
     for remark in words.remarks(lab, with_finding=not _is_among(lab.finding, shown)):
-        text = words.shorten(remark) if brief else remark
+        text = words.shorten(remark) if are_cut else remark
         rows.append(f"Remark (costs no points): {text}")
     return rows
 
@@ -127,28 +140,38 @@ def _is_among(result: Result | None, results: list[Result]) -> bool:
     return any(other is result for other in results)
 
 
-def _fits(text: str) -> bool:
+def height(text: str) -> int:
+    """Return how many rows of the terminal a text takes."""
+    width = columns()
+    # The terminal breaks what `wrap` cannot, such as a long word.
+    return sum(max(math.ceil(len(row) / width), 1) for row in wrap(text).splitlines())
+
+
+def _fits(text: str, rows_below: int) -> bool:
     """Tell whether a text fits on the screen, together with the shell's next prompt."""
-    rows = wrap(text).count("\n") + 1
-    return rows < shutil.get_terminal_size(_USUAL_SCREEN).lines
+    return height(text) + rows_below < shutil.get_terminal_size(_USUAL_SCREEN).lines
 
 
-def so_far(lab: LabResult | None, first: Result | None, is_final: bool) -> list[str]:
+def so_far(
+    lab: LabResult | None,
+    first: Result | None,
+    is_final: bool,
+    examples: Sequence[FailedExample] = (),
+) -> list[str]:
     """Return the rows that show a run, at most a screen: its first failure, and its progress."""
-    rows = []
+    rows = [_one_screen(examples, [], "", 2), ""] if examples else []
     progress = "Starting your programs ..."
     if first:
-        untraced = "running" if first.failure.untraced else ""
-        failure = replace(first.failure, untraced=untraced)
-        rows = [_explanation(replace(first, failure=failure), brief=True, is_final=is_final), ""]
+        shown = _with(first, untraced="running" if first.failure.untraced else "")
+        rows += [_explanation(_beside(examples, shown), brief=True, is_final=is_final), ""]
     if lab:
         judged = [result for result in lab.results if result.status != "unjudged"]
         ended = replace(lab, results=judged)
         rows += _others(ended, [first] if first else [])
         progress = f"{_tally(ended)}, {len(lab.results) - len(judged)} to go ..."
-    height = max(shutil.get_terminal_size().lines - 2, 0)
+    room = max(shutil.get_terminal_size().lines - 2, 0)
     wrapped = [part for row in rows for part in wrap(row).split("\n")]
-    return [*wrapped[:height], progress]
+    return [*wrapped[:room], progress]
 
 
 def _joined(*blocks: str) -> str:
@@ -163,12 +186,50 @@ def _explanation(result: Result, brief: bool, is_final: bool = True, is_tight: b
     return _joined(f"{heading}\n{told}", code)
 
 
-def _on_one_screen(result: Result, *below: str) -> str:
-    """Explain a failure briefly; with tight code, if the blocks below it need the rows."""
-    text = _explanation(result, brief=True)
-    if _fits(_joined(text, *below)):
-        return text
-    return _explanation(result, brief=True, is_tight=True)
+def _one_screen(
+    examples: Sequence[FailedExample], shown: list[Result], closing: str, rows_below: int
+) -> str:
+    """Explain an example and failures briefly, and leave out what does not fit above `closing`."""
+    shown = [_beside(examples, result) for result in shown]
+    earlier = [_explanation(result, brief=True) for result in shown[:-1]]
+    explanations = list(_longest_first(shown[-1])) if shown else [""]
+    for lead in example_texts.longest_first(examples):
+        for explanation in explanations:
+            text = _joined(lead, *earlier, explanation)
+            if _fits(_joined(text, closing), rows_below):
+                return text
+    return text
+
+
+def _longest_first(result: Result) -> Iterator[str]:
+    """Yield ever shorter explanations of a failure. The last one is its bare verdict."""
+    yield _explanation(result, brief=True)
+    for code in _ever_less(result.failure.code):
+        result = _with(result, code=code)
+        yield _explanation(result, brief=True, is_tight=True)
+    result = replace(_with(result, steps=[]), tried=[], picture={})
+    yield _explanation(result, brief=True)
+    yield _explanation(_with(result, stacks=[]), brief=True)
+
+
+def _ever_less(code: list[Excerpt]) -> Iterator[list[Excerpt]]:
+    """Drop the last excerpts, and then the lines that are farthest from the first one's answer."""
+    for count in range(len(code), 0, -1):
+        yield code[:count]
+    for excerpt in code[:1]:
+        for count in range(1, len(excerpt.few)):
+            yield [replace(excerpt, few=excerpt.few[count:])]
+    yield []
+
+
+def _beside(examples: Sequence[FailedExample], result: Result) -> Result:
+    """Leave out a failure's traced lines if an example has failed, which is a surer lead."""
+    return _with(result, code=[], untraced="") if examples else result
+
+
+def _with(result: Result, **fields: Any) -> Result:
+    """Return a result whose failure has these fields instead."""
+    return replace(result, failure=replace(result.failure, **fields))
 
 
 def _in_full(lab: LabResult, alike: list[Result], command: str) -> str:
@@ -226,7 +287,9 @@ def _tally(lab: LabResult) -> str:
     return ", ".join(parts)
 
 
-def _closing(lab: LabResult, shown: list[Result], command: str, scope: str, open_gap: str) -> str:
+def _closing(
+    lab: LabResult, shown: list[Result], command: str, scope: str, hints: list[str]
+) -> str:
     """Return the mark, with the command that tells more of a failure that is `shown` briefly."""
     again = words.to_repeat(lab, shown[0], command) if shown else ""
     lines = []
@@ -248,8 +311,7 @@ def _closing(lab: LabResult, shown: list[Result], command: str, scope: str, open
     step = words.advice(lab) if again else words.first_step(lab)
     if step:
         lines.append(f"First thing to do: {step}.")
-    if open_gap:
-        lines.append(open_gap)
+    lines += filter(None, hints)
     if again:
         lines.append(f"All steps and lines: {again}")
     return "\n".join(lines)

@@ -15,7 +15,17 @@ from labtools.common.old_protobuf import why_too_old
 from labtools.grading import sandbox
 from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
-from labtools.grading.common.jobs import BUILD, GATE, NEEDS, PROBE, SIMULATION, WALK, Job, Outcome
+from labtools.grading.common.jobs import (
+    BUILD,
+    EXAMPLES,
+    GATE,
+    NEEDS,
+    PROBE,
+    SIMULATION,
+    WALK,
+    Job,
+    Outcome,
+)
 from labtools.grading.common.results import LOST, UNOBSERVED
 from labtools.grading.harness import pictures, tested
 from labtools.grading.harness.blame import steps_of, wrong_step
@@ -36,7 +46,15 @@ from labtools.grading.harness.verdicts import (
     Unsafe,
 )
 from labtools.grading.loader import known
-from labtools.grading.runner import building, crashes, lacks, simulating, stacks, stray_imports
+from labtools.grading.runner import (
+    building,
+    crashes,
+    examples,
+    lacks,
+    simulating,
+    stacks,
+    stray_imports,
+)
 from labtools.grading.runner.leads import Found, Leads, with_leads
 from labtools.grading.runner.source import breakpoints
 from labtools.grading.runner.stubs import compile_protos
@@ -107,6 +125,8 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
     lab = lab_of(job)
     scene.exceptions_are_final = lab.lab.exceptions_are_final
     _lay_out(scene, job, lab)
+    if job.test == EXAMPLES:
+        return examples.run(scene.sandbox, scene.scripts.values(), lab.given)
 
     def tell_failure(failure: Failed) -> None:
         if tell:

@@ -29,7 +29,7 @@ class Sources:
         return self._of_file(file).get(number)
 
 
-def _parse(code: bytes) -> tuple[ast.Module, list[str]]:
+def parse(code: bytes) -> tuple[ast.Module, list[str]]:
     with contextlib.suppress(SyntaxError, ValueError, LookupError, RecursionError, MemoryError):
         text = decode_source(code)
         return ast.parse(text), text.split("\n")
@@ -41,7 +41,7 @@ def breakpoints(path: Path) -> list[int]:
     code = path.read_bytes()
     if b"breakpoint" not in code:
         return []
-    tree, _ = _parse(code)
+    tree, _ = parse(code)
     callees = (node.func for node in ast.walk(tree) if isinstance(node, ast.Call))
     names = (callee for callee in callees if isinstance(callee, ast.Name))
     return sorted(name.lineno for name in names if name.id == "breakpoint")
@@ -49,7 +49,7 @@ def breakpoints(path: Path) -> list[int]:
 
 def statements(code: bytes, file: str) -> dict[int, Statement]:
     """Return the statement of each line, apart from the heads of definitions."""
-    tree, lines = _parse(code)
+    tree, lines = parse(code)
     found: dict[int, Statement] = {}
     for statement in describe(tree, lines, file).values():
         # In `if a: b`, the head stands for the whole line.

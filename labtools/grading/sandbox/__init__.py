@@ -8,6 +8,7 @@ namespaces  the full sandbox; mounts sets up its files and its loopback
 jail        the sandbox of root in a plain container
 python      the Python that the programs get, with only the labs' packages
 needs       a program that tests whether the machine has what correct solutions need
+examples    a program that runs the doctests of a student's file
 
 These run inside a student's program:
 
