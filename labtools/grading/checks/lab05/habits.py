@@ -4,7 +4,6 @@ import contextlib
 import functools
 import itertools
 import re
-from pathlib import Path
 
 from labtools.author import Failed, GrpcRelay, Program, Scene, failure, wait
 from labtools.grading.checks.habits import attempt
@@ -15,9 +14,6 @@ from labtools.grading.checks.lab05.programs import NODE, QUOTES, REGISTRY, Habit
 
 _KEY = "probe"
 _TEXT = "sample"
-_FRAME = re.compile(
-    r'File "(?P<path>.*)", line (?P<line>\d+), in (?P<function>.*)\n\s*(?P<code>.*)'
-)
 
 
 def gate(scene: Scene) -> None:
@@ -32,18 +28,7 @@ def gate(scene: Scene) -> None:
     if not failed.certain:
         failed = NODE.learn(scene, _learn_all)
     if failed:
-        scene.known(Habits).no_node = failed.expected, _with_place(scene, failed.seen)
-
-
-def _with_place(scene: Scene, seen: str) -> str:
-    """Add where a program has raised. The checks that repeat this failure get no stack trace."""
-    own = [frame for frame in _FRAME.finditer(seen) if str(scene.folder) in frame["path"]]
-    words, _, output = seen.partition("\n")
-    if not own or words.endswith("printed:"):  # Then the report shows that output anyway.
-        return seen
-    frame = own[-1]
-    place = f"{Path(frame['path']).name}:{frame['line']} in {frame['function']}"
-    return f"{words}\nat {place}  {frame['code']}\n{output}"
+        scene.known(Habits).no_node = failed.expected, failed.seen
 
 
 def _learn_all(scene: Scene) -> None:
