@@ -14,7 +14,7 @@ from labtools.grading.common.jobs import Outcome
 from labtools.records import wrong_returns
 from tests.grading.failing import planted
 from tests.grading.samples import lab, result
-from tests.grading.scripted import lab1
+from tests.grading.scripted import lab1, write_rubric
 from tests.support.marks import next_stage, one_row_in_ci
 
 FAILURE = Outcome("failed", "an ack", "none", certain=True)
@@ -94,6 +94,33 @@ def test_an_open_gap_of_the_failed_milestone_is_named(screen, machine, folder, g
     advice = 'A gap marked "TODO milestone 2" is still open, at sending.py:2.'
     text = screen("--milestone", "2")
     assert (advice in text) == is_named and ("TODO" in text) == is_named
+
+
+def test_a_failure_points_once_to_the_common_mistakes_unless_it_is_a_gap(screen, machine):
+    gap = Outcome("failed", "an ack", "NotImplementedError: milestone 1", certain=True)
+    for outcomes, count in ([FAILURE], 1), ([gap], 0), ([], 0):
+        machine.outcomes["start_is_acked"] = outcomes
+        assert screen("-v").count("Common mistakes") == count
+
+
+@pytest.mark.parametrize("is_met", [False, True])
+@pytest.mark.parametrize("is_open", [False, True])
+def test_a_milestone_without_points_says_what_is_left(screen, machine, folder, is_met, is_open):
+    rubric = write_rubric(folder.parent / "optional.json", start_is_acked=1, data_is_acked=0)
+    long_failure = Outcome("failed", "an ack " * 30, "the end of the remark", certain=True)
+    machine.outcomes["data_is_acked"] = [] if is_met else [long_failure]
+    (folder / "more.py").write_text("# TODO milestone 2: ack it.\npass" if is_open else "")
+    text = screen("--milestone", "2", "--rubric", str(rubric))
+    assert ("not done yet" in text) == (is_open or not is_met)
+    assert ("more.py:1" in text) == is_open
+    assert ("--only data_is_acked" in text) == ("the end of the remark" in text) == (not is_met)
+
+
+@next_stage
+def test_the_starter_of_lab_5_is_sent_to_its_first_gap_and_not_to_its_arguments(tmp_path):
+    write_missing(starter(5), tmp_path)
+    _, text = checked("5", tmp_path, "--milestone", "1")
+    assert re.search(r"\(R2, 3 points\) Rule: .* Registry\.py:\d+ in register", text)
 
 
 def test_the_screen_says_what_excused_means():

@@ -15,6 +15,7 @@ from labtools.grading.reports import console
 from tests.grading.failing import planted
 from tests.grading.samples import lab, result
 from tests.grading.scripted import ScriptedMachine
+from tests.support.edits import change
 
 WAITING = lab(result("acks", "unjudged"), result("saves", "unjudged"))
 LATE = result("saves", "failed", milestone=2, failure=Failure("timeout", stacks=["a stack"]))
@@ -37,6 +38,7 @@ def replayed(text):
 @pytest.mark.linux
 def test_one_bug_leaves_its_step_its_function_the_mark_and_one_command(spawn, tmp_path):
     work = planted(tmp_path, 4, "server.py", "request.text[::-1]", "request.text[:0:-1]")
+    change(work / "server.py", ">>> ", "")  # A failed example would take the place of the lines.
     command = sys.executable, "-m", "labtools", "check", 4, work, "--milestone", 1
     env = {"TERM": "xterm", "COLUMNS": "200", "LINES": "40", "XDG_CACHE_HOME": str(tmp_path)}
     check = spawn(*command, interpreter=(), cwd=ROOT, tty=True, env=env)
@@ -154,3 +156,24 @@ def test_each_gap_is_marked_and_a_full_screen_spends_no_rows_on_that(monkeypatch
 def test_the_closing_line_does_not_count_excused_checks_as_failures(count, tally):
     excused = [result(f"later{number}", "excused", excused_by="acks") for number in range(count)]
     assert console._tally(lab(WRONG, *excused)) == f"0 checks pass, 1 fails, {tally}"
+
+
+@pytest.mark.parametrize("most", [1, None], ids=["brief", "in full"])
+@pytest.mark.parametrize("rows, functions", [(50, 5), (30, 2), (24, 1), (12, 0)])
+def test_the_last_excerpts_give_way_to_the_verdict(monkeypatch, most, rows, functions):
+    monkeypatch.setenv("LINES", str(rows))
+    numbers = [1, 2, 3, 4]
+    code = [Excerpt("a.py", 1, list("abcd"), f"f{k}()", 0, numbers, numbers) for k in range(5)]
+    failure = Failure("wrong", steps=["one", "two", "three"], code=code)
+    text = reports.terminal(lab(LATE, replace(WRONG, failure=failure)), most, rows_below=1)
+    screen = "\n".join(text.splitlines()[2 - rows :])
+    assert re.search(r"FAIL  It acks.*Rule:.*Expected: an ack.*Lab 1: ", screen, re.S)
+    assert re.findall(r"f\d\(\)", screen)[:functions] == [f"f{k}()" for k in range(functions)]
+
+
+def test_an_only_excerpt_that_is_too_long_keeps_its_last_lines(monkeypatch):
+    monkeypatch.setenv("LINES", "20")
+    numbers = list(range(1, 18))
+    code = Excerpt("a.py", 1, [f"line {k}" for k in numbers], lines=numbers, few=numbers)
+    text = reports.terminal(lab(replace(WRONG, failure=Failure("wrong", code=[code]))), 1)
+    assert len(text.splitlines()) == 19 and "line 17" in text and "line 1\n" not in text

@@ -1,5 +1,8 @@
 """The servers of the plain solutions, starters and examples: a taken port, a log, a config file."""
 
+import re
+import socket
+
 import pytest
 
 from labtools.common.ports import free_port, listens
@@ -77,3 +80,28 @@ def test_a_config_may_have_comments_blank_lines_and_a_byte_order_mark(start):
 @pytest.mark.parametrize("name, upto", [(name, 9) for name in SERVERS if name not in SILENT])
 def test_a_server_starts_in_the_console_of_an_editor(start, patched):
     start(env=patched(EDITOR_S_CONSOLE)).expect("Listening|assigned|The server starts")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6"])
+def test_a_script_without_its_arguments_prints_its_usage(spawn, tmp_path, lab):
+    for path in compiled(lab, tmp_path).glob("*.py"):
+        if "sys.argv" in path.read_text("utf-8"):
+            command = re.search(r"python3 .*", path.read_text("utf-8"))[0]
+            script = spawn(path)
+            assert script.wait() == 1 and script.err == f"Usage: {command}\n"
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name, upto", [("4", 9)])
+def test_the_client_of_lab_4_finds_a_server_that_was_down_for_long(spawn, start):
+    client = spawn(start.folder / "client.py", f"127.0.0.1:{start.port}")
+    client.send("reverse abc")
+    client.expect("UNAVAILABLE")
+    with socket.create_server(("127.0.0.1", start.port)) as listener:
+        listener.settimeout(10)
+        for _ in range(12):  # By default gRPC would wait for 2 minutes before the last of these.
+            client.send("reverse abc")
+            listener.accept()[0].close()
+    start().expect("Listening")
+    wait_until(lambda: client.send("reverse abc") or "cba" in client.out, "a reply")

@@ -88,3 +88,11 @@ def test_lab_2_ends_with_its_workers_when_it_has_no_descriptor_left(spawn_after,
             while True:
                 clients.enter_context(socket.create_connection(address))
         assert server.wait() == 1 and "Too many clients are waiting" in server.err
+
+
+def test_the_client_of_lab_1_looks_its_host_up_once(spawn, patched, tmp_path):
+    server = spawn(plain_folder(1) / "server.py", 0, cwd=tmp_path)
+    patch = "import sys\nsys.addaudithook(lambda e, a: e == 'socket.sendto' and print(a[1][0]))"
+    arguments = f"localhost:{port_of(server)}", __file__, "copy.py"
+    client = spawn(plain_folder(1) / "client.py", *arguments, env=patched(patch))
+    assert client.wait() == 0 and "127.0.0.1" in client.out and "localhost" not in client.out
