@@ -10,6 +10,7 @@ from labtools.grading.reports import words
 __all__ = ["heading", "longest_first"]
 
 _MAX_TEXT = 7  # lines of the docstring
+_MIN_TEXT = 3
 _MAX_RESULT = 3  # lines
 _MIN_CODE = 4  # lines of a function that is cut
 
@@ -20,27 +21,35 @@ def heading(example: FailedExample) -> str:
 
 
 def longest_first(examples: Sequence[FailedExample]) -> Iterator[str]:
-    """Yield the text with the whole function, with the lines that ran, and then with ever fewer."""
+    """Yield ever shorter texts. The function's lines are the last thing to be cut."""
     if not examples:
         yield ""
         return
-    code = [row for row in examples[0].code if row[1].strip()]
-    whole = {number: line for number, line, _ in code}
-    yield _text(examples, whole)
-    ran = [number for number, _, has_run in code if has_run]
-    for count in range(len(ran), min(len(ran), _MIN_CODE) - 1, -1):
-        yield _text(examples, {number: whole[number] for number in ran[:count]}, is_whole=False)
+    code = examples[0].code
+    whole = {number: line for number, line, _ in code if line.strip()[:1] not in ("", "#")}
+    ran = {number: line for number, line, has_run in code if has_run}
+    listing = _numbered("The function:", whole)
+    yield _text(examples, _MAX_TEXT, listing)
+    yield _text(examples, _MIN_TEXT, listing)
+    listing = _numbered("Of its lines, these have run:", ran)
+    yield _text(examples, _MIN_TEXT, listing)
+    for count in range(len(listing) - 2, _MIN_CODE, -1):
+        yield _text(examples, _MIN_TEXT, [*listing[:count], "  ..."])
 
 
-def _text(examples: Sequence[FailedExample], code: dict[int, str], is_whole: bool = True) -> str:
+def _numbered(title: str, code: dict[int, str]) -> list[str]:
+    if not code:
+        return []
+    lines = dedent("\n".join(code.values())).split("\n")
+    return [title, *(f"{number:5}  {line}" for number, line in zip(code, lines, strict=True))]
+
+
+def _text(examples: Sequence[FailedExample], text_rows: int, listing: list[str]) -> str:
     first, *others = examples
-    rows = [f"  {line}" for line in first.text[-_MAX_TEXT:]]
+    rows = [f"  {line}" for line in first.text[-text_rows:]]
     rows.append(f"   Expected: {_result(first.expected)}")
     rows.append(f"   Seen:     {_result(first.seen)}")
-    if code:
-        rows.append("The function:" if is_whole else "Of its lines, it ran:")
-        lines = dedent("\n".join(code.values())).split("\n")
-        rows += [f"{number:5}  {line}" for number, line in zip(code, lines, strict=True)]
+    rows += listing
     if others:
         places = (f"{other.name}()" if other.name else other.file for other in others)
         rows.append(f"Examples also fail in {', '.join(places)}.")
