@@ -21,7 +21,18 @@ Address = tuple[str, int]
 
 
 def send(sock: socket.socket, server: Address, message: bytes, seqno: int) -> list[bytes]:
-    """Send a message until it is acknowledged; return the fields of the ack."""
+    """Send a message until it is acknowledged; return the fields of the ack.
+
+    An old ack comes first here, and does not count (R13):
+    >>> from threading import Timer
+    >>> sock, server = socket.socket(type=socket.SOCK_DGRAM), socket.socket(type=socket.SOCK_DGRAM)
+    >>> sock.bind(("127.0.0.1", 0))
+    >>> server.bind(("127.0.0.1", 0))
+    >>> Timer(0.05, server.sendto, [b"a | 1 | 1024", sock.getsockname()]).start()
+    >>> Timer(0.1, server.sendto, [b"a | 2", sock.getsockname()]).start()
+    >>> int(send(sock, server.getsockname(), b"d | 1 | data", seqno=1)[1])
+    2
+    """
     # Milestone 4: wait for the ack with seqno + 1, retry, and exit in the end (R13 to R15).
     for _ in range(1 + RETRIES):
         sock.sendto(message, server)

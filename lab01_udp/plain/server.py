@@ -84,7 +84,7 @@ def on_data(session: Session, message: bytes) -> str:
     Neither a duplicate nor a piece that comes too early is stored (R2, R5):
     >>> on_data(session, b"d | 1 |  a | \xff\n"), len(session.data)
     ('a | 2', 7)
-    >>> with suppress(ValueError):  # It need not be answered.
+    >>> with suppress(ValueError):  # If you raise this, `serve` sends no ack.
     ...     ack = on_data(session, b"d | 3 | early")
     >>> session.next_seqno, len(session.data)
     (2, 7)

@@ -232,7 +232,7 @@ class Node(rpc.NodeServiceServicer):
         In milestone 4, node 20 gets the keys of (16, 20]. Rome has the id 20, and Kazan 22:
         >>> from unittest.mock import Mock
         >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
-        >>> node.state, node.predecessor = "member", pb.Node(id=16)
+        >>> node.state, node.predecessor, node.poll = "member", pb.Node(id=16), Mock()
         >>> node.texts = {"Rome": "on the Tiber", "Kazan": "on the Volga"}
         >>> arc = node.hand_over(pb.Node(id=20), Mock())
         >>> dict(arc.texts), node.texts
@@ -271,7 +271,7 @@ class Node(rpc.NodeServiceServicer):
         In milestone 4, node 20 gives (16, 20] back to node 24:
         >>> from unittest.mock import Mock
         >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
-        >>> node.state, node.predecessor = "member", pb.Node(id=20)
+        >>> node.state, node.predecessor, node.poll = "member", pb.Node(id=20), Mock()
         >>> node.texts = {"Kazan": "on the Volga"}
         >>> texts = {"Rome": "on the Tiber"}
         >>> arc = pb.Arc(predecessor=pb.Node(id=16), owner=pb.Node(id=20), texts=texts)

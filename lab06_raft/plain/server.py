@@ -198,10 +198,11 @@ class Server(rpc.RaftServicer):
     def count_vote(self, voter: int, is_granted: bool) -> None:
         """Act on a server's answer to this candidate.
 
-        Of five servers, three are a majority (R8):
+        Of five servers, three are a majority. The candidate's own vote counts (R6, R8):
         >>> from unittest.mock import Mock
         >>> server = Server(1, dict.fromkeys(range(5), "nowhere"))
-        >>> server.state, server.votes, server.ask = "candidate", {1}, Mock()
+        >>> server.ask = Mock()  # It sends nothing.
+        >>> server.start_election()
         >>> server.count_vote(0, True)
         >>> server.count_vote(2, False)
         >>> server.state

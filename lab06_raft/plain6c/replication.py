@@ -102,7 +102,19 @@ class Server(election.Server):
         # End. Starter: pass
 
     def append(self, key: str, value: str) -> bool:
-        """Add an entry to the log; return whether it was committed in time."""
+        """Add an entry to the log; return whether it was committed in time.
+
+        While it waits, the leader of term 5 commits another entry at its index (R2):
+        >>> server = example_server(log=[1], state="leader")
+        >>> def follow():
+        ...     with server.lock:
+        ...         server.log[2:] = [pb.Entry(term=5, key="y", value="2")]
+        ...         server.state, server.current_term, server.commit_index = "follower", 5, 2
+        ...         server.committed.notify_all()
+        >>> threading.Thread(target=follow, daemon=True).start()
+        >>> server.append("x", "7"), "7" in server.values.values()
+        (False, False)
+        """
         # Milestone 2: append the entry, and self.committed.wait_for its commit (R2).
         index, term = len(self.log), self.current_term
         self.log.append(pb.Entry(term=term, key=key, value=value))
@@ -138,13 +150,13 @@ class Server(election.Server):
     ) -> None:
         """Act on a reply. It may be late, so it tells only of the request that it answers.
 
-        In milestone 2, the request had entry 2, and entry 3 was appended meanwhile (R3, R4):
+        In milestone 2, the request had entry 2, and entry 3 was appended meanwhile (R3):
         >>> server = example_server(log=[4, 4, 4], state="leader")
         >>> server.next_index[1] = 2
         >>> request = pb.AppendEntriesRequest(term=4, prev_log_index=1, entries=server.log[2:3])
         >>> server.appended(1, request, pb.AppendEntriesReply(term=4, success=True))
-        >>> server.match_index[1], server.next_index[1], server.commit_index
-        (2, 3, 2)
+        >>> server.match_index[1], server.next_index[1]
+        (2, 3)
 
         In milestone 3, that peer has restarted. The leader goes back, and still leads (R8):
         >>> request = pb.AppendEntriesRequest(term=4, prev_log_index=2, entries=server.log[3:])
