@@ -162,6 +162,12 @@ def test_the_last_screen_has_the_example_and_then_the_verdict(monkeypatch, most,
     assert "traced" not in screen.partition("half() fails")[2]
 
 
+def test_a_small_screen_keeps_the_example_and_the_heading_of_the_check(monkeypatch):
+    monkeypatch.setenv("LINES", "15")
+    text = reports.terminal(lab(result("acks", "failed")), 1, examples=[FAILED])
+    assert len(text.splitlines()) < 15 and "return n" in text and "FAIL  It acks" in text
+
+
 @next_stage
 def test_a_real_run_leads_with_the_function(tmp_path):
     work = planted(tmp_path, 3, "prime.py", "math.isqrt(n) + 1", "math.isqrt(n)")

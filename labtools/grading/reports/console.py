@@ -1,5 +1,6 @@
 """The report on a terminal: one failure on one screen, or all of them in full."""
 
+import itertools
 import math
 import re
 import shutil
@@ -193,11 +194,14 @@ def _one_screen(
     shown = [_beside(examples, result) for result in shown]
     earlier = [_explanation(result, brief=True) for result in shown[:-1]]
     explanations = list(_longest_first(shown[-1])) if shown else [""]
-    for lead in example_texts.longest_first(examples):
-        for explanation in explanations:
-            text = _joined(lead, *earlier, explanation)
-            if _fits(_joined(text, closing), rows_below):
-                return text
+    leads = list(example_texts.longest_first(examples))
+    choices = list(itertools.product(leads, explanations))
+    if examples and shown:  # On a small screen, the example matters more than the check.
+        choices += itertools.product(leads, [_heading(shown[-1])])
+    for lead, explanation in choices:
+        text = _joined(lead, *earlier, explanation)
+        if _fits(_joined(text, closing), rows_below):
+            break
     return text
 
 

@@ -53,7 +53,9 @@ def _text(examples: Sequence[FailedExample], text_rows: int, listing: list[str])
     if others:
         places = (f"{other.name}()" if other.name else other.file for other in others)
         rows.append(f"Examples also fail in {', '.join(places)}.")
-    rows.append("An example costs no points. If it does not fit your design, edit or delete it.")
+    rows.append(
+        "Fix the function, or the example if your design differs. It costs no points."
+    )
     body = indent("\n".join(rows), " " * 2)
     return plain(f"{heading(first)}:\n{body}")
 
