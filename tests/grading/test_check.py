@@ -8,7 +8,7 @@ import pytest
 
 from labtools.grading.commands import check_lab
 from labtools.grading.commands import grade_class as grading
-from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.jobs import EXAMPLES, Outcome
 from labtools.records.trace import Event
 from tests.grading.scripted import lab1, python, write_rubric
 from tests.grading.zoo.specimens import plant
@@ -32,7 +32,7 @@ def arguments(tmp_path, rubric):
 )
 def test_only_the_chosen_checks_run(machine, arguments, more, ran):
     assert check_lab.main([*arguments, *more.split()]) == 0
-    assert set(machine.jobs) == set(ran.split())
+    assert set(machine.jobs) - {EXAMPLES} == set(ran.split())
 
 
 def test_the_list_needs_no_folder(rubric, capsys):
@@ -63,7 +63,7 @@ def test_the_printed_command_repeats_the_failure(machine, arguments, capsys):
     [command] = re.findall("labs check (.*)", out)
     machine.jobs.clear()
     assert check_lab.main([word.strip("'\"") for word in shlex.split(command, posix=False)]) == 1
-    assert set(machine.jobs) == {"gate", "file_is_saved"}
+    assert set(machine.jobs) == {EXAMPLES, "gate", "file_is_saved"}
     assert "0 of 12 points" in capsys.readouterr().out and "--seed" in command
 
 
@@ -109,7 +109,7 @@ def test_x_begins_with_what_has_failed_and_tries_that_once(machine, arguments):
     check_lab.main(arguments)
     machine.jobs.clear()
     assert check_lab.main([*arguments, "-x"]) == 1
-    assert list(machine.jobs)[:2] == ["gate", "file_is_saved"]
+    assert list(machine.jobs)[:3] == [EXAMPLES, "gate", "file_is_saved"]
     assert len(machine.jobs["file_is_saved"]) == 1
 
 
@@ -122,7 +122,7 @@ def test_a_cap_is_explained_first_and_x_then_begins_with_it(machine, arguments, 
     assert re.findall("Expected: (.*)", capsys.readouterr().out) == ["one copy"]
     machine.jobs.clear()
     check_lab.main([*command, "-x"])
-    assert list(machine.jobs)[:3] == ["gate", capping, "start_is_acked"]
+    assert list(machine.jobs)[:4] == [EXAMPLES, "gate", capping, "start_is_acked"]
 
 
 @pytest.mark.parametrize("status, code", [("passed", 0), ("failed", 1), ("unjudged", 2)])

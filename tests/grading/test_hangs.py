@@ -254,7 +254,7 @@ def test_a_connection_stays_open_until_the_stacks_are_taken(folders, tmp_path, u
 
 @pytest.mark.slow
 def test_a_registry_that_hangs_is_blamed_and_not_its_node(folders, tmp_path, unhurried):
-    work = planted(tmp_path, 5, "Registry.py", "if self.nodes:", "if self.lock.acquire():")
+    work = planted(tmp_path, 5, "Registry.py", "if not self.nodes:", "if self.lock.acquire():")
     out = unhurried(5, work, "--only", "finger_tables_are_right", "--only", "registry_lists_all")
     assert "Expected: the registry answers" in out and "6 of 13 points" in out
     assert re.search(r"registry, which has not answered populate.*\n.*\s+if self.lock.acquire", out)

@@ -59,7 +59,7 @@ def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_
     found = simulate(folder, *REPEATABLY)
     assert found.returncode == 1
     assert found.stdout.startswith("FAIL  A server votes once in a term (R4 of lab 6), after ")
-    assert len(re.findall(r"129  self.voted_for = candidate", found.stdout)) == 2
+    assert len(re.findall(r"\d+  self.voted_for = candidate", found.stdout)) == 2
     assert digest(folder) == before
 
     change(folder / "server.py", START, f"{START}    if raft.id == 1:\n        breakpoint()\n")

@@ -62,8 +62,8 @@ UNLOCKED_SAVE = (
 NO_LOCK = "server.py", "threading.RLock()", "__import__('contextlib').nullcontext()"
 UNLOCKED_VOTE = (
     "server.py",
-    "-> pb.RequestVoteReply:\n        with self.lock:",
-    "-> pb.RequestVoteReply:\n        if True:",
+    '(2, False))\n        """\n        with self.lock:',
+    '(2, False))\n        """\n        if True:',
 )
 UNLOCKED_GET_LEADER = (
     "server.py",

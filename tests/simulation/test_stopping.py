@@ -111,7 +111,8 @@ def test_a_hang_names_its_run_which_can_be_followed_up_to_there(tmp_path, hang):
     folder = edited(tmp_path, 6, ("server.py", OBSERVE, new))
     found = simulate(folder, "--seconds", 5)  # The hang outlasts the search.
     assert found.returncode == 2
-    assert "server.py:121 has not returned for 10 s of real time\n" in found.stderr
+    line = (folder / "server.py").read_text().partition(hang)[0].count("\n") + 1
+    assert f"server.py:{line} has not returned for 10 s of real time\n" in found.stderr
     again = simulate(folder, *options_in(found.stderr), "--verbose")
     assert again.stdout.endswith("| now\n")
     assert again.stderr == OPENING_LINE.sub("", found.stderr)

@@ -64,7 +64,8 @@ def test_a_request_that_loops_is_ended_and_its_first_wrong_hop_is_marked(watch, 
 def test_a_cut_also_ends_polls_that_are_streams(watch, tmp_path):
     edits = [
         ("chord.proto", "returns (HeartbeatReply)", "returns (stream HeartbeatReply)"),
-        ("Registry.py", "            return reply\n", "        yield reply\n"),
+        ("Registry.py", "pass\n            return reply\n", "pass\n        yield reply\n"),
+        ("Registry.py", "                return reply", "                return (yield reply)"),
         ("Node.py", "reply = self.registry.populate", "[reply] = self.registry.populate"),
     ]
     run = watch("ring", plain(tmp_path, "lab5", *edits), count=1)
