@@ -21,6 +21,7 @@ from labtools.grading.term.record import Term, Work
 
 FOLDER = "similarity"
 OUTDATED = "outdated"  # the key of a comparison from which a student was removed
+_EARLIER_STARTERS = Path(__file__).with_name("earlier_starters.txt")
 _METHOD = 3  # Raise it with a change of the method, so that stored comparisons are made again.
 
 
@@ -118,6 +119,8 @@ def _solutions(lab: LabId, others: Path) -> tuple[dict[str, Sources], Sources]:
     starter = {file: gaps.solved(text, 0, file) for file, text in marked.items()}
     if own:
         starter |= _sources_in(own / "given", lab)
+    elif starter:
+        starter["earlier starters.py"] = _EARLIER_STARTERS.read_text("utf-8")
     return ours, starter
 
 

@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from labtools.catalog import OPTIONAL, REQUIRED, ROOT, full_folder, plain_folder
+from labtools.catalog import OPTIONAL, REQUIRED, ROOT, full_folder, label, plain_folder
 from labtools.course.starter import starter
 from labtools.grading.common import files
 from labtools.grading.common.results import LabResult
@@ -18,6 +18,7 @@ from labtools.grading.term import similarity
 from labtools.grading.term.record import Term, Work
 from tests.grading.samples import lab_files, put
 from tests.support.edits import copy_to_edit
+from tests.support.releases import plain_of, since
 
 pytestmark = pytest.mark.slow
 
@@ -214,3 +215,15 @@ def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher
     assert likenesses(teacher) == {"ann": "your solution"}
     [link] = re.findall(r'href="(similarity[^#]*)#', teacher.section("review"))
     assert (teacher.out / link).is_file()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("release", since("1.13.0"))
+@pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL], ids=label)
+def test_nothing_of_an_earlier_starter_counts_as_a_students_own(teacher, tmp_path, lab, release):
+    from labtools.grading.term.pairing import Comparison
+
+    _, given = similarity._solutions(lab, tmp_path)
+    paths = plain_of(release, label(lab)).glob("*.py")
+    earlier = {path.name: gaps.solved(path.read_text("utf-8"), 0) for path in paths}
+    assert len(Comparison(given, {}).read("ann", "Ann", "ann", earlier).runs) == 0
