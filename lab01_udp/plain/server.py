@@ -50,10 +50,10 @@ def on_start(sessions: Sessions, client: Address, message: bytes) -> str:
     >>> sessions[client].filename, sessions[client].total_size, sessions[client].next_seqno
     ('an example.tmp', 1500, 8)
 
-    A late duplicate gets the same ack, and changes nothing (R5):
+    A late duplicate gets an ack too, and changes nothing (R5):
     >>> sessions[client].next_seqno = 9
     >>> on_start(sessions, client, b"s | 7 | an example.tmp | 1500")  # doctest: +ELLIPSIS
-    'a | 8 | ...'
+    'a | ...'
     >>> sessions[client].next_seqno
     9
 

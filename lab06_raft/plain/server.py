@@ -201,20 +201,17 @@ class Server(rpc.RaftServicer):
         Of five servers, three are a majority. The candidate's own vote counts (R6, R8):
         >>> from unittest.mock import Mock
         >>> server = Server(1, dict.fromkeys(range(5), "nowhere"))
-        >>> server.ask = Mock()  # It sends nothing.
-        >>> server.start_election()
-        >>> server.count_vote(0, True)
-        >>> server.count_vote(2, False)
-        >>> server.state
-        'candidate'
-        >>> server.count_vote(3, True)
-        >>> server.state
-        'leader'
+        >>> server.state, server.votes, server.ask = "candidate", {1}, Mock()
+        >>> def state_after(voters, is_granted):
+        ...     for voter in voters:
+        ...         server.count_vote(voter, is_granted)
+        ...     return server.state
+        >>> state_after([0, 2], False), state_after([3, 4], True)
+        ('candidate', 'leader')
 
-        A vote that comes after the election has ended does not count:
-        >>> server.state = "follower"
-        >>> server.count_vote(4, True)
-        >>> server.state
+        Votes that come after the election has ended do not count:
+        >>> server.state, server.votes = "follower", {1}
+        >>> state_after([3, 4], True)
         'follower'
         """
         # Milestone 3: count it while the election is on; with a majority, self.lead (R8).

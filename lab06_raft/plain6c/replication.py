@@ -112,7 +112,9 @@ class Server(election.Server):
         ...         server.state, server.current_term, server.commit_index = "follower", 5, 2
         ...         server.committed.notify_all()
         >>> threading.Thread(target=follow, daemon=True).start()
-        >>> server.append("x", "7"), "7" in server.values.values()
+        >>> from unittest.mock import patch
+        >>> with patch(f"{__name__}.COMMIT_TIMEOUT", 0.2):
+        ...     server.append("x", "7"), "7" in server.values.values()
         (False, False)
         """
         # Milestone 2: append the entry, and self.committed.wait_for its commit (R2).
@@ -217,7 +219,7 @@ class Server(election.Server):
     def store(self, request: pb.AppendEntriesRequest) -> bool:
         """Take the leader's entries; return whether they fit onto this log.
 
-        In milestone 2, follower (f) of Figure 7 replaces all from its first conflict on (R9):
+        In milestone 2, follower (f) of the paper's Figure 7 cuts its log at a conflict (R9):
         >>> server = example_server(log=[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3])
         >>> request = pb.AppendEntriesRequest(term=4, prev_log_index=3, prev_log_term=1)
         >>> request.entries.extend([pb.Entry(term=4), pb.Entry(term=4)])
