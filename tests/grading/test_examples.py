@@ -4,15 +4,18 @@ import os
 import re
 import subprocess
 import sys
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
 
-from labtools.catalog import OPTIONAL, REQUIRED, label
+from labtools.catalog import OPTIONAL, REPLICATION, REQUIRED, label
+from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading import reports, submissions
 from labtools.grading.commands import check_lab
+from labtools.grading.commands.progress import Lines
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.failures import Excerpt, Failure
 from labtools.grading.common.jobs import EXAMPLES, Outcome
@@ -126,6 +129,20 @@ def test_examples_that_cannot_run_get_a_note(examples_in, tmp_path, source, why)
     assert "server.py were not run" in note and why in note and not outcome.examples
 
 
+def test_a_decorated_function_in_a_package_is_found(examples_in, tmp_path):
+    module = "from functools import cache\nfrom . import other\n@cache\n" + HALF.format("return n")
+    files = {"server.py": "import maths.halves", "maths/__init__.py": "", "maths/other.py": ""}
+    (example,) = examples_in(put(tmp_path, files | {"maths/halves.py": module})).examples
+    assert (example.file, example.line, example.name) == ("maths/halves.py", 6, "half")
+
+
+def test_a_leader_may_wait_for_its_own_entry_until_its_timeout(examples_in, tmp_path):
+    condition = "lambda: self.commit_index >= index"
+    longer = f"{condition} and self.log[index].term == term"
+    work = planted(tmp_path, REPLICATION, "server.py", condition, longer)
+    assert examples_in(work, REPLICATION).examples == []
+
+
 def test_examples_run_on_a_copy(examples_in, tmp_path):
     put(tmp_path, {"server.py": HALF.format("open('server.py', 'w')")})
     assert examples_in(tmp_path).examples and "half" in (tmp_path / "server.py").read_text()
@@ -137,6 +154,15 @@ def test_work_without_examples_starts_no_job_and_grading_runs_none(tmp_path):
     grader.run_examples(submissions.find_lab(put(tmp_path / "old", {"server.py": "pass"}), 1))
     grader.grade(lab1(tmp_path / "new"))
     assert machine.jobs and EXAMPLES not in machine.jobs
+
+
+@pytest.mark.parametrize("will_show_the_run", [True, False])
+def test_a_terminal_shows_a_failed_example_before_any_check(capsys, will_show_the_run):
+    lines = Lines(ScriptedMachine(), False)
+    lines.is_live = True
+    lines.show_examples([FAILED], will_show_the_run)
+    with lines.showing(lambda failure: None) if will_show_the_run else nullcontext():
+        wait_until(lambda: "half() fails" in "".join(capsys.readouterr()))
 
 
 def test_a_failed_example_is_named_at_once_and_costs_nothing(machine, tmp_path, rubric, capsys):
@@ -152,7 +178,7 @@ def test_a_failed_example_is_named_at_once_and_costs_nothing(machine, tmp_path, 
 def test_the_last_screen_has_the_example_and_then_the_verdict(monkeypatch, most, length):
     monkeypatch.setenv("LINES", "30")
     code = [(10 + number, f"line {number}", True) for number in range(length)]
-    traced = Excerpt("a.py", 1, ["traced"] * 20, lines=[*range(1, 21)], few=[1])
+    traced = Excerpt("server.py", 1, ["traced"] * 20, lines=[*range(1, 21)], few=[1])
     failure = Failure("wrong", steps=["one", "two", "three"], code=[traced])
     failures = [result(f"t{k}", "failed", expected="an ack", failure=failure) for k in range(20)]
     text = reports.terminal(lab(*failures), most, examples=[replace(FAILED, code=code)])
@@ -160,6 +186,14 @@ def test_the_last_screen_has_the_example_and_then_the_verdict(monkeypatch, most,
     parts = r"half\(\) fails.*half\(4\).*Seen: +4.*line 0.*FAIL .*Rule:.*Expected: an ack.*Lab 1:"
     assert re.search(parts, screen, re.S)
     assert "traced" not in screen.partition("half() fails")[2]
+
+
+def test_a_failure_in_another_function_keeps_its_lines(monkeypatch):
+    monkeypatch.setenv("LINES", "30")
+    traced = Excerpt("server.py", 20, ["traced"], lines=[20], few=[20])
+    failure = Failure("wrong", stacks=["  server.py:9 in double  raise"], code=[traced])
+    text = reports.terminal(lab(result("acks", "failed", failure=failure)), 1, examples=[FAILED])
+    assert "half() fails" in text and "in double" in text and "traced" in text
 
 
 def test_a_small_screen_keeps_the_example_and_the_heading_of_the_check(monkeypatch):

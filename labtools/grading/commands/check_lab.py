@@ -123,7 +123,7 @@ def check(args: argparse.Namespace) -> int:
         options.failed_cases = last_failures.failed_cases(top, args.lab)
         lines = Lines(machine, args.exitfirst)
         examples = Grader(machine, options).run_examples(found)
-        lines.show_examples(examples.examples)
+        lines.show_examples(examples.examples, will_show_the_run=not args.repeat)
         if args.repeat:
             grader = Grader(machine, options)
             result = _repeat(args, grader, found, chosen)

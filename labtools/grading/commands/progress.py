@@ -41,10 +41,11 @@ class Lines(Listener):
         self._drawn: list[str] = []
         self._examples: list[FailedExample] = []
 
-    def show_examples(self, examples: list[FailedExample]) -> None:
-        """Name the first failed example at once, and keep it at the top of the view."""
+    def show_examples(self, examples: list[FailedExample], will_show_the_run: bool) -> None:
+        """Put the first failed example at the top of the view; without a view, name it at once."""
         self._examples = examples
-        if examples and not self.is_live:  # Programs read stdout as one row for each check.
+        if examples and not (self.is_live and will_show_the_run):
+            # It goes to stderr, since programs read stdout as one row for each check.
             print(console.wrap(heading(examples[0])), file=sys.stderr, flush=True)
 
     def tried(self, result: Result, scenario: int) -> None:

@@ -193,11 +193,14 @@ def _one_screen(
     """Explain an example and failures briefly, and leave out what does not fit above `closing`."""
     shown = [_beside(examples, result) for result in shown]
     earlier = [_explanation(result, brief=True) for result in shown[:-1]]
-    explanations = list(_longest_first(shown[-1])) if shown else [""]
     leads = list(example_texts.longest_first(examples))
+    explanations = list(_longest_first(shown[-1])) if shown else [""]
     choices = list(itertools.product(leads, explanations))
-    if examples and shown:  # On a small screen, the example matters more than the check.
-        choices += itertools.product(leads, [_heading(shown[-1])])
+    for result in shown[-1:]:  # These are the last resorts, for a small screen.
+        verdict = _explanation(_with(_without_steps(result), code=[], stacks=[]), brief=True)
+        choices += itertools.product(leads, [verdict])
+        if examples:
+            choices += itertools.product(leads, [_heading(result)])
     for lead, explanation in choices:
         text = _joined(lead, *earlier, explanation)
         if _fits(_joined(text, closing), rows_below):
@@ -206,14 +209,16 @@ def _one_screen(
 
 
 def _longest_first(result: Result) -> Iterator[str]:
-    """Yield ever shorter explanations of a failure. The last one is its bare verdict."""
+    """Yield ever shorter explanations of a failure. All have its verdict and its stack trace."""
     yield _explanation(result, brief=True)
     for code in _ever_less(result.failure.code):
         result = _with(result, code=code)
         yield _explanation(result, brief=True, is_tight=True)
-    result = replace(_with(result, steps=[]), tried=[], picture={})
-    yield _explanation(result, brief=True)
-    yield _explanation(_with(result, stacks=[]), brief=True)
+    yield _explanation(_without_steps(result), brief=True)
+
+
+def _without_steps(result: Result) -> Result:
+    return replace(_with(result, steps=[]), tried=[], picture={})
 
 
 def _ever_less(code: list[Excerpt]) -> Iterator[list[Excerpt]]:
@@ -227,8 +232,17 @@ def _ever_less(code: list[Excerpt]) -> Iterator[list[Excerpt]]:
 
 
 def _beside(examples: Sequence[FailedExample], result: Result) -> Result:
-    """Leave out a failure's traced lines if an example has failed, which is a surer lead."""
-    return _with(result, code=[], untraced="") if examples else result
+    """Leave out a failure's code if it leads to the function that the first example shows."""
+    if not examples:
+        return result
+    example = examples[0]
+    failure = result.failure
+    is_traced = any(
+        excerpt.file == example.file and 0 <= example.line - excerpt.first < len(excerpt.text)
+        for excerpt in failure.code
+    )
+    is_on_a_stack = any(f" in {example.name} " in row for row in failure.stacks)
+    return _with(result, code=[], stacks=[]) if is_traced or is_on_a_stack else result
 
 
 def _with(result: Result, **fields: Any) -> Result:

@@ -53,9 +53,7 @@ def _text(examples: Sequence[FailedExample], text_rows: int, listing: list[str])
     if others:
         places = (f"{other.name}()" if other.name else other.file for other in others)
         rows.append(f"Examples also fail in {', '.join(places)}.")
-    rows.append(
-        "Fix the function, or the example if your design differs. It costs no points."
-    )
+    rows.append("Fix the function, or the example if your design differs.")
     body = indent("\n".join(rows), " " * 2)
     return plain(f"{heading(first)}:\n{body}")
 

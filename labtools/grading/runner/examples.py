@@ -113,16 +113,19 @@ def _open_gaps(code: bytes) -> Iterator[tuple[int, int]]:
 def _example(file: str, code: bytes, fields: dict[str, Any]) -> FailedExample:
     paragraph = re.split(r"\n\s*\n", "\n".join(fields["docstring"]))[-1]
     text = textwrap.dedent(paragraph).strip("\n").split("\n")
-    example = FailedExample(file, fields["line"], "", text, fields["expected"], fields["seen"])
+    start = fields["docstring_line"]  # doctest does not know it for some decorated functions.
+    line = (start or 1) + fields["offset"]
+    example = FailedExample(file, line, "", text, fields["expected"], fields["seen"])
     tree, lines = parse(code)
     for node in ast.walk(tree):
         if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             continue
         docstring = _numbers(node.body[0])
-        if example.line in docstring:
+        if node.name == fields["name"] and start in (None, docstring.start):
             ran = fields["ran"].get(file, [])
             numbers = [number for number in _numbers(node) if number not in docstring]
             example.name = node.name
+            example.line = docstring.start + fields["offset"]
             example.code = [(number, lines[number - 1], number in ran) for number in numbers]
     return example
 

@@ -50,10 +50,14 @@ class Runner(doctest.DocTestRunner):
         threading.Thread(target=self._end_at_deadline, daemon=True).start()
 
     def run_file(self, path: Path) -> NoReturn:
-        sys.path[0] = str(path.parent)
+        top = path.parent  # A module of a package needs its dotted name, for relative imports.
+        while (top / "__init__.py").is_file() and str(top).startswith(self._prefix):
+            top = top.parent
+        module = ".".join(path.relative_to(top).with_suffix("").parts)
+        sys.path[0:1] = [str(top), str(path.parent)]
         sys.argv = [str(path)]
         try:
-            tests = doctest.DocTestFinder().find(import_module(path.stem))
+            tests = doctest.DocTestFinder().find(import_module(module))
         except BaseException as error:  # A script without a main guard may even call sys.exit.
             self._end(obstacle=_last_line(error))
         for test in tests:
@@ -107,7 +111,9 @@ class Runner(doctest.DocTestRunner):
             seen += f"\nat {self._relative(frame.filename)}:{frame.lineno}  {frame.line}"
         above = (test.docstring or "").split("\n")[: example.lineno + example.source.count("\n")]
         self._tell(
-            line=(test.lineno or 0) + example.lineno + 1,
+            name=test.name.rpartition(".")[2],
+            docstring_line=None if test.lineno is None else test.lineno + 1,
+            offset=example.lineno,
             docstring=above,
             expected=example.want.rstrip("\n"),
             seen=seen,
