@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-from labtools.common.todos import OPEN_TODO
+from labtools.common.todos import open_gaps
 from labtools.grading.common.files import work_files
 from labtools.grading.common.results import LabResult, Test
 from labtools.grading.reports import words
@@ -61,7 +61,6 @@ def _open_gaps(folder: Path, milestone: int) -> Iterator[str]:
     """Yield the file and the line of each open gap of a milestone."""
     for path in work_files(folder):
         source = path.read_text("utf-8", "replace") if path.suffix == ".py" else ""
-        for gap in OPEN_TODO.finditer(source):
-            if int(gap["milestone"]) == milestone:
-                line = source.count("\n", 0, gap.start()) + 1
-                yield f"{path.relative_to(folder).as_posix()}:{line}"
+        for gap in open_gaps(source):
+            if gap.milestone == milestone:
+                yield f"{path.relative_to(folder).as_posix()}:{gap.comment_line}"

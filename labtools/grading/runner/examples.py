@@ -8,12 +8,12 @@ import io
 import json
 import re
 import textwrap
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labtools.common.todos import OPEN_TODO
+from labtools.common.todos import open_gaps
 from labtools.grading import sandbox
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.jobs import Outcome
@@ -95,19 +95,12 @@ def _has_met_a_gap(fields: dict[str, Any], files: Mapping[str, bytes]) -> bool:
     """
     named = _MILESTONE.findall("\n".join(fields["docstring"]))
     for file, ran in fields["ran"].items():
-        for milestone, number in _open_gaps(files.get(file, b"")):
-            is_due = not named or milestone <= int(named[-1])
-            if is_due and number in ran:
+        _, lines = parse(files.get(file, b""))
+        for gap in open_gaps("\n".join(lines)):
+            is_due = not named or gap.milestone <= int(named[-1])
+            if is_due and gap.statement_line in ran:
                 return True
     return False
-
-
-def _open_gaps(code: bytes) -> Iterator[tuple[int, int]]:
-    """Yield the milestone of each open gap, and the line of the statement that stands for it."""
-    _, lines = parse(code)
-    source = "\n".join(lines)
-    for gap in OPEN_TODO.finditer(source):
-        yield int(gap["milestone"]), source.count("\n", 0, gap.start("statement")) + 1
 
 
 def _example(file: str, code: bytes, fields: dict[str, Any]) -> FailedExample:
