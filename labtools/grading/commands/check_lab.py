@@ -122,14 +122,13 @@ def check(args: argparse.Namespace) -> int:
             _say(reports.plain(f"Taken for this lab: {submissions.describe(found, top)}"))
         options.failed_cases = last_failures.failed_cases(top, args.lab)
         lines = Lines(machine, args.exitfirst)
-        examples = Grader(machine, options).run_examples(found)
+        grader = Grader(machine, options, None if args.repeat else lines)
+        examples = grader.run_examples(found)
         lines.show_examples(examples.examples, will_show_the_run=not args.repeat)
         if args.repeat:
-            grader = Grader(machine, options)
             result = _repeat(args, grader, found, chosen)
             _add_lines(args, grader, result)
         else:
-            grader = Grader(machine, options, lines)
             result = _run_once(args, grader, lines, found, chosen)
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     _remember(top, grader, result)
