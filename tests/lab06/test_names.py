@@ -160,12 +160,17 @@ def ips_of(members):
     return {f"raft{member}": f"127.0.0.{10 + member}" for member in members}
 
 
+def start_with_names(count, name_server, spawn, options):
+    lines = (f"{n} raft{n} 50000\n" for n in range(count))
+    (options["cwd"] / "config.conf").write_text("".join(lines))
+    name_server.publish(ips_of(range(count)))
+    return [spawn(SERVER, n, **options) for n in range(count)]
+
+
 @next_stage
 def test_three_of_five_go_on_although_the_names_of_the_dead_ones_hang(name_server, spawn, tmp_path):
     options = {"cwd": tmp_path, "interpreter": name_server.interpreter}
-    (tmp_path / "config.conf").write_text("".join(f"{n} raft{n} 50000\n" for n in range(5)))
-    name_server.publish(ips_of(range(5)))
-    servers = [spawn(SERVER, n, **options) for n in range(5)]
+    servers = start_with_names(5, name_server, spawn, options)
     leader = wait_for_followers(servers)
     dead = [n for n in range(5) if n != leader][:2]
     alive = [n for n in range(5) if n not in dead]
@@ -183,9 +188,7 @@ def test_three_of_five_go_on_although_the_names_of_the_dead_ones_hang(name_serve
 @next_stage
 def test_a_server_at_a_dead_one_s_old_ip_address_causes_no_warning(name_server, spawn, tmp_path):
     options = {"cwd": tmp_path, "interpreter": name_server.interpreter}
-    (tmp_path / "config.conf").write_text("".join(f"{n} raft{n} 50000\n" for n in range(3)))
-    name_server.publish(ips_of(range(3)))
-    servers = [spawn(SERVER, n, **options) for n in range(3)]
+    servers = start_with_names(3, name_server, spawn, options)
     leader = wait_for_followers(servers)
     dead, heir = {0, 1, 2} - {leader}
     servers[dead].kill()
