@@ -4,15 +4,20 @@ An import replaces the marks that are there, so a cell gets only what `_marks` r
 
 With --roster, the marks are filled into that file, and every other cell stays as it is. Without
 it, the rows are made from the downloads. Those give no maximum, so nothing is scaled.
+
+Moodle skips a row that is older than its own grade. So a row gets the date of the download, which
+protects what a tutor has entered since. Only a changed mark gets a later date, since it must
+replace the mark that the teacher has imported before.
 """
 
 import time
 from collections.abc import Container, Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import pairwise
 
 from labtools.catalog import LabId, label, slug
 from labtools.grading.reports.formats import Table, as_csv
-from labtools.grading.reports.marks import Mark, are_final, labs_in_order
+from labtools.grading.reports.marks import Entry, Mark, are_final, labs_in_order
 from labtools.grading.reports.review import Overview, some
 from labtools.grading.reports.words import number
 from labtools.grading.submissions.exports import CANVAS, MOODLE
@@ -37,6 +42,7 @@ class Filled:
     facts: list[str] = field(default_factory=list)  # what was filled in
     doubts: list[str] = field(default_factory=list)  # for the teacher to review
     is_complete: bool = True  # each mark of this run's labs has found its cell
+    changed: list[str] = field(default_factory=list)  # whose rows are newer than the worksheet
 
 
 def export(term: Term, run: Run, overview: Overview) -> dict[LabId, str]:
@@ -68,7 +74,7 @@ def _sum(marks: list[Mark]) -> float:
 
 
 def _moodle_date(seconds: float) -> str:
-    """Return a date that Moodle reads in every language. It skips a grade older than its own."""
+    """Return a date that Moodle reads in every language."""
     return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds)) if seconds else ""
 
 
@@ -133,7 +139,9 @@ def _new_moodle_rows(account: Account, labs: list[LabId]) -> Table:
     ids = {lab: work.receipt.id for lab, work in account.current.items()}
     for participant in dict.fromkeys(ids[lab] for lab in labs if ids.get(lab)):
         own = [lab for lab in ids if ids[lab] == participant]
-        dates = [entry.date for lab in own if (entry := account.last_mark(lab))]
+        entries = [entry for entry in account.history if entry.lab in own]
+        dates = [account.current[entry.lab].receipt.date for entry in entries]
+        dates += [entry.date for entry in entries if entry.is_change]
         date = _moodle_date(max(dates, default=0))
         yield [f"Participant {participant}", account.student.name, _cell(account, own), date]
 
@@ -249,6 +257,12 @@ def _moodle(
             elsewhere.append(line.student.name)
     if elsewhere:
         filled.facts.append(f"left out, with no submission to this assignment: {some(elsewhere)}")
+    if filled.changed:
+        filled.facts.append(
+            "the import also replaces a grade or comment that was entered in Moodle after you "
+            f"downloaded {sheet.path.name}, for those whose marks have changed since: "
+            f"{some(filled.changed)}"
+        )
     _check_language(sheet, filled)
 
 
@@ -260,13 +274,17 @@ def _put_grade(
     maximum = number_in(line.cells[sheet.grade + 1]) or 0
     marks = _marks(account, labs)
     own = most | {mark.lab.lab: mark.lab.most for mark in marks}
-    # Moodle skips a grade above the maximum, and one that is older than its own.
+    # Moodle skips a grade above the maximum.
     points = min(maximum, _scaled(_sum(marks), sum(own.values()), maximum))
     if _changeable(sheet, line) not in _NO:
-        ours = {min(maximum, given) for given in _past_sums(account, labs, own, maximum)}
+        grades = list(_past_grades(account, own, maximum))
+        ours = {grade for _, grade in grades}
         _put(line, sheet.grade, points, ours, _named(labs), filled)
-        dates = [entry.date for entry in account.history if entry.lab in labs]
-        line.cells[sheet.modified] = _moodle_date(max([sheet.path.stat().st_mtime, *dates]))
+        downloaded = sheet.path.stat().st_mtime
+        changed = _last_change(grades)
+        line.cells[sheet.modified] = _moodle_date(max(downloaded, changed))
+        if changed > downloaded:
+            filled.changed.append(line.student.name)
     elif number_in(line.cells[sheet.grade]) != points:
         filled.doubts.append(
             f"the grade of {line.student.name} cannot be changed to {number(points)}: it is locked "
@@ -397,16 +415,25 @@ def _put(
     line.cells[column] = number(points)
 
 
-def _past_sums(
-    account: Account, labs: list[LabId], most: dict[LabId, float], maximum: float
-) -> Iterator[float]:
-    """Yield each sum of some labs that a student has had, scaled to an assignment's maximum."""
-    points = dict.fromkeys(labs, 0.0)
+def _past_grades(
+    account: Account, most: dict[LabId, float], maximum: float
+) -> Iterator[tuple[Entry, float]]:
+    """Yield each mark of the labs in `most`, with the grade in Moodle that it has led to."""
+    points = dict.fromkeys(most, 0.0)
     for entry in account.history:
-        if entry.lab in labs:
+        if entry.lab in most:
             points[entry.lab] = entry.points
             most = most | {entry.lab: entry.most}
-            yield _scaled(sum(points.values()), sum(most[lab] for lab in labs), maximum)
+            yield entry, min(maximum, _scaled(sum(points.values()), sum(most.values()), maximum))
+
+
+def _last_change(grades: list[tuple[Entry, float]]) -> float:
+    """Return when a mark last replaced another and so changed the grade; 0 if none has."""
+    date = 0.0
+    for (_, earlier_grade), (entry, grade) in pairwise(grades):
+        if entry.before is not None and grade != earlier_grade:
+            date = entry.date
+    return date
 
 
 def _scaled(points: float, most: float, maximum: float) -> float:

@@ -1,0 +1,93 @@
+"""Moodle keeps what a tutor enters after the download, unless our mark has changed since then."""
+
+import calendar
+import time
+
+import pytest
+
+from tests.grading.term.test_gradebooks import worksheet
+from tests.grading.term.works import RUBRIC, moodle, work
+
+OVERWRITES = "also replaces a grade or comment"
+
+
+def overwriting(teacher, download):
+    """Return the names in the rows of the gradebook that are newer than a downloaded file."""
+    header, *rows = teacher.table()
+    column = header.index("Last modified (grade)") if "Grade" in header else 9
+    downloaded = (teacher.folder / download).stat().st_mtime
+    names = []
+    for row in rows:
+        if row[column] != "-":
+            date = calendar.timegm(time.strptime(row[column], "%Y-%m-%d %H:%M:%S UTC"))
+            assert date >= downloaded, "Moodle would skip a grade that the download has shown"
+            if date > downloaded:
+                names.append(row[1])
+    return names
+
+
+@pytest.fixture
+def teacher(teacher, monkeypatch):
+    monkeypatch.chdir(teacher.folder)
+    teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Bob Roe_12", 1, 60))
+    teacher.write("w.csv", worksheet(11))
+    return teacher
+
+
+def grade(teacher):
+    return teacher.grade("week1.zip", "--roster", "w.csv")
+
+
+def test_a_first_mark_has_the_date_of_the_worksheet(teacher):
+    teacher.decide("Bob Roe,1,,-10", "Cy Wu,1,0")
+    for _ in range(2):
+        assert OVERWRITES not in grade(teacher)
+        assert [row[5] for row in teacher.table()[1:]] == ["20", "10", "0"]
+        assert overwriting(teacher, "w.csv") == []
+
+
+def test_the_first_marks_of_several_labs_are_no_change(teacher):
+    ann = "Ann Lee_11_assignsubmission_file"
+    teacher.download("week1.zip", work(f"{ann}/lab1/"), work(f"{ann}/lab2/", 2, 60))
+    grade(teacher)
+    assert teacher.table()[1][5] == "16" and overwriting(teacher, "w.csv") == []
+
+
+def test_a_changed_mark_is_newer_than_the_worksheet_and_the_run_names_its_student(teacher):
+    grade(teacher)
+    teacher.decide("Bob Roe,1,70")
+    for _ in range(2):
+        [line] = [line for line in grade(teacher).splitlines() if OVERWRITES in line]
+        assert line.endswith(": Bob Roe") and overwriting(teacher, "w.csv") == ["Bob Roe"]
+
+
+def test_a_change_before_the_download_has_the_date_of_the_worksheet(teacher):
+    grade(teacher)
+    teacher.decide("Bob Roe,1,70")
+    grade(teacher)
+    (teacher.folder / "w.csv").write_text(worksheet(11), "utf-8")
+    assert OVERWRITES not in grade(teacher)
+
+
+def test_a_new_submission_with_the_same_mark_is_no_change(teacher):
+    grade(teacher)
+    teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Bob Roe_12", 1, 60, seen="still"))
+    grade(teacher)
+    assert teacher.graded == 1 and overwriting(teacher, "w.csv") == []
+
+
+def test_a_new_rubric_changes_the_scaled_grade_and_not_the_points(teacher):
+    grade(teacher)
+    teacher.write("rubric.csv", RUBRIC.replace("40", "60"))
+    grade(teacher)
+    # Ann has 120 points in place of 100, and Bob still has 60.
+    assert [row[5] for row in teacher.table()[1:3]] == ["20", "10"]
+    assert overwriting(teacher, "w.csv") == ["Bob Roe"]
+
+
+def test_without_a_worksheet_the_date_of_the_submissions_counts(teacher):
+    teacher.grade("week1.zip")
+    assert overwriting(teacher, "week1.zip") == []
+    teacher.decide("Bob Roe,1,70")
+    teacher.grade("week1.zip")
+    assert overwriting(teacher, "week1.zip") == ["Bob Roe"]
