@@ -6,6 +6,7 @@ assignment, Moodle's file names look the same but have the group's name and id.
 """
 
 import copy
+import html
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection
@@ -309,13 +310,23 @@ def _students_from(lms: str, download: list[Submission]) -> list[Student]:
 
 def lines_of_group(lines: list[Line], title: str) -> list[Line]:
     """Return the rows of today's members of the group that a download or a folder calls so."""
-    name = _letters(title)
-    return [line for line in lines if name and name in map(_letters, line.groups)]
+    names = _spellings([title]) - {""}
+    return [line for line in lines if names & _spellings(line.groups)]
 
 
 def is_of_group(receipt: Receipt, title: str) -> bool:
     """Tell whether a submission came from the group that a download or a folder calls so."""
-    return _letters(title) in map(_letters, receipt.group[:2])  # The third word is an id.
+    return bool(_spellings([title]) & _spellings(receipt.group[:2]))  # The third word is an id.
+
+
+def _spellings(group_names: Collection[str]) -> set[str]:
+    """Return the letters of these names, both as they are and as Moodle's download has them.
+
+    Moodle escapes a group's name for HTML before it makes a file name of it. So the folder of
+    "Ann & Bob" is called "Ann amp; Bob".
+    """
+    escaped = [html.escape(name, quote=False) for name in group_names]
+    return set(map(_letters, [*group_names, *escaped]))
 
 
 def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...]]:

@@ -7,6 +7,7 @@ import pytest
 from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import feedback, worksheet
 from tests.grading.term.works import moodle, work
+from tests.support.marks import next_stage, one_row_now
 
 TEAMS = "Red", "Red", "Blue"
 SHEET = worksheet(11, TEAMS)
@@ -130,3 +131,45 @@ def test_a_class_list_does_not_tell_who_is_in_moodle_s_groups(week1):
     roster = "Name,Group\nAnn Lee,Red\nBob Roe,Red\nCy Wu,Blue"
     assert grade(week1, "week1.zip", roster) == {"Ann", "Bob", "Cy"}
     assert not sent(week1)
+
+
+@pytest.mark.parametrize(
+    "name, in_download",
+    one_row_now(
+        ("Ann & Bob", "Ann amp; Bob"),
+        ("R&D", "Ramp;D"),
+        ("A -> B", "A -gt; B"),
+        ("1 < 2", "1 lt; 2"),
+        ("Camp; site", "Camp; site"),
+        ("Ann & Bob", "Ann & Bob"),  # The teacher has renamed the folder.
+    ),
+)
+def test_a_group_is_found_although_moodle_has_escaped_its_name(teacher, name, in_download):
+    teacher.download("week1.zip", moodle(f"{in_download}_7", 1, 60), moodle("Blue_12"))
+    assert not grade(teacher, "week1.zip", worksheet(11, (name, name, "Blue")))
+    assert [row[5] for row in teacher.table()[1:]] == ["12", "12", "20"]
+    assert sent(teacher).keys() == {"7", "12"}
+
+
+def test_an_escaped_name_is_not_taken_for_that_of_another_group(teacher):
+    teacher.download("week1.zip", moodle("Team 1 amp; 2_7", 1, 60))
+    grade(teacher, "week1.zip", worksheet(11, ("Team 1 & 2", "Team 1 & 2", "Team 12")))
+    assert [row[5] for row in teacher.table()[1:]] == ["12", "12", ""]
+
+
+def test_an_appeal_under_a_group_s_real_name_replaces_the_mark_from_its_escaped_name(teacher):
+    roster = worksheet(11, ("R&D", "R&D", "Blue"))
+    grade(teacher, teacher.download("week1.zip", moodle("Ramp;D_7", 1, 60)), roster)
+    # Cy has joined the group since, and gets no mark for its earlier work.
+    grade(teacher, put(teacher.folder / "appeal", moodle("R&D_7")), roster.replace("Blue", "R&D"))
+    assert [row[5] for row in teacher.table()[1:]] == ["20", "20", ""]
+
+
+@next_stage
+def test_the_members_get_the_mark_that_1_13_recorded_under_the_escaped_name(teacher):
+    roster = worksheet(11, ("R&D", "R&D", "Blue"))
+    teacher.download("week1.zip", moodle("Ramp;D_7", 1, 60))
+    option = "--roster", teacher.write("roster.csv", roster)
+    teacher.grade_with("5be9efe4", "week1.zip", *option, status=2)
+    grade(teacher, "week1.zip", roster)
+    assert teacher.marks() == {"Ann Lee": ["60"], "Bob Roe": ["60"], "Cy Wu": [""]}
