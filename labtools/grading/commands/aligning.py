@@ -2,14 +2,17 @@
 
 from collections import Counter
 from dataclasses import dataclass
+from pathlib import Path
 
+from labtools.catalog import LabId
 from labtools.common.words import typed, with_commands
 from labtools.grading.commands import cli, regrading
 from labtools.grading.commands.request import as_typed
 from labtools.grading.commands.settings import Settings
+from labtools.grading.reports.review import some
 from labtools.grading.submissions import rubrics
 from labtools.grading.term import inheritance
-from labtools.grading.term.record import Run, Work
+from labtools.grading.term.record import SAME_RUBRIC, Run, Work
 from labtools.grading.term.rubric_versions import hidden_checks, with_other_points
 from labtools.grading.term.saved_settings import Download, SavedFile, SavedSettings
 
@@ -20,13 +23,21 @@ class Aligner:
     saved: SavedSettings
     run: Run
 
-    def advice(self, works: list[Work]) -> str:
-        """Return a sentence, and then a line for each command. All `works` belong to one lab."""
+    def advice(self, by_student: dict[str, Work]) -> str:
+        """Return a sentence, and then a line for each command. All works belong to one lab."""
+        try:
+            return self._advice(by_student)
+        except Exception as error:  # The run has graded, and must still write the gradebook.
+            return f"{SAME_RUBRIC}. The grader could not find the commands for that: {error}"
+
+    def _advice(self, by_student: dict[str, Work]) -> str:
+        works = list(by_student.values())
         lab = works[0].lab
         leader = self._largest_download(works)
         if not leader:
             commands = [self._command(work, ["--rubric", "FILE"]) for work in works]
-            return with_commands("To grade them all by one rubric, run:", commands)
+            text = self._on_unknown_downloads(by_student, works)
+            return with_commands(f"{text}To grade them all by one rubric, run:", commands)
         rubric = inheritance.next_options(self.saved, leader, lab).rubric
         to_hide: set[str] = set()
         if rubric and rubric.copy.exists():
@@ -37,7 +48,7 @@ class Aligner:
         behind = [work for work in works if work in differing] or works
         # Only a rubric on the command line shows a check that a report hides.
         revealing = {work.download for work in behind if hidden_checks(work.tests) - to_hide}
-        one_of_each = {(work.download, work.receipt.place): work for work in behind}
+        one_of_each = {(work.download, self._place(work)): work for work in behind}
         commands = []
         for work in one_of_each.values():
             is_followed = self._follows(work, rubric) and work.download not in revealing
@@ -46,12 +57,33 @@ class Aligner:
         if rubric and rubric.path.exists() and _has_changed(rubric, works[0]):
             name = f"the earlier version of {name}"
         effect = ", which shows checks that some reports hide" if revealing else ""
-        text = f"To grade them all by {name}, like {as_typed(leader.path)}{effect}, run:"
+        text = self._on_unknown_downloads(by_student, behind)
+        text += f"To grade them all by {name}, like {as_typed(leader.path)}{effect}, run:"
         return with_commands(text, commands)
+
+    def _on_unknown_downloads(self, by_student: dict[str, Work], works: list[Work]) -> str:
+        """Return a sentence that names the students whose commands lack a path, if any do."""
+        unplaced = {work for work in works if self._place(work) == regrading.UNKNOWN_DOWNLOAD}
+        names = sorted(name for name, work in by_student.items() if work in unplaced)
+        if not names:
+            return ""
+        return (
+            f"The download with the work of {some(names)} has moved or changed: replace "
+            f"{regrading.UNKNOWN_DOWNLOAD} by one that has this work, or give points for the lab "
+            "in the overrides. "
+        )
+
+    def _downloads(self, lab: LabId) -> dict[str, Download]:
+        """Return the downloads whose options for a lab are saved.
+
+        After settings.json was lost, a submission's download may be saved only for other labs.
+        """
+        downloads = self.saved.downloads.items()
+        return {digest: download for digest, download in downloads if lab in download.of_labs}
 
     def _largest_download(self, works: list[Work]) -> Download | None:
         """Return the download with most of these marks, unless more have a rubric in doubt."""
-        downloads = self.saved.downloads
+        downloads = self._downloads(works[0].lab)
         sizes = Counter(work.download for work in works)
         certain = [digest for digest in downloads if "rubric" not in downloads[digest].dropped]
         largest = max(certain, key=sizes.__getitem__, default=None)
@@ -63,7 +95,7 @@ class Aligner:
 
         To name it all the same would make it the download's own, so no later correction would pass.
         """
-        download = self.saved.downloads.get(work.download)
+        download = self._downloads(work.lab).get(work.download)
         if not download or download.dropped or (rubric and _has_changed(rubric, work)):
             return False
         return inheritance.next_options(self.saved, download, work.lab).rubric == rubric
@@ -81,15 +113,27 @@ class Aligner:
         return typed(words)
 
     def _place(self, work: Work) -> str:
-        """Return the path of a submission's download, unless other files have taken its place."""
-        downloads = self.saved.downloads
-        download = downloads.get(work.download)
-        if not download:
-            return regrading.download_of(work, searched=None)
-        *_, latest = (other for other in downloads.values() if other.path == download.path)
-        if download.path.exists() and (latest is download or work.download in latest.includes):
-            return str(as_typed(download.path))
+        """Return the path of a submission's download, unless the submission may have left it."""
+        download = self.saved.downloads.get(work.download)
+        path = as_typed(download.path) if download else Path(regrading.download_of(work, None))
+        if path.exists() and self._is_still_in(work, path.resolve()):
+            return str(path)
         return regrading.UNKNOWN_DOWNLOAD
+
+    def _is_still_in(self, work: Work, path: Path) -> bool:
+        """Tell whether the files that were last graded at a path have a submission."""
+        if path == self.settings.subs.resolve() and work.lab in self.run.due:
+            return any(work is handed_in for handed_in, _ in self.run.handed_in)
+        download = self.saved.downloads.get(work.download)
+        versions = [version for version in self.saved.downloads.values() if version.path == path]
+        if not versions or versions[-1] is download:
+            return True
+        latest = versions[-1]
+        if download and work.download not in latest.includes:
+            return False
+        # A run with other options for the lab makes each submission that it finds its own.
+        options = download.of_labs.get(work.lab) if download else None
+        return latest.of_labs.get(work.lab, options) == options
 
 
 def _naming(rubric: SavedFile | None, work: Work) -> list[object]:

@@ -43,8 +43,8 @@ def _is_graded(work: Work) -> bool:
 
 
 def _different_rubrics(run: Run, lab: LabId, works: _Works) -> Iterator[str]:
-    recorded = [work for work in works.values() if RUBRIC in work.basis]
-    by_rubric = {work.basis[RUBRIC]: work.tests for work in recorded}
+    recorded = {name: work for name, work in works.items() if RUBRIC in work.basis}
+    by_rubric = {work.basis[RUBRIC]: work.tests for work in recorded.values()}
     has_same_points = all(have_same_rows(*pair) for pair in pairwise(by_rubric.values()))
     if not has_same_points or len(set(map(hidden_checks, by_rubric.values()))) > 1:
         yield f"The marks of lab {label(lab)} come from different rubrics. {run.to_align(recorded)}"

@@ -44,6 +44,7 @@ from labtools.grading.term.packed import pack
 FORMAT = VERSION  # Raise it with any change of the stored fields. Formats 1 and 2 had no record.
 FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
+SAME_RUBRIC = "Grade its downloads with the same one"
 
 
 @dataclass(eq=False)
@@ -180,8 +181,8 @@ class Run:
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
     # It returns the commands that give today's marks to these submissions of one lab.
     to_regrade: Callable[[list[Work]], list[str]] = lambda works: []
-    # It returns the advice on how to give these submissions of one lab the same rubric.
-    to_align: Callable[[list[Work]], str] = lambda works: "Grade its downloads with the same one"
+    # It returns the advice on how to give these students' submissions of one lab the same rubric.
+    to_align: Callable[[dict[str, Work]], str] = lambda works: SAME_RUBRIC
     more_overrides: list[Path] = field(default_factory=list)  # that are read before `overrides`
     stand_ins: dict[Path, Path] = field(default_factory=dict)  # copies of overrides that are gone
     remembered: set[str] = field(default_factory=set)  # the options that were not typed
