@@ -89,16 +89,20 @@ def _count_off(lines: Iterable[str], total: int) -> None:
 
 def bring_up_to_date(
     settings: Settings, term: Term, hand_ins: list[HandIn], student_reports: StudentReports
-) -> None:
-    """Grade the submissions that need it, and then search those that need that."""
+) -> bool:
+    """Grade the submissions that need it, and then search those that need that.
+
+    Return False if --deadline has left a check unjudged.
+    """
     by_name = {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
     planned = _plan(by_name, settings.options)
     begun = time.monotonic()
-    _grade_outdated(settings, term, by_name, planned, student_reports)
+    has_finished = _grade_outdated(settings, term, by_name, planned, student_reports)
     # A search keeps a processor busy, which must not delay a check. So they come last.
     labs: list[LabId] = [lab for lab in settings.labs if lab in SIMULATED_LABS]
     if settings.simulate and labs:
         _simulate_outdated(_with_time_left(settings, begun), term, by_name, planned, labs)
+    return has_finished
 
 
 def _plan(by_name: dict[str, HandIn], options: Options) -> Work:
@@ -137,8 +141,11 @@ def _grade_outdated(
     by_name: dict[str, HandIn],
     planned: Work,
     student_reports: StudentReports,
-) -> None:
-    """Grade the works in SUBS that have no result by today's rubric, grader and overrides."""
+) -> bool:
+    """Grade the works in SUBS that have no result by today's rubric, grader and overrides.
+
+    Return False if --deadline has left a check unjudged.
+    """
     work: Work = {}
     for name, (path, own) in planned.items():
         if labs := by_name[name].outdated(term, own, settings.packages, settings.new_marks):
@@ -146,8 +153,12 @@ def _grade_outdated(
     if before := len(by_name) - len(work):
         say(f"{reports.submissions(before)} graded before")
     warnings: list[str] = []
+    cut_off: list[str] = []
 
     def record(name: str, results: list[LabResult]) -> Sheet:
+        # The record would not show this for a regrade, since it keeps the earlier result.
+        if any(row.seen.startswith(cli.LATE) for result in results for row in result.results):
+            cut_off.append(name)
         hand_in = by_name[name]
         is_forced = settings.new_marks or any(
             one.name in term.to_regrade for one, _ in hand_in.works
@@ -163,6 +174,7 @@ def _grade_outdated(
 
     with contextlib.closing(grade_all(work, settings, warnings.append)) as outcomes:
         show_progress((record(*outcome) for outcome in outcomes), len(work))
+    return not cut_off
 
 
 def _simulate_outdated(

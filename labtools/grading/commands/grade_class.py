@@ -104,7 +104,10 @@ def _attempt(
         resolver.save(settings, hand_ins, run.due)
         term.save()
         student_reports = StudentReports(term)
-        batch.bring_up_to_date(settings, term, hand_ins, student_reports)
+        has_finished = batch.bring_up_to_date(settings, term, hand_ins, student_reports)
+        if may_erase and not has_finished:
+            say("nobody is erased, since the deadline has left submissions unjudged")
+            may_erase = False
         # This comes before the pages are written, since they would name an erased classmate.
         removing.carry_out(missing, may_erase, term.out, run)
         run.settings = _describe_settings(settings, resolver.earlier.saved, term, run)

@@ -11,6 +11,8 @@ from unittest import mock
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.grading.commands.cli import LATE
+from labtools.grading.common.jobs import Outcome
 from labtools.grading.term.journal import KEPT_STEPS
 from tests.grading.samples import put
 from tests.grading.term.conftest import READING, Killed
@@ -84,6 +86,20 @@ def test_a_run_that_is_interrupted_erases_nothing(penalised):
         penalised.run(WEEK2)
     penalised.run(WEEK2)
     assert penalised.marks()["zed"] == ["53", ""]
+
+
+@pytest.mark.parametrize("is_regrade", [False, True])
+def test_a_run_that_its_deadline_has_cut_off_erases_nothing(appealed, is_regrade):
+    if is_regrade:
+        appealed.run(WEEK2)
+    remove(appealed)
+    command = f"{WEEK2} --seed 5 --deadline 60"
+    appealed.machine.outcomes["gate"] = [Outcome("unjudged", seen=LATE, certain=True)]
+    said = appealed.run(command, status=2)
+    assert "nobody is erased" in said and "To bring zed back" in said
+    assert Path("out/record/undo/2/files/record/zed.json.old").exists()
+    assert "erased from the rest" in appealed.run(command)
+    assert traces() == []
 
 
 def test_files_that_come_back_during_the_run_are_not_erased(penalised):
