@@ -7,7 +7,9 @@ from unittest import mock
 
 import pytest
 
+from labtools.catalog import ROOT
 from labtools.grading.commands import cli
+from tests.grading.samples import put
 from tests.grading.term.conftest import Killed, offered
 from tests.grading.term.test_settings import HIDING, V1_10, shows_hidden_check
 from tests.grading.term.works import RUBRIC, work
@@ -54,6 +56,17 @@ def test_a_correction_reaches_the_appeal_and_the_next_late_student(appealed):
     assert "[y/N]" not in appealed.answer("appeal.zip out", "")
     assert "different rubrics" not in appealed.run("late.zip out")
     assert set(marks(appealed).values()) == {110}
+
+
+def test_each_run_of_the_manual_s_example_has_the_rubric_that_its_row_names(teacher):
+    page = (ROOT / "docs/teachers/settings.md").read_text("utf-8")
+    rows = re.findall(r"(?m)^\| `labs grade (.*?)` \| `(.*?)` \|", page)
+    teacher.write("first.csv", RUBRIC)
+    put(teacher.folder, work("week1/ann/", 1, 0) | work("week1/bob/", 1, 0) | work("week1/cy/"))
+    put(teacher.folder, work("appeal/ann/") | work("resit/bob/"))
+    assert rows
+    for command, rubric in rows:
+        assert f"rubric: {rubric}" in teacher.run(command), command
 
 
 def test_an_edit_that_hides_a_check_reaches_the_appeal(week1):
