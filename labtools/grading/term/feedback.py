@@ -129,7 +129,8 @@ def _may_take_group_ids(reports: list[_Report], worksheet: ClassList) -> bool:
         return any(report.group for report in downloaded)
     # No download shows Moodle's version, so any group assignment may do so.
     titles = {report.group.name for report in reports if report.group}
-    return worksheet.has_groups or any(lines_of_group(worksheet.lines, title) for title in titles)
+    is_listed = any(lines_of_group(worksheet.lines, title, MOODLE) for title in titles)
+    return worksheet.has_groups or is_listed
 
 
 def _add_without_worksheet(feedback: _Feedback, reports: list[_Report]) -> None:
@@ -169,7 +170,7 @@ def _add_for_groups(feedback: _Feedback, reports: list[_Report], worksheet: Clas
             labs = tuple(report.sheet.marks)
             by_group[group, labs].append(report)
     for (group, _), of_group in by_group.items():
-        members = {line.account for line in lines_of_group(worksheet.lines, group.name)}
+        members = {line.account for line in lines_of_group(worksheet.lines, group.name, MOODLE)}
         _add_for_group(feedback, of_group, group, members)
 
 

@@ -185,7 +185,7 @@ class Directory:
     def _listed_group(self, submission: Submission) -> list[tuple[Account, str]]:
         if not self._list or self._list.lms not in ("", submission.lms):
             return []
-        lines = lines_of_group(self._lines, submission.title)
+        lines = lines_of_group(self._lines, submission.title, submission.lms)
         has_ids = bool(self._list.lms)
         return [(self.of_line(line), line.student.id if has_ids else "") for line in lines]
 
@@ -308,25 +308,23 @@ def _students_from(lms: str, download: list[Submission]) -> list[Student]:
     return students
 
 
-def lines_of_group(lines: list[Line], title: str) -> list[Line]:
+def lines_of_group(lines: list[Line], title: str, lms: str) -> list[Line]:
     """Return the rows of today's members of the group that a download or a folder calls so."""
-    names = _spellings([title]) - {""}
-    return [line for line in lines if names & _spellings(line.groups)]
+    # Moodle's own spelling goes first, since only that tells "Team 1 & 2" from "Team 12".
+    spellings = [_escaped_letters, _letters] if lms == MOODLE else [_letters]
+    for spelling in spellings:
+        name = spelling(title)
+        members = [line for line in lines if name and name in map(spelling, line.groups)]
+        if members:
+            return members
+    return []
 
 
 def is_of_group(receipt: Receipt, title: str) -> bool:
     """Tell whether a submission came from the group that a download or a folder calls so."""
-    return bool(_spellings([title]) & _spellings(receipt.group[:2]))  # The third word is an id.
-
-
-def _spellings(group_names: Collection[str]) -> set[str]:
-    """Return the letters of these names, both as they are and as Moodle's download has them.
-
-    Moodle escapes a group's name for HTML before it makes a file name of it. So the folder of
-    "Ann & Bob" is called "Ann amp; Bob".
-    """
-    escaped = [html.escape(name, quote=False) for name in group_names]
-    return set(map(_letters, [*group_names, *escaped]))
+    names = receipt.group[:2]  # The third word is an id.
+    spellings = _escaped_letters, _letters
+    return any(spelling(title) in map(spelling, names) for spelling in spellings)
 
 
 def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...]]:
@@ -455,3 +453,12 @@ def _is_named(line: Line, name: str) -> bool:
 def _letters(name: str) -> str:
     """Return a name without what an LMS or a teacher changes to make a file name of it."""
     return re.sub(r"[\s!-/:-@\[-`{-~]", "", name).casefold().lstrip("0")
+
+
+def _escaped_letters(group: str) -> str:
+    """Return the `_letters` of a group's name as Moodle's download has it.
+
+    Moodle escapes that name for HTML before it makes a file name of it. So the folder of
+    "Ann & Bob" is called "Ann amp; Bob".
+    """
+    return _letters(html.escape(group, quote=False))

@@ -152,9 +152,10 @@ def test_a_group_is_found_although_moodle_has_escaped_its_name(teacher, name, in
 
 
 def test_an_escaped_name_is_not_taken_for_that_of_another_group(teacher):
-    teacher.download("week1.zip", moodle("Team 1 amp; 2_7", 1, 60))
+    teacher.download("week1.zip", moodle("Team 1 amp; 2_7", 1, 60), moodle("Team 12_8"))
     grade(teacher, "week1.zip", worksheet(11, ("Team 1 & 2", "Team 1 & 2", "Team 12")))
-    assert [row[5] for row in teacher.table()[1:]] == ["12", "12", ""]
+    assert [row[5] for row in teacher.table()[1:]] == ["12", "12", "20"]
+    assert sent(teacher).keys() == {"7", "8"}
 
 
 def test_an_appeal_under_a_group_s_real_name_replaces_the_mark_from_its_escaped_name(teacher):
