@@ -5,9 +5,9 @@ An import replaces the marks that are there, so a cell gets only what `_marks` r
 With --roster, the marks are filled into that file, and every other cell stays as it is. Without
 it, the rows are made from the downloads. Those give no maximum, so nothing is scaled.
 
-Moodle skips a row that is older than its own grade. So a row gets the date of the download, which
-protects what a tutor has entered since. Only a changed mark gets a later date, since it must
-replace the mark that the teacher has imported before.
+Moodle skips a row if the grade in Moodle was changed after the row's date. So a row gets the date
+of the download, which protects what a tutor has entered since. Only a grade that we have changed
+gets a later date, since it must replace the one that the teacher has imported before.
 """
 
 import time
@@ -139,10 +139,10 @@ def _new_moodle_rows(account: Account, labs: list[LabId]) -> Table:
     ids = {lab: work.receipt.id for lab, work in account.current.items()}
     for participant in dict.fromkeys(ids[lab] for lab in labs if ids.get(lab)):
         own = [lab for lab in ids if ids[lab] == participant]
-        entries = [entry for entry in account.history if entry.lab in own]
-        dates = [account.current[entry.lab].receipt.date for entry in entries]
-        dates += [entry.date for entry in entries if entry.is_change]
-        date = _moodle_date(max(dates, default=0))
+        most = {lab: account.current[lab].result.most for lab in own}
+        grades = [(entry, points) for entry, points, _ in _past_sums(account, most)]
+        downloaded = max(account.current[lab].receipt.date for lab in own)
+        date = _moodle_date(max(downloaded, _last_change(grades))) if grades else ""
         yield [f"Participant {participant}", account.student.name, _cell(account, own), date]
 
 
@@ -259,8 +259,8 @@ def _moodle(
         filled.facts.append(f"left out, with no submission to this assignment: {some(elsewhere)}")
     if filled.changed:
         filled.facts.append(
-            "the import also replaces a grade or comment that was entered in Moodle after you "
-            f"downloaded {sheet.path.name}, for those whose marks have changed since: "
+            "the import overwrites what a tutor has entered in Moodle for these students, since "
+            f"their grades have changed after you downloaded {sheet.path.name}: "
             f"{some(filled.changed)}"
         )
     _check_language(sheet, filled)
@@ -277,14 +277,18 @@ def _put_grade(
     # Moodle skips a grade above the maximum.
     points = min(maximum, _scaled(_sum(marks), sum(own.values()), maximum))
     if _changeable(sheet, line) not in _NO:
-        grades = list(_past_grades(account, own, maximum))
+        grades = [
+            (entry, min(maximum, _scaled(given, possible, maximum)))
+            for entry, given, possible in _past_sums(account, own)
+        ]
         ours = {grade for _, grade in grades}
         _put(line, sheet.grade, points, ours, _named(labs), filled)
         downloaded = sheet.path.stat().st_mtime
         changed = _last_change(grades)
         line.cells[sheet.modified] = _moodle_date(max(downloaded, changed))
         if changed > downloaded:
-            filled.changed.append(line.student.name)
+            # With anonymous marking, only the id tells the students apart.
+            filled.changed.append(f"{line.student.name} ({line.student.id})")
     elif number_in(line.cells[sheet.grade]) != points:
         filled.doubts.append(
             f"the grade of {line.student.name} cannot be changed to {number(points)}: it is locked "
@@ -415,23 +419,28 @@ def _put(
     line.cells[column] = number(points)
 
 
-def _past_grades(
-    account: Account, most: dict[LabId, float], maximum: float
-) -> Iterator[tuple[Entry, float]]:
-    """Yield each mark of the labs in `most`, with the grade in Moodle that it has led to."""
+def _past_sums(account: Account, most: dict[LabId, float]) -> Iterator[tuple[Entry, float, float]]:
+    """Yield each mark of the labs in `most`, and the sum of their points and maxima after it."""
     points = dict.fromkeys(most, 0.0)
     for entry in account.history:
         if entry.lab in most:
             points[entry.lab] = entry.points
             most = most | {entry.lab: entry.most}
-            yield entry, min(maximum, _scaled(sum(points.values()), sum(most.values()), maximum))
+            yield entry, sum(points.values()), sum(most.values())
 
 
 def _last_change(grades: list[tuple[Entry, float]]) -> float:
-    """Return when a mark last replaced another and so changed the grade; 0 if none has."""
+    """Return when a student's grade in an assignment last changed; 0 if it is still the first.
+
+    Args:
+        grades: each mark of the assignment's labs, with the grade that it has led to.
+    """
     date = 0.0
-    for (_, earlier_grade), (entry, grade) in pairwise(grades):
-        if entry.before is not None and grade != earlier_grade:
+    for (earlier, earlier_grade), (entry, grade) in pairwise(grades):
+        is_first_of_lab = entry.before is None
+        adds_a_lab_later = is_first_of_lab and entry.date != earlier.date
+        is_corrected = not is_first_of_lab and grade != earlier_grade
+        if adds_a_lab_later or is_corrected:
             date = entry.date
     return date
 

@@ -122,13 +122,13 @@ class Account:
 
     def enter_marks(self) -> None:
         """Add each mark to the history that is new."""
+        date = time.time()  # One date for all labs shows that they were graded together.
         for lab, work in self.current.items():
             mark = self.mark(lab)
             count = len(self.works_on(lab))
             if mark.judged:
                 decided = work.hash_of(work.override)
                 basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
-                date = time.time()
                 release = work.result.release
                 entry = Entry(lab, count, mark.score, mark.lab.most, date, basis, release=release)
                 self.enter(entry)

@@ -1,6 +1,7 @@
 """Moodle keeps what a tutor enters after the download, unless our mark has changed since then."""
 
 import calendar
+import os
 import time
 
 import pytest
@@ -8,14 +9,14 @@ import pytest
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import RUBRIC, moodle, work
 
-OVERWRITES = "also replaces a grade or comment"
+OVERWRITES = "overwrites what a tutor has entered"
 
 
 def overwriting(teacher, download):
     """Return the names in the rows of the gradebook that are newer than a downloaded file."""
     header, *rows = teacher.table()
     column = header.index("Last modified (grade)") if "Grade" in header else 9
-    downloaded = (teacher.folder / download).stat().st_mtime
+    downloaded = int((teacher.folder / download).stat().st_mtime)
     names = []
     for row in rows:
         if row[column] != "-":
@@ -53,20 +54,30 @@ def test_the_first_marks_of_several_labs_are_no_change(teacher):
     assert teacher.table()[1][5] == "16" and overwriting(teacher, "w.csv") == []
 
 
+@pytest.mark.parametrize("points, new_grade", [(60, "16"), (0, "10")])
+def test_a_lab_that_is_added_in_a_later_run_changes_the_grade(teacher, points, new_grade):
+    ann = "Ann Lee_11_assignsubmission_file"
+    teacher.download("week1.zip", work(f"{ann}/lab1/"), work(f"{ann}/lab2/", 2, points))
+    for labs in "1", "1,2", "1,2":
+        teacher.grade("week1.zip", "--roster", "w.csv", "--labs", labs)
+    assert teacher.table()[1][5] == new_grade and overwriting(teacher, "w.csv") == ["Ann Lee"]
+
+
 def test_a_changed_mark_is_newer_than_the_worksheet_and_the_run_names_its_student(teacher):
     grade(teacher)
     teacher.decide("Bob Roe,1,70")
     for _ in range(2):
         [line] = [line for line in grade(teacher).splitlines() if OVERWRITES in line]
-        assert line.endswith(": Bob Roe") and overwriting(teacher, "w.csv") == ["Bob Roe"]
+        assert line.endswith(": Bob Roe (12)") and overwriting(teacher, "w.csv") == ["Bob Roe"]
 
 
 def test_a_change_before_the_download_has_the_date_of_the_worksheet(teacher):
     grade(teacher)
     teacher.decide("Bob Roe,1,70")
     grade(teacher)
-    (teacher.folder / "w.csv").write_text(worksheet(11), "utf-8")
-    assert OVERWRITES not in grade(teacher)
+    a_minute_later = time.time() + 60
+    os.utime("w.csv", (a_minute_later, a_minute_later))
+    assert OVERWRITES not in grade(teacher) and overwriting(teacher, "w.csv") == []
 
 
 def test_a_new_submission_with_the_same_mark_is_no_change(teacher):
