@@ -28,7 +28,7 @@ class Aligner:
         try:
             return self._advice(by_student)
         except Exception as error:  # The run has graded, and must still write the gradebook.
-            return f"{SAME_RUBRIC}. The grader could not find the commands for that: {error}"
+            return f"{SAME_RUBRIC}. The grader could not find the commands for that: {error!r}"
 
     def _advice(self, by_student: dict[str, Work]) -> str:
         works = list(by_student.values())
@@ -68,9 +68,9 @@ class Aligner:
         if not names:
             return ""
         return (
-            f"The download with the work of {some(names)} has moved or changed: replace "
-            f"{regrading.UNKNOWN_DOWNLOAD} by one that has this work, or give points for the lab "
-            "in the overrides. "
+            f"The work of {some(names)} may no longer be where it was graded: replace "
+            f"{regrading.UNKNOWN_DOWNLOAD} by the path of a download that has it, or give points "
+            "for the lab in the overrides. "
         )
 
     def _downloads(self, lab: LabId) -> dict[str, Download]:
@@ -121,7 +121,10 @@ class Aligner:
         return regrading.UNKNOWN_DOWNLOAD
 
     def _is_still_in(self, work: Work, path: Path) -> bool:
-        """Tell whether the files that were last graded at a path have a submission."""
+        """Tell whether the files that were last graded at a path have a submission.
+
+        That is known for this run's own download. For another, the saved settings must show it.
+        """
         if path == self.settings.subs.resolve() and work.lab in self.run.due:
             return any(work is handed_in for handed_in, _ in self.run.handed_in)
         download = self.saved.downloads.get(work.download)
@@ -131,7 +134,7 @@ class Aligner:
         latest = versions[-1]
         if download and work.download not in latest.includes:
             return False
-        # A run with other options for the lab makes each submission that it finds its own.
+        # If the last run on this lab had found the submission, it would have that run's options.
         options = download.of_labs.get(work.lab) if download else None
         return latest.of_labs.get(work.lab, options) == options
 

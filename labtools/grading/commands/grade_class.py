@@ -106,7 +106,7 @@ def _attempt(
         student_reports = StudentReports(term)
         has_finished = batch.bring_up_to_date(settings, term, hand_ins, student_reports)
         if may_erase and not has_finished:
-            say("nobody is erased, since the deadline has left submissions unjudged")
+            say("nobody is erased until a run has graded all submissions before its deadline")
             may_erase = False
         # This comes before the pages are written, since they would name an erased classmate.
         removing.carry_out(missing, may_erase, term.out, run)

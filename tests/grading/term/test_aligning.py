@@ -32,7 +32,15 @@ def test_a_student_who_has_left_the_download_is_named_in_each_run(without_cy, ha
         Path("out/settings.json").unlink()
     for command in CORRECTION, CORRECTION, "week2.zip out --labs 2 --rubric rubric.csv":
         said = without_cy.run(command)
-        assert offered(said) == [FOR_CY] and "the work of cy has" in said
+        assert offered(said) == [FOR_CY] and "work of cy may" in said
+
+
+def test_a_student_is_not_named_whom_the_run_has_found_in_a_much_smaller_download(week1):
+    week1.download("late.zip", work("di/"), work("eve/"))
+    week1.run("late.zip out --labs 1 --rubric corrected.csv")
+    week1.download("late.zip", work("di/"))
+    said = week1.run("late.zip out --labs 1 --rubric corrected.csv")
+    assert "work of eve may" in said and "late.zip out --labs 1 --rubric rubric.csv" in said
 
 
 def test_a_download_with_that_student_s_work_ends_the_advice(without_cy):
