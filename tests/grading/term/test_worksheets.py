@@ -1,5 +1,7 @@
 """Moodle's worksheet gets only the marks of its own assignment, in rows that Moodle takes."""
 
+import re
+
 import pytest
 
 from tests.grading.samples import put
@@ -128,3 +130,18 @@ def test_an_appeal_does_not_go_into_the_worksheet_of_another_lab(week1):
     assert grades(week1) == ["", "12", ""]
     week1.grade("week1.zip", *sheet(week1, 11))
     assert grades(week1) == ["20", "20", "0"]
+
+
+def test_overrides_by_number_pass_from_an_anonymous_out_to_that_of_the_semester(week1):
+    english = worksheet(21).replace("Teilnehmer/in", "Participant ")
+    anonymous = re.sub(r"(?m)^([^,]*),[^,]*,[^,]*", r"\1", english)
+    overrides = "--overrides", week1.write("o.csv", "submission,lab,adjust\n22,2,-30\n")
+    semester = week1.out
+    week1.out = week1.folder / "anonymous"
+    week1.download("blind.zip", moodle("Participant_21", 2), moodle("Participant_22", 2))
+    week1.grade("blind.zip", "--roster", week1.write("blind.csv", anonymous), *overrides)
+    assert [row[3] for row in week1.table()[1:]] == ["20", "14", ""]
+    week1.out = semester
+    week1.download("week2.zip", moodle("Ann Lee_21", 2), moodle("Bob Roe_22", 2))
+    week1.grade("week2.zip", *sheet(week1, 21), *overrides)
+    assert list(week1.marks().values()) == [["100", "100"], ["40", "70"], ["0", ""]]
