@@ -35,8 +35,9 @@ class Aligner:
         lab = works[0].lab
         leader = self._largest_download(works)
         if not leader:
-            commands = [self._command(work, ["--rubric", "FILE"]) for work in works]
-            text = self._on_unknown_downloads(by_student, works)
+            places = {work: self._place(work) for work in works}
+            commands = [self._command(work, places[work], ["--rubric", "FILE"]) for work in works]
+            text = _on_unknown_downloads(by_student, places)
             return with_commands(f"{text}To grade them all by one rubric, run:", commands)
         rubric = inheritance.next_options(self.saved, leader, lab).rubric
         to_hide: set[str] = set()
@@ -48,30 +49,20 @@ class Aligner:
         behind = [work for work in works if work in differing] or works
         # Only a rubric on the command line shows a check that a report hides.
         revealing = {work.download for work in behind if hidden_checks(work.tests) - to_hide}
-        one_of_each = {(work.download, self._place(work)): work for work in behind}
+        places = {work: self._place(work) for work in behind}
+        one_of_each = {(work.download, places[work]): work for work in behind}
         commands = []
         for work in one_of_each.values():
             is_followed = self._follows(work, rubric) and work.download not in revealing
-            commands.append(self._command(work, [] if is_followed else _naming(rubric, work)))
+            rubric_option = [] if is_followed else _naming(rubric, work)
+            commands.append(self._command(work, places[work], rubric_option))
         name = as_typed(rubric.path) if rubric else "the built-in rubric"
         if rubric and rubric.path.exists() and _has_changed(rubric, works[0]):
             name = f"the earlier version of {name}"
         effect = ", which shows checks that some reports hide" if revealing else ""
-        text = self._on_unknown_downloads(by_student, behind)
+        text = _on_unknown_downloads(by_student, places)
         text += f"To grade them all by {name}, like {as_typed(leader.path)}{effect}, run:"
         return with_commands(text, commands)
-
-    def _on_unknown_downloads(self, by_student: dict[str, Work], works: list[Work]) -> str:
-        """Return a sentence that names the students whose commands lack a path, if any do."""
-        unplaced = {work for work in works if self._place(work) == regrading.UNKNOWN_DOWNLOAD}
-        names = sorted(name for name, work in by_student.items() if work in unplaced)
-        if not names:
-            return ""
-        return (
-            f"The work of {some(names)} may no longer be where it was graded: replace "
-            f"{regrading.UNKNOWN_DOWNLOAD} by the path of a download that has it, or give points "
-            "for the lab in the overrides. "
-        )
 
     def _downloads(self, lab: LabId) -> dict[str, Download]:
         """Return the downloads whose options for a lab are saved.
@@ -100,10 +91,10 @@ class Aligner:
             return False
         return inheritance.next_options(self.saved, download, work.lab).rubric == rubric
 
-    def _command(self, work: Work, rubric_option: list[object]) -> str:
+    def _command(self, work: Work, place: str, rubric_option: list[object]) -> str:
         lab = work.lab
         download = self.saved.downloads.get(work.download)
-        words: list[object] = ["grade", self._place(work), self.settings.out]
+        words: list[object] = ["grade", place, self.settings.out]
         # A teacher who has never needed --labs would need it from then on.
         if not download or download.labs or download.dropped or list(download.of_labs) != [lab]:
             folder = self.saved.lab_folders.get(lab)
@@ -137,6 +128,18 @@ class Aligner:
         # If the last run on this lab had found the submission, it would have that run's options.
         options = download.of_labs.get(work.lab) if download else None
         return latest.of_labs.get(work.lab, options) == options
+
+
+def _on_unknown_downloads(by_student: dict[str, Work], places: dict[Work, str]) -> str:
+    """Return a sentence that names the students whose commands lack a path, if any do."""
+    unknown = regrading.UNKNOWN_DOWNLOAD
+    names = sorted(name for name, work in by_student.items() if places.get(work) == unknown)
+    if not names:
+        return ""
+    return (
+        f"The work of {some(names)} may no longer be where it was graded: replace {unknown} by the "
+        "path of a download that has it, or give points for the lab in the overrides. "
+    )
 
 
 def _naming(rubric: SavedFile | None, work: Work) -> list[object]:
