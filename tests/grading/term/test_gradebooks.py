@@ -36,6 +36,11 @@ def worksheet(first_id, groups=("", "", ""), people=PARTICIPANTS):
     return "\n".join([GERMAN, *rows, ""])
 
 
+def anonymous(sheet):
+    """Return a worksheet without its columns of names and email addresses."""
+    return re.sub(r"(?m)^([^,]*),[^,]*,[^,]*", r"\1", sheet)
+
+
 def cells(text):
     return list(csv.reader(io.StringIO(text)))
 

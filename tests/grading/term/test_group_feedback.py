@@ -5,7 +5,7 @@ import re
 import pytest
 
 from tests.grading.samples import put
-from tests.grading.term.test_gradebooks import feedback, worksheet
+from tests.grading.term.test_gradebooks import anonymous, feedback, worksheet
 from tests.grading.term.works import moodle, work
 from tests.support.marks import next_stage, one_row_now
 
@@ -53,7 +53,7 @@ def test_a_download_without_folders_has_the_group_s_id_too(teacher):
 
 
 def test_groups_get_their_reports_with_blind_marking(teacher):
-    blind = re.sub(r"(?m)^([^,]*),[^,]*,[^,]*", r"\1", SHEET)
+    blind = anonymous(SHEET)
     teacher.download("week1.zip", moodle("Red_7", 1, 60), moodle("Blue_12"))
     for _ in range(2):
         grade(teacher, "week1.zip", blind)

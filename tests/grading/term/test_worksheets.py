@@ -1,11 +1,9 @@
 """Moodle's worksheet gets only the marks of its own assignment, in rows that Moodle takes."""
 
-import re
-
 import pytest
 
 from tests.grading.samples import put
-from tests.grading.term.test_gradebooks import cells, worksheet
+from tests.grading.term.test_gradebooks import anonymous, cells, worksheet
 from tests.grading.term.works import moodle, work
 from tests.support.marks import one_now, one_row_now
 
@@ -133,13 +131,12 @@ def test_an_appeal_does_not_go_into_the_worksheet_of_another_lab(week1):
 
 
 def test_overrides_by_number_pass_from_an_anonymous_out_to_that_of_the_semester(week1):
-    english = worksheet(21).replace("Teilnehmer/in", "Participant ")
-    anonymous = re.sub(r"(?m)^([^,]*),[^,]*,[^,]*", r"\1", english)
+    blind = anonymous(worksheet(21).replace("Teilnehmer/in", "Participant "))
     overrides = "--overrides", week1.write("o.csv", "submission,lab,adjust\n22,2,-30\n")
     semester = week1.out
     week1.out = week1.folder / "anonymous"
     week1.download("blind.zip", moodle("Participant_21", 2), moodle("Participant_22", 2))
-    week1.grade("blind.zip", "--roster", week1.write("blind.csv", anonymous), *overrides)
+    week1.grade("blind.zip", "--roster", week1.write("blind.csv", blind), *overrides)
     assert [row[3] for row in week1.table()[1:]] == ["20", "14", ""]
     week1.out = semester
     week1.download("week2.zip", moodle("Ann Lee_21", 2), moodle("Bob Roe_22", 2))
