@@ -22,7 +22,7 @@ from labtools.grading.common.editions import LATER_RULES
 from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.engine.options import Options
 from labtools.grading.reports.review import some
-from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, rubrics
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable
 from labtools.grading.submissions.rubrics import Rubric, load_rubric
 from labtools.grading.term import columns, saved_settings
 from labtools.grading.term.basis import hashed
@@ -352,8 +352,6 @@ class Resolver:
         tests = [test for test in rubric.tests if test.lab in self._held]
         count = sum(test.visibility != "visible" for test in tests)
         self.lines[-1] += f"; it hides {counted(count, 'check') if count else 'no check'}"
-        if reason := rubrics.hiding_in_vain(rubric, self._held):
-            self.guesses.append(WouldGuess("rubric", reason, "CORRECTED_FILE"))
         if self._is_open("rubric"):
             self.notices += remembered_rubric.compare_with_usual(
                 rubric, file, self.earlier, self._held, self._request
