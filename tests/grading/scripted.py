@@ -33,6 +33,8 @@ class ScriptedMachine:
 
     stopped = ""
     warning = ""
+    isolation = "namespaces"
+    obstacles = {}
     budget = SimpleNamespace(most=1)
 
     def __init__(self, **outcomes):

@@ -7,6 +7,7 @@ grade_class    `labs grade`; batch runs its checks, and dask_workers does so on 
 request        what was typed after `labs grade`; settings joins it with what OUT remembers
 earlier_runs   the options that a download keeps or inherits; survey tells which download it is
                remembered_rubric keeps hidden checks hidden in a run that names no rubric
+private_paths  the files of earlier runs, which the sandbox hides too
 guessing       asks, or warns, where a remembered option would be a guess
 removing       asks before a run erases missing students; asking puts both questions
 due_labs       which labs a download is for; older_out, which options an older release had

@@ -36,7 +36,7 @@ def say(line: str) -> None:
 
 def grade_all(
     work: Work,
-    args: Settings,  # Older programs pass their command line, which has the same fields.
+    args: Settings,
     warn: Callable[[str], object] = str,
     method: Method = Grader.grade,
 ) -> Generator[Graded, None, None]:
@@ -46,9 +46,11 @@ def grade_all(
     if args.scheduler:
         from labtools.grading.commands.dask_workers import over_a_cluster  # only this needs Dask
 
-        yield from over_a_cluster(work, args.scheduler, args.deadline, method)
+        yield from over_a_cluster(work, args.scheduler, args.deadline, method, args.no_sandbox)
         return
     with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
+        if not args.no_sandbox:  # A sandbox that has worked at the start of the run may fail now.
+            cli.require_sandbox(machine)
         warn(machine.warning)
 
         def grade(name: str) -> Graded:
@@ -87,6 +89,18 @@ def _count_off(lines: Iterable[str], total: int) -> None:
             bar.write(reports.plain(f"{done} of {total}: {line}"), sys.stderr)
 
 
+def require_sandbox(settings: Settings, term: Term, hand_ins: list[HandIn]) -> None:
+    """Raise Unusable if this run would start programs here without a sandbox, unless it may."""
+    if settings.no_sandbox or settings.scheduler:  # Each worker answers for its own machine.
+        return
+    by_name = _by_name(hand_ins)
+    planned = _plan(by_name, settings.options)
+    may_search = settings.simulate and not set(settings.labs).isdisjoint(SIMULATED_LABS)
+    if may_search or _outdated(settings, term, by_name, planned):
+        with cli.this_machine(settings) as machine:
+            cli.require_sandbox(machine)
+
+
 def bring_up_to_date(
     settings: Settings, term: Term, hand_ins: list[HandIn], student_reports: StudentReports
 ) -> bool:
@@ -94,7 +108,7 @@ def bring_up_to_date(
 
     Return False if --deadline has left a check unjudged.
     """
-    by_name = {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
+    by_name = _by_name(hand_ins)
     planned = _plan(by_name, settings.options)
     begun = time.monotonic()
     has_finished = _grade_outdated(settings, term, by_name, planned, student_reports)
@@ -103,6 +117,10 @@ def bring_up_to_date(
     if settings.simulate and labs:
         _simulate_outdated(_with_time_left(settings, begun), term, by_name, planned, labs)
     return has_finished
+
+
+def _by_name(hand_ins: list[HandIn]) -> dict[str, HandIn]:
+    return {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
 
 
 def _plan(by_name: dict[str, HandIn], options: Options) -> Work:
@@ -135,6 +153,14 @@ def _with_time_left(settings: Settings, begun: float) -> Settings:
     return replace(settings, deadline=max(seconds_left, sys.float_info.min))
 
 
+def _outdated(settings: Settings, term: Term, by_name: dict[str, HandIn], planned: Work) -> Work:
+    work: Work = {}
+    for name, (path, own) in planned.items():
+        if labs := by_name[name].outdated(term, own, settings.packages, settings.new_marks):
+            work[name] = path, replace(own, labs=labs)
+    return work
+
+
 def _grade_outdated(
     settings: Settings,
     term: Term,
@@ -146,10 +172,7 @@ def _grade_outdated(
 
     Return False if --deadline has left a check unjudged.
     """
-    work: Work = {}
-    for name, (path, own) in planned.items():
-        if labs := by_name[name].outdated(term, own, settings.packages, settings.new_marks):
-            work[name] = path, replace(own, labs=labs)
+    work = _outdated(settings, term, by_name, planned)
     if before := len(by_name) - len(work):
         say(f"{reports.submissions(before)} graded before")
     warnings: list[str] = []

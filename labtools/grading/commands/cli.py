@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import functools
 import importlib.util
 import io
 import os
@@ -19,6 +20,7 @@ from typing import Protocol
 from labtools.catalog import PACKAGE, LabId, label
 from labtools.common import system
 from labtools.common.words import typed
+from labtools.grading import sandbox
 from labtools.grading.commands import lab_folders
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.common.simulations import RUNS, SIMULATED_LABS
@@ -155,7 +157,7 @@ def options_of(
     labs: list[LabId], rubric: Rubric, edition: str, hidden: Iterable[Path | None]
 ) -> Options:
     """Return how to grade these labs by a rubric, which the programs do not see either."""
-    paths = [str(path.resolve()) for path in (rubric.path, *hidden) if path]
+    paths = [os.path.realpath(path) for path in (rubric.path, *hidden) if path]
     options = Options(labs, rubric.tests, hidden=paths)
     for lab in labs:
         lab_folders.remember(known.get(lab))
@@ -220,13 +222,32 @@ def this_machine(args: Limits) -> Iterator[Machine]:
     begun = time.monotonic()
     with Machine(args.jobs) as machine:
         if machine.warning:
-            _print_to_stderr(machine.warning)
+            _warn_once(machine.warning)
         if args.deadline:
             seconds_left = begun + args.deadline - time.monotonic()
             timer = threading.Timer(seconds_left, machine.stop, [LATE])
             timer.start()
             machine.callback(timer.cancel)
         yield machine
+
+
+def require_sandbox(machine: Machine, where: str = "this machine") -> None:
+    """Raise Unusable if programs would run with the rights of the grader's user."""
+    if machine.isolation != sandbox.NONE:
+        return
+    reasons = [f"{kind}: {obstacle}" for kind, obstacle in machine.obstacles.items()]
+    why = "; ".join(reasons) or "only Linux has one"
+    raise Unusable(
+        f"no sandbox works on {where} ({why}), so a student's program could read and change your"
+        " files. Grade on a machine that has one: see docs/teachers/sandbox.md. If you trust all"
+        " of these programs, add --no-sandbox, which OUT then remembers"
+    )
+
+
+@functools.cache
+def _warn_once(line: str) -> None:
+    """Print a warning the first time: `labs grade` opens the machine for each of its stages."""
+    _print_to_stderr(line)
 
 
 def _print_to_stderr(line: str) -> None:

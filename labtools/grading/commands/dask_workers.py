@@ -21,7 +21,7 @@ from pathlib import Path
 
 from distributed import Client, Future, Security
 
-from labtools.grading.commands.cli import LATE, installed
+from labtools.grading.commands.cli import LATE, installed, require_sandbox
 from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Grader, Method, unjudged
 from labtools.grading.engine.options import Options
@@ -40,6 +40,7 @@ def over_a_cluster(
     scheduler: str,
     seconds: float | None,
     method: Method = Grader.grade,
+    no_sandbox: bool = False,
 ) -> Iterator[tuple[str, list[LabResult]]]:
     """Grade submissions on the cluster's workers; yield the results as they come."""
     deadline = time.monotonic() + (seconds or math.inf)
@@ -49,7 +50,7 @@ def over_a_cluster(
         for name, (path, options) in work.items():
             try:
                 # As one opaque call, and with a key that no other run has.
-                arguments = pack(path), options, edition(), _own_labs(options), method
+                arguments = pack(path), options, edition(), _own_labs(options), method, no_sandbox
                 call = functools.partial(task, *arguments)
                 tasks[client.submit(call, retries=RETRIES, key=f"grade-{uuid.uuid4()}")] = name
             except OSError as error:
@@ -135,6 +136,7 @@ def task(
     wanted: str,
     own_labs: Sequence[_Bundle] = (),
     method: Method = Grader.grade,
+    no_sandbox: bool = False,
 ) -> tuple[list[LabResult], str]:
     """Grade a submission on a worker; return its results, and what the worker's sandbox lacks."""
     worker = f"the worker on {socket.gethostname()}"
@@ -142,6 +144,8 @@ def task(
         raise Unusable(f"{worker} has version {edition()} of the grader, not {wanted}")
     with _starting:
         machine = _machine()
+        if not no_sandbox:
+            require_sandbox(machine, worker)
         labs = [known.load(_unpacked(bundle)) for bundle in own_labs]
         options.site = _site(*(package for lab in labs for package in lab.packages))
     with tempfile.TemporaryDirectory(prefix="task-") as folder:

@@ -92,6 +92,7 @@ def _attempt(
                 older_out.warn_of_replaced_marks(request, term, hand_ins, run)
         for line in resolver.lines:
             say(f"  {line}")
+        batch.require_sandbox(settings, term, hand_ins)
         marked = due_labs.with_marks(term)
         guessing.confirm(request, resolver.guesses, resolver.dropped, run.due, marked)
         may_erase = removing.confirm(missing, term.out)
@@ -248,6 +249,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--new-marks", action="store_true", help="regrade unchanged work with today's checks")
     cli.add_simulate(parser)
     cli.add_options(parser)
+    trusted = "where no sandbox works, run the programs with your rights; only if you trust them"
+    add("--no-sandbox", action="store_true", help=trusted)
     add("--scheduler", metavar="tls://HOST:PORT", help="grade on the machines of a Dask cluster")
     add("--lab", metavar="N=PATH", help="grade no class, but run `labs check N PATH -v`")
     options = list(REMEMBERED.values())

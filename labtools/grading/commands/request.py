@@ -25,6 +25,7 @@ REMEMBERED = {
     "task_edition": "task-edition",
     "simulate": "simulate",
     "packages": "with",
+    "no_sandbox": "no-sandbox",
 }
 
 

@@ -13,7 +13,14 @@ from typing import Any
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.common.words import counted
 from labtools.grading import reports
-from labtools.grading.commands import asking, cli, due_labs, older_out, remembered_rubric
+from labtools.grading.commands import (
+    asking,
+    cli,
+    due_labs,
+    older_out,
+    private_paths,
+    remembered_rubric,
+)
 from labtools.grading.commands.due_labs import labels
 from labtools.grading.commands.earlier_runs import EarlierRuns, as_choice
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
@@ -51,6 +58,7 @@ class Settings:
     stand_ins: dict[Path, Path]  # the copies of those that are gone
     packages: list[str]  # with those that a teacher's lab asks for
     simulate: bool
+    no_sandbox: bool  # programs may run on a machine that has none
     new_marks: bool
     jobs: int | None
     deadline: float | None
@@ -122,7 +130,8 @@ class Resolver:
             reason = "Earlier runs had packages from --with, which --scheduler cannot install."
             raise WouldGuess("packages", reason, None)
         roster_path = class_list.path if class_list else None
-        private = request.subs, request.out, map_path, roster_path, *filter(Path.exists, overrides)
+        private = [request.subs, request.out, map_path, roster_path, *overrides]
+        private += private_paths.known_to(self._term, self.earlier.saved)
         options = cli.options_of(wanted, rubric, own.task_edition, private)
         options.seed = own.seed
         options.hurried = bool(request.deadline)
@@ -141,6 +150,7 @@ class Resolver:
             stand_ins=stand_ins,
             packages=cli.with_those_of_labs(own.packages, wanted),
             simulate=own.simulate,
+            no_sandbox=self._no_sandbox(),
             new_marks=request.new_marks,
             jobs=request.jobs,
             deadline=request.deadline,
@@ -185,6 +195,7 @@ class Resolver:
         own = self._lab_options
         self.earlier.remember(self._as_download(settings, due), own, self._given, hand_ins)
         saved = self.earlier.saved
+        saved.no_sandbox = settings.no_sandbox
         for table in self._tables:
             saved.renew(table)
         journal = self._term.journal
@@ -421,6 +432,12 @@ class Resolver:
             if not path.exists():
                 stand_ins[path] = self._without_missing(as_typed(file.copy))
         return paths, stand_ins
+
+    def _no_sandbox(self) -> bool:
+        is_allowed = bool(self._given.get("no_sandbox", self.earlier.saved.no_sandbox))
+        if is_allowed:
+            self._show("no_sandbox", "programs run even where no sandbox works")
+        return is_allowed
 
     def _show(self, name: str, text: str, is_default: bool = False) -> None:
         origin = "" if is_default or name in self._given else " (as before)"

@@ -68,12 +68,23 @@ _RESTARTS = 4  # of a test case whose set-up has failed by chance
 _OUTER_FRAMES = re.compile(
     r'(call last\):\n)(?:( +)File "(?:/|\w:).*\n(?:\2 .*\n)*)+(?=\2File "(?!/|\w:))'
 )
-SANDBOXES: dict[str, type[Sandbox]] = {sandbox.NONE: Sandbox}
 if sys.platform == "linux":
-    from labtools.grading.sandbox.jail import OtherUser
+    from labtools.grading.sandbox.jail import Jail
     from labtools.grading.sandbox.namespaces import Namespaces
 
-    SANDBOXES |= {sandbox.NAMESPACES: Namespaces, sandbox.JAIL: OtherUser, sandbox.USER: OtherUser}
+
+def _sandbox(job: Job) -> Sandbox:
+    if sys.platform == "linux":
+        if job.isolation == sandbox.NAMESPACES:
+            return Namespaces(job)
+        if job.isolation == sandbox.JAIL:
+            return Jail(job)
+        if job.isolation == sandbox.LANDLOCK:
+            from labtools.grading.sandbox.landlock import Landlock  # Only it needs landlockpy.
+
+            return Landlock(job)
+    assert job.isolation == sandbox.NONE
+    return Sandbox(job)
 
 
 def lab_of(job: Job) -> known.KnownLab:
@@ -89,15 +100,15 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
     """
     try:
         if job.test == PROBE:
-            return probe(SANDBOXES[job.isolation](job))
+            return probe(_sandbox(job))
         if job.test == NEEDS:
-            return lacks.try_needs(SANDBOXES[job.isolation](job))
+            return lacks.try_needs(_sandbox(job))
         if job.test == SIMULATION:
-            simulation = simulating.search(SANDBOXES[job.isolation](job), job)
+            simulation = simulating.search(_sandbox(job), job)
             return Outcome("passed", simulation=simulation)
         lab = lab_of(job)
         launchers = lab.recipe.launchers if lab.recipe else None
-        box = SANDBOXES[job.isolation](job)
+        box = _sandbox(job)
         with Scene(box, job, lab.lab.programs, launchers) as scene:
             return observe(scene, job, tell)
     except Exception as error:

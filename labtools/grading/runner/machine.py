@@ -129,7 +129,7 @@ class Machine(contextlib.ExitStack):
     def __init__(self, most: int | None = None) -> None:
         super().__init__()
         self.stopped = ""  # why no more jobs are run
-        self.obstacle = ""  # why it has no namespaces
+        self.obstacles: dict[str, str] = {}  # why it lacks each better kind of sandbox
         self._lock = threading.Lock()
         self._idle: list[Supervisor] = []
         self._busy: set[Supervisor] = set()
@@ -145,7 +145,12 @@ class Machine(contextlib.ExitStack):
     def warning(self) -> str:
         """What its sandbox lacks, if anything."""
         lacks = sandbox.WARNINGS.get(self.isolation, "")
-        return f"{lacks} ({self.obstacle})" if self.obstacle else lacks
+        if self.isolation == sandbox.LANDLOCK:
+            from labtools.grading.sandbox import landlock
+
+            lacks = landlock.warning()
+        obstacle = self.obstacles.get(sandbox.NAMESPACES)
+        return f"{lacks} ({obstacle})" if obstacle else lacks
 
     def run(
         self,
@@ -224,8 +229,8 @@ class Machine(contextlib.ExitStack):
             from labtools.grading.sandbox import jail
 
             self._top.chmod(0o711)
-            only_for_root = [sandbox.JAIL, sandbox.USER] if os.geteuid() == 0 else []
-            for kind in (sandbox.NAMESPACES, *only_for_root):
+            only_for_root = [sandbox.JAIL] if os.geteuid() == 0 else []
+            for kind in (sandbox.NAMESPACES, *only_for_root, sandbox.LANDLOCK):
                 self.isolation = kind
                 if kind == sandbox.JAIL:
                     with contextlib.suppress(OSError):  # the probe tells whether it is complete
@@ -234,7 +239,7 @@ class Machine(contextlib.ExitStack):
                 if outcome.status == "passed":
                     return
                 cause = (outcome.error or outcome.seen).strip().rpartition("\n")[2]
-                self.obstacle = self.obstacle or cause.rpartition("] ")[2]
+                self.obstacles[kind] = cause.rpartition("] ")[2]
         self.isolation = sandbox.NONE
 
     def _close(self) -> None:

@@ -27,14 +27,14 @@ NOT_NEEDED = re.compile(r"(site|dist)-packages|tests?|idlelib|ensurepip|config-.
 BESIDE_PACKAGES = "pyzmq*", "grpcio*", "protobuf*"  # bundled libraries and metadata
 
 
-class OtherUser(Limited):
-    """Runs programs as a user of their own; in the job's jail, if it names one."""
+class Jail(Limited):
+    """Runs programs as a user of their own, in the job's jail."""
 
     def __init__(self, job: Job) -> None:
         super().__init__(job)
         self.uid = spare_uid()
         self._jail = job.jail
-        if job.jail and job.site:
+        if job.site:
             _copy(Path(job.site), self.home / "site")
             self.environment["PYTHONPATH"] += f":{self.home / 'site'}"
 
@@ -44,15 +44,13 @@ class OtherUser(Limited):
             raise OSError("there is no other user")
         super().seal()
         free_port()  # opens the file in which ports are reserved
-        if self._jail:
-            _import_from(self._jail)
+        _import_from(self._jail)
         os.setgroups([])
         ctypes.CDLL(None).setfsgid(self.uid)
         ctypes.CDLL(None).setfsuid(self.uid)
 
     def _confinement(self, cwd: Path) -> list[str]:
-        chroot = [tool("chroot"), self._jail] if self._jail else []
-        return [*chroot, *super()._confinement(cwd)]
+        return [tool("chroot"), self._jail, *super()._confinement(cwd)]
 
 
 def _import_from(jail: str) -> None:

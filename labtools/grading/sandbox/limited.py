@@ -1,4 +1,4 @@
-"""What the sandboxes of Linux share: an unprivileged user, and limits."""
+"""What the sandboxes of Linux share: programs have no privileges, and limits."""
 
 import contextlib
 import os
@@ -67,11 +67,7 @@ class Limited(Sandbox):
             drop_privileges = ["--bounding-set=-all", "--inh-caps=-all"]
         else:
             drop_privileges = [f"--reuid={self.uid}", f"--regid={self.uid}", "--clear-groups"]
-        limits = [f"--{name}={limit}" for name, limit in _limits().items()]
-        words = [tool("setpriv"), "--no-new-privs", *drop_privileges]
-        words += [tool("prlimit"), *limits]
-        words += [tool("env"), "-C", str(cwd)]
-        return words
+        return [tool("setpriv"), "--no-new-privs", *drop_privileges, *within_limits(LIMITS, cwd)]
 
     def _watch(self) -> None:
         while True:
@@ -82,19 +78,25 @@ class Limited(Sandbox):
                 kill_all(processes)
 
 
+def within_limits(limits: dict[str, int], cwd: Path) -> list[str]:
+    """Return the words before a command that is to run with these limits, in this directory."""
+    options = [f"--{name}={limit}" for name, limit in _attainable(limits).items()]
+    return [tool("prlimit"), *options, tool("env"), "-C", str(cwd)]
+
+
 def allow_open_files() -> None:
     """Let programs open as many files without a sandbox as in one. macOS begins with 256."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = _limits()["nofile"]
+    wanted = _attainable(LIMITS)["nofile"]
     if soft != resource.RLIM_INFINITY and soft < wanted:
         with contextlib.suppress(OSError, ValueError):  # macOS has a further limit of its own.
             resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
-def _limits() -> dict[str, int]:
-    """Return LIMITS, or this process's own hard limit where that is lower: it cannot be raised."""
+def _attainable(wanted: dict[str, int]) -> dict[str, int]:
+    """Return these limits, or this process's hard limit where it is lower: it cannot be raised."""
     limits = {}
-    for name, limit in LIMITS.items():
+    for name, limit in wanted.items():
         _, hard = resource.getrlimit(getattr(resource, f"RLIMIT_{name.upper()}"))
         limits[name] = limit if hard == resource.RLIM_INFINITY else min(limit, hard)
     return limits

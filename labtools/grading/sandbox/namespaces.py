@@ -5,7 +5,6 @@ mount namespace. There they cannot see, signal or trace the judge, and the hidde
 """
 
 import os
-import shutil
 import signal
 import stat
 import subprocess
@@ -15,9 +14,10 @@ from pathlib import Path
 
 from labtools.common.libc import libc
 from labtools.grading.common.jobs import Job
-from labtools.grading.sandbox import mounts, python
+from labtools.grading.sandbox import mounts
 from labtools.grading.sandbox.limited import Limited, spare_uid, tool
 from labtools.grading.sandbox.mounts import MS_BIND, MS_NODEV, MS_NOSUID, MS_REC, mount
+from labtools.grading.sandbox.view import TEMPORARY, View, real
 
 # <linux/sched.h>
 CLONE_NEWNS = 0x20000
@@ -25,9 +25,6 @@ CLONE_NEWIPC = 0x8000000
 CLONE_NEWUSER = 0x10000000
 CLONE_NEWPID = 0x20000000
 CLONE_NEWNET = 0x40000000
-WRITABLE = "/tmp", "/var/tmp", "/dev/shm"  # a private one each
-PRIVATE = "~", "/run"  # the teacher's own files, and the sockets of the machine's services
-_TOOL_FOLDERS = "bin", "lib", "lib64", "libexec", "include", "conf"  # folders of its installation
 
 
 class Namespaces(Limited):
@@ -109,21 +106,13 @@ def _start_init(job: Job) -> int:
 
 
 def _arrange_view(job: Job) -> None:
-    """Cover what is hidden, and show what programs need.
-
-    Either may lie in the other: a checkout has the packages, and site-packages has an installed
-    copy of the solutions. So the paths are mounted from the outside in.
-    """
-    libraries = os.environ.get("LD_LIBRARY_PATH", "").split(":")
-    needed = [job.home, job.site, sys.base_prefix, python.executable().parent, *libraries]
-    absolute = filter(os.path.isabs, map(str, needed))
-    shown = _real(*absolute, *python.packages().values())
-    writable = _real(*WRITABLE)
-    hidden = _real(*job.hidden, *map(os.path.expanduser, PRIVATE)) | writable
-    shown |= _installations(job.tools, hidden)
+    """Cover what is hidden, and show what programs need, from the outside in."""
+    view = View.of(job)
+    shown = view.shown
+    writable = real(*TEMPORARY)  # a private one each
     parents = {parent for path in shown for parent in path.parents}
     closed = {parent for parent in parents if not parent.stat().st_mode & stat.S_IXOTH}
-    covered = hidden | closed
+    covered = view.hidden | closed
     handles = {path: _open_to_mount(path) for path in shown}
     for path in sorted(shown | covered):
         if path in shown:
@@ -141,19 +130,3 @@ def _open_to_mount(path: Path) -> int:
     if sys.platform != "linux":  # This also tells mypy where O_PATH exists.
         raise OSError("only Linux has mount namespaces")
     return os.open(path, os.O_PATH)
-
-
-def _installations(tools: list[str], hidden: set[Path]) -> set[Path]:
-    """Return the folders of those tools that are installed below a hidden one, as by nvm."""
-    found = [Path(path) for path in map(shutil.which, tools) if path]
-    folders = {path.parent.resolve() for path in found}
-    folders |= {path.resolve().parent.resolve() for path in found}  # A tool may be a link.
-    # A hidden folder's own bin/ and lib/, such as ~/lib, may hold anything.
-    tops = {folder.parent for folder in folders if folder.name == "bin"} - hidden
-    below = [top for top in tops if not hidden.isdisjoint(top.parents)]
-    return _real(*(top / name for top in below for name in _TOOL_FOLDERS)) - hidden
-
-
-def _real(*paths: str | Path) -> set[Path]:
-    """Return those paths that exist, without links, and without the root folder."""
-    return {Path(path).resolve() for path in paths if os.path.exists(path)} - {Path("/")}

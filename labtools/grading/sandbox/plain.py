@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 import psutil
@@ -23,6 +24,7 @@ class Sandbox:
 
     isolated = False  # whether it has a network of its own
     overrun = ""  # the limit that the programs have exceeded
+    _before_exec: Callable[[], None] | None = None  # runs in each new process
 
     def __init__(self, job: Job) -> None:
         self.home = Path(job.home)  # programs may write here
@@ -77,6 +79,7 @@ class Sandbox:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
+            preexec_fn=self._before_exec,
             **system.OWN_GROUP,
         )
 

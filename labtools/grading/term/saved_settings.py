@@ -86,6 +86,7 @@ class SavedSettings:
     downloads: dict[str, Download] = field(default_factory=dict)  # by the digest of their content
     rubric_of_last_new_lab: SavedFile | None = None
     rubric_dates: dict[str, int] = field(default_factory=dict)  # of the teacher's file, by checksum
+    no_sandbox: bool = False  # The teacher trusts the programs where no sandbox works.
     format: int = FORMAT  # in which they were read
 
     def renew(self, table: SavedFile) -> None:
@@ -148,6 +149,7 @@ class _Parser:
             fields["rubric_dates"] = {}
             for download in fields["downloads"].values():
                 download |= {"follows": {}, "includes": []}
+        fields.setdefault("no_sandbox", False)  # Formats before 13 lack it.
         values = _object(
             fields,
             of_new_labs=self._options,
@@ -160,6 +162,7 @@ class _Parser:
             downloads=lambda value: _each(value, self._download),
             rubric_of_last_new_lab=self._file,
             rubric_dates=lambda value: _each(value, lambda date: _checked(date, int)),
+            no_sandbox=_flag,
             format=int,
         )
         _require_sources(values["downloads"])

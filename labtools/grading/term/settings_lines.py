@@ -38,6 +38,8 @@ def describe(
     lines += [f"Column of lab {label(lab)}: {title}" for lab, title in saved.columns.items()]
     if saved.overrides:
         lines.append(f"Overrides: {from_out(saved.overrides.path, out)}")
+    if saved.no_sandbox:
+        lines.append("--no-sandbox: programs run even where no sandbox works")
     return lines
 
 
