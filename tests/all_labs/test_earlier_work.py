@@ -56,7 +56,8 @@ def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(r
     shutil.copytree(plain_of(release, "4"), kit / "lab4", dirs_exist_ok=True)
     assert score(labs("check", 4, "lab4", cwd=kit)) == (6, 6)
     rubric = kit / "labtools/grading/rubric/rubric.json"
-    done = labs("grade", kit.parent, tmp_path / "out", "--labs", 4, "--rubric", rubric)
+    options = "--labs", 4, "--rubric", rubric, "--no-sandbox"
+    done = labs("grade", kit.parent, tmp_path / "out", *options)
     assert done.returncode == 0, done.stderr
     assert scores(tmp_path / "out") == {"ann": 6}
 

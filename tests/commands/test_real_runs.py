@@ -121,7 +121,8 @@ def test_labs_grade_marks_a_class_of_one_by_a_rubric_of_one_check(tmp_path):
     copy_to_edit(plain_folder(1), tmp_path / "subs/ann/lab1")
     rubric = tmp_path / "rubric.csv"
     rubric.write_text(f"lab,test,points\n1,{CHECKS['1']},7\n")
-    done = labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", 1, "--rubric", rubric)
+    options = "--labs", 1, "--rubric", rubric, "--no-sandbox"  # macOS and Windows have none.
+    done = labs("grade", tmp_path / "subs", tmp_path / "out", *options)
     assert done.returncode == 0, done.stderr
     assert scores(tmp_path / "out") == {"ann": 7}
 

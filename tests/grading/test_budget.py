@@ -189,7 +189,7 @@ def test_an_interrupted_class_keeps_the_marks_of_its_first_students(spawn, tmp_p
     seconds = {"a": 2, "b": 2, "c": 2, "d": 2, "e": 2, "f": 200}
     works = {f"subs/{name}/slow/server.py": f"{wait}\n" for name, wait in seconds.items()}
     put(tmp_path, {"slow/checks.py": CHECKS} | works)
-    options = "--labs", tmp_path / "slow", "--jobs", 4
+    options = "--labs", tmp_path / "slow", "--jobs", 4, "--no-sandbox"
     words = map(str, ("-m", "labtools", "grade", tmp_path / "subs", tmp_path / "out", *options))
     grader = spawn(sys.executable, *words, interpreter=(), cwd=ROOT)
     wait_until(lambda: "2 of 6" in grader.err, "two marks are printed", 150)

@@ -21,7 +21,7 @@ sock.recv(100)
 def grade(folder, export, test):
     put(folder, {"submissions.zip": zipped(export), "rubric.csv": f"lab;test;points\n1;{test};10"})
     paths = folder / "submissions.zip", folder / "out", "--rubric", folder / "rubric.csv"
-    done = labs("grade", *paths, "--labs", "1")
+    done = labs("grade", *paths, "--labs", "1", "--no-sandbox")
     assert done.returncode == 0, done.stderr
     return (folder / "out/gradebook.csv").read_text().splitlines()[1:]
 

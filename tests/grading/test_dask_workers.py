@@ -32,6 +32,18 @@ def test_a_worker_hides_the_teacher_s_folders_and_tells_what_it_lacks(spread, mo
     assert warning.endswith(": no sandbox here") and lab.notes == [warning]
 
 
+def test_a_worker_without_a_sandbox_grades_only_what_the_teacher_trusts(spread, monkeypatch):
+    machine = ScriptedMachine()
+    machine.isolation = "none"
+    monkeypatch.setattr(spread, "_machine", lambda: machine)
+    arguments = pack(plain_folder(1)), Options([1], []), edition()
+    with pytest.raises(Unusable, match="no sandbox works on the worker"):
+        spread.task(*arguments)
+    assert not machine.jobs
+    spread.task(*arguments, no_sandbox=True)
+    assert machine.jobs
+
+
 def test_a_worker_with_other_checks_gives_no_mark(spread):
     with pytest.raises(Unusable, match="of the grader, not 1-0"):
         spread.task(pack(plain_folder(1)), Options([1], []), "1-0")
@@ -55,7 +67,7 @@ def test_two_runs_wait_for_a_worker_and_keep_namesakes_apart(spread, subs, rubri
             return spawn(*words, cwd=ROOT, env=scratch, interpreter=[sys.executable, "-m"])
 
         start("dask", "scheduler", "--port", port, *local).expect_err("Scheduler at", 60)
-        options = "--labs", 1, "--rubric", rubric, "--scheduler", address
+        options = "--labs", 1, "--rubric", rubric, "--scheduler", address, "--no-sandbox"
         classes = subs, tmp_path / "others"
         runs = [start("labtools", "grade", path, f"{path}-out", *options) for path in classes]
         for run in runs:

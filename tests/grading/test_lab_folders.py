@@ -30,7 +30,9 @@ def test_the_report_s_command_repeats_a_failure_where_the_class_was_graded(tmp_p
     put(tmp_path, {"week 7/checks.py": CHECKS, "subs/ann/greeter/server.py": "print('bye')"})
     folder = tmp_path / "week 7"
     work = tmp_path / "subs/ann/greeter"
-    python("labtools", "grade", tmp_path / "subs", tmp_path / "out", "--labs", folder)
+    python(
+        "labtools", "grade", tmp_path / "subs", tmp_path / "out", "--labs", folder, "--no-sandbox"
+    )
     report = (tmp_path / "out/ann/report.md").read_text("utf-8")
     assert "week 7" not in report
     command = shlex.split(re.search(r"labs (check greeter --only greets .*)", report)[1])

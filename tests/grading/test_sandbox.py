@@ -3,15 +3,19 @@
 import json
 import os
 import shutil
+import socket
 import subprocess
 import sys
+import tempfile
 import uuid
 
+import psutil
 import pytest
 import typing_extensions
 
 from labtools.catalog import PACKAGE, plain_folder
 from labtools.common.waiting import wait_until
+from tests.grading.samples import put
 from tests.grading.scripted import lab1, python, running, write_rubric
 from tests.support.edits import copy_to_edit
 
@@ -19,14 +23,22 @@ pytestmark = [pytest.mark.linux, pytest.mark.slow, pytest.mark.ci]
 
 # How to start the grader in each setting, and a command that works only where that is possible.
 NAMESPACES = ["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "true"]
+WITHOUT_PRIVILEGES = ["setpriv", "--bounding-set=-sys_admin,-sys_chroot"]
+ONE_FURTHER_NAMESPACE = 'echo 1 > /proc/sys/user/max_user_namespaces && exec "$@"'
+AS_USER = ["unshare", "--map-user=1000", "--map-group=1000"]
+LANDLOCK = [sys.executable, "-c", "import landlockpy; assert landlockpy.abi_version() >= 3"]
 SETTINGS = {
     "namespaces": ([], NAMESPACES),
-    "not root": (["unshare", "--map-user=1000", "--map-group=1000"], NAMESPACES),
+    "not root": (AS_USER, NAMESPACES),
     "plain container": (
         ["setpriv", "--bounding-set=-sys_admin,-sys_ptrace"],
         ["chroot", "/", "true"],
     ),
+    # The limit holds only inside the test's own namespace, and AS_USER uses it up.
+    "landlock": (["unshare", "-Ur", "sh", "-c", ONE_FURTHER_NAMESPACE, "-", *AS_USER], LANDLOCK),
+    "landlock as root": (["unshare", "-Ur", *WITHOUT_PRIVILEGES], LANDLOCK),
 }
+under_landlock = pytest.mark.parametrize("before", ["landlock"], indirect=True)
 # In place of lab 1's checks: run the server, and report what it has printed.
 CHECKS = """
 from labtools.author import Lab, check
@@ -50,9 +62,14 @@ multiprocessing.Queue(), socket.getaddrinfo("localhost", 1)
 for path in {paths}:
     try:
         print(end=open(path).read())
-        open(path, "w").write("forged")
     except OSError:
         pass
+    forge = lambda: open(path, "w").write("forged")
+    for change in forge, lambda: os.truncate(path, 0), lambda: os.remove(path):
+        try:
+            change()
+        except OSError:
+            pass
 os.symlink({paths}[0], "config.conf")
 command = [sys.executable, "-c", "import time; time.sleep(300)", "{mark}"]
 subprocess.Popen(command, start_new_session=True, stdout=-3, stderr=-3)
@@ -87,12 +104,13 @@ def site(tmp_path):
 ARGUMENTS = "grade", "subs", "out", "--labs", "1", "--rubric", "rubric.json"
 
 
-def outcome_of(source, site, before):
+def outcome_of(source, site, before, *more):
     lab1(site / "subs/eve", source)
     options = {"env": os.environ | {"SECRET": "a token"}, "umask": 0o077}
-    ran = python("labtools", *ARGUMENTS, before=before, cwd=site, **options)
+    ran = python("labtools", *ARGUMENTS, *more, before=before, cwd=site, **options)
     assert ran.returncode == 0, ran.stderr
-    assert ("in a chroot" in ran.stderr) == ("setpriv" in before), ran.stderr
+    assert ("in a chroot" in ran.stderr) == ("--bounding-set=-sys_admin,-sys_ptrace" in before)
+    assert ("under Landlock" in ran.stderr) == ("-Ur" in before), ran.stderr
     stored = json.loads((site / "out/eve/results.json").read_text())
     return stored["extra_data"]["labs"][0]["results"][0]
 
@@ -120,6 +138,137 @@ def test_a_submission_reads_and_changes_nothing_and_leaves_no_process(site, befo
     assert outcome["remarks"] == ["nothing\n" * 2]
     assert state() == untouched
     assert not running(mark)
+
+
+# It prints what it can read: by a path, through /proc, by a link, and in the temporary folder.
+ROUNDABOUT = """
+import glob, os, tempfile
+def show(path):
+    try:
+        print(end=open(path).read())
+    except OSError:
+        pass
+for path in {paths}:
+    show(path)
+    for process in "self", os.getppid():
+        show(f"/proc/{{process}}/root{{path}}")
+    for link in os.symlink, os.link:
+        try:
+            link(path, "link")
+            show("link")
+            os.remove("link")
+        except OSError:
+            pass
+show(f"/proc/{{os.getppid()}}/environ")
+homes = glob.glob(os.path.dirname(tempfile.gettempdir()) + "/*")
+exit(f"{{len(set(homes) - {{tempfile.gettempdir()}})}} other checks")
+"""
+NEEDY = """
+import multiprocessing, os, socket, subprocess, tempfile
+queue = multiprocessing.Queue()
+listener = socket.create_server(("127.0.0.1", 0))
+queue.put(listener)
+queue.get().close()
+os.replace(tempfile.mkstemp()[1], "moved")
+subprocess.run("echo >/dev/null", shell=True, check=True)
+exit("all is there")
+"""
+REACHING = """
+import os, socket
+for reach in lambda: os.kill(os.getppid(), 0), lambda: socket.socket(socket.AF_UNIX).connect({!r}):
+    try:
+        reach()
+        print("reached")
+    except PermissionError:
+        print("denied")
+exit()
+"""
+# In the test's own mount namespace: the current folder is also /mnt, which no sandbox hides.
+AS_MNT = ["unshare", "-rm", "sh", "-c", 'mount --bind . /mnt && cd /mnt && exec "$@"', "-"]
+
+
+def with_landlock_abi(abi, tmp_path):
+    """Return the words before a grader that is to use only this version of Landlock."""
+    older = f"import landlockpy\nlandlockpy._syscall.abi_version = lambda: {abi}\n"
+    put(tmp_path, {"kernel/sitecustomize.py": older})
+    return ["env", f"PYTHONPATH={tmp_path / 'kernel'}"]
+
+
+@pytest.mark.parametrize("before", ["namespaces", "landlock"], indirect=True)
+def test_no_way_leads_to_an_earlier_download_or_the_home_folder(site, before):
+    before = [*AS_MNT, "env", "HOME=/mnt/home", "TMPDIR=/mnt/temporary", *before]
+    lab1(site / "week1/ann", "exit()")
+    put(site, {"home/notes": "private", "temporary/unpacked-1/work": "private", "open": "public "})
+    first = "grade", "week1", *ARGUMENTS[2:]
+    assert python("labtools", *first, before=before, cwd=site).returncode == 0
+    names = "week1/ann/server.py", "home/notes", "temporary/unpacked-1/work", "open"
+    source = ROUNDABOUT.format(paths=[f"/mnt/{name}" for name in names])
+    [printed] = outcome_of(source, site, before)["remarks"]
+    assert set(printed.split()) == {"public", "0", "other", "checks"}
+
+
+def test_programs_have_what_they_need_and_no_sandbox_changes_nothing(site, before):
+    outcome = outcome_of(NEEDY, site, before, "--no-sandbox")
+    assert outcome["remarks"][0].startswith("all is there")
+
+
+@pytest.mark.parametrize("before", ["namespaces", "landlock"], indirect=True)
+def test_a_saved_path_that_now_names_a_folder_of_the_system_hides_nothing(site, before):
+    outcome_of("exit()", site, before)
+    path = site / "out/settings.json"
+    settings = json.loads(path.read_text())
+    settings["lab_folders"] = {"one": "/usr", "two": "/lib", "three": sys.base_prefix}
+    path.write_text(json.dumps(settings))
+    assert outcome_of(NEEDY, site, before)["remarks"][0].startswith("all is there")
+
+
+@under_landlock
+def test_a_new_landlock_keeps_programs_from_signals_and_unix_sockets(site, before):
+    if pytest.importorskip("landlockpy").abi_version() < 9:
+        pytest.skip("needs version 9 of Landlock")
+    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(f"{folder}/socket")
+        listener.listen()
+        outcome = outcome_of(REACHING.format(listener.getsockname()), site, before)
+    assert outcome["remarks"][0].split() == ["denied", "denied"]
+
+
+@under_landlock
+def test_the_teacher_s_own_threads_do_not_use_up_those_of_programs(site, before):
+    source = "from resource import *; exit(str(getrlimit(RLIMIT_NPROC)[0]))"
+    limit = int(outcome_of(source, site, before)["remarks"][0].split()[0])
+    counts = (process.info["num_threads"] or 0 for process in psutil.process_iter(["num_threads"]))
+    assert limit > sum(counts) + 600
+
+
+@under_landlock
+def test_the_landlock_of_ubuntu_24_04_confines_and_its_gaps_are_named(site, before, tmp_path):
+    lab1(site / "subs/eve", f"open({str(site / 'rubric.json')!r})")
+    before = [*with_landlock_abi(4, tmp_path), *before]
+    ran = python("labtools", *ARGUMENTS, before=before, cwd=site)
+    assert "end your processes" in ran.stderr and "Unix socket" in ran.stderr
+    assert "PermissionError" in (site / "out/eve/report.html").read_text()
+
+
+@under_landlock
+def test_a_landlock_that_lets_files_be_emptied_counts_as_no_sandbox(site, before, tmp_path):
+    lab1(site / "subs/eve", "exit()")
+    before = [*with_landlock_abi(2, tmp_path), *before]
+    refused = python("labtools", *ARGUMENTS, before=before, cwd=site)
+    assert refused.returncode == 2 and "needs Linux 6.2" in refused.stderr
+    assert not (site / "out").exists()
+    trusted = python("labtools", *ARGUMENTS, "--no-sandbox", before=before, cwd=site)
+    assert trusted.returncode == 0 and "with your rights" in trusted.stderr
+
+
+@under_landlock
+def test_landlock_runs_no_program_that_could_read_a_download_in_shared_memory(site, before):
+    own_shm = 'mount --bind subs /dev/shm && exec "$@"'
+    lab1(site / "subs/eve", "exit()")
+    before = ["unshare", "-rm", "sh", "-c", own_shm, "-", *before]
+    ran = python("labtools", "grade", "/dev/shm", *ARGUMENTS[2:], before=before, cwd=site)
+    assert ran.returncode == 2
+    assert "cannot hide /dev/shm" in (site / "out/eve/report.html").read_text()
 
 
 def test_too_many_processes_are_ended_and_reported(site, before):

@@ -53,7 +53,7 @@ def test_the_report_on_a_race_has_a_command_that_repeats_its_screen(tmp_path):
     folder = planted(tmp_path / "subs/ann", CASES["l6-vote-checks-then-locks"])
     rubric = write_rubric(tmp_path / "rubric.json", 6, old_terms_are_refused=10)
     out = tmp_path / "out"
-    done = labs("grade", tmp_path / "subs", out, "--rubric", rubric, "--simulate")
+    done = labs("grade", tmp_path / "subs", out, "--rubric", rubric, "--simulate", "--no-sandbox")
     assert "ann, lab 6: broken rule: A server votes once in a term" in done.stderr
     assert scores(out) == {"ann": 10}
     entry = json.loads((out / "ann/results.json").read_bytes())["tests"][-1]
@@ -68,7 +68,7 @@ def test_a_search_goes_past_the_bug_that_has_cost_points(tmp_path):
     folder = with_bugs(tmp_path / "subs/ann", 6, SECOND_VOTE, OWN_VOTE_IS_ENOUGH)
     rubric = write_rubric(tmp_path / "rubric.json", 6, five_servers_need_three=10)
     out = tmp_path / "out"
-    done = labs("grade", tmp_path / "subs", out, "--rubric", rubric, "--simulate")
+    done = labs("grade", tmp_path / "subs", out, "--rubric", rubric, "--simulate", "--no-sandbox")
     assert "ann, lab 6: broken rule: A server votes once in a term" in done.stderr
     page = (out / "index.html").read_text("utf-8")
     assert "no check has: A server votes once" in page and "majority of its own term" in page
@@ -130,10 +130,11 @@ def test_no_other_script_is_searched_than_the_one_that_was_graded(search, tmp_pa
 @pytest.mark.slow
 @pytest.mark.ci
 def test_a_searched_program_cannot_read_the_solution(search, real_machine, tmp_path):
-    if real_machine.isolation not in (sandbox.NAMESPACES, sandbox.JAIL):
-        pytest.skip("this machine's sandbox hides no files")
+    if real_machine.isolation == sandbox.NONE:
+        pytest.skip("this machine has no sandbox")
     solution = plain_folder(6) / "server.py"
-    assert "FileNotFoundError" in search(with_statement(tmp_path, f"open('{solution}')")).rule
+    error = "PermissionError" if real_machine.isolation == sandbox.LANDLOCK else "FileNotFoundError"
+    assert error in search(with_statement(tmp_path, f"open('{solution}')")).rule
 
 
 def test_the_tools_in_the_sandbox_have_no_solution_and_no_rubric(tmp_path):

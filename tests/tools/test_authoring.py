@@ -178,7 +178,7 @@ def test_an_error_in_a_check_is_shown_and_not_judged(counter, tmp_path):
 def test_a_program_cannot_read_the_solution_and_gets_the_given_files(counter, tmp_path):
     submission = solved(counter, tmp_path / "mine")
     (submission / "counter.proto").write_text("spoiled")
-    look = f"import os; assert not os.path.exists({str(counter / 'solution/server.py')!r})\n"
+    look = f"import os; assert os.system('cat {counter / 'solution/server.py'} >/dev/null 2>&1')\n"
     change(submission / "server.py", "import sys\n", f"{look}import sys\n")
     done = labs("check", counter, submission, "--only", "R1")
     if "no sandbox" in done.stderr:
@@ -195,7 +195,8 @@ def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
     solved(counter, tmp_path / "subs/ann/week 7")
     bobs = solved(counter, tmp_path / "subs/bob/counter")
     change(bobs / "server.py", SECRET, f"{SECRET} * (self.total != 5 or request.n != 1)")
-    labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter, "--seed", 1)
+    options = "--labs", counter, "--seed", 1, "--no-sandbox"
+    labs("grade", tmp_path / "subs", tmp_path / "out", *options)
     ann = json.loads((tmp_path / "out/ann/results.json").read_text())
     bob = json.loads((tmp_path / "out/bob/results.json").read_text())
     assert (ann["score"], bob["score"]) == (85, 50)
@@ -214,7 +215,7 @@ def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body
     add_to_the_checks(counter, f"def blind(history):\n    {body}\n")
     change(counter / "checks.py", "points=20, ", "points=20, invariants=[blind], ")
     solved(counter, tmp_path / "subs/ann")
-    labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter)
+    labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter, "--no-sandbox")
     assert json.loads((tmp_path / "out/ann/results.json").read_text())["score"] == 80 + points
     assert reason in (tmp_path / "out/index.html").read_text("utf-8")
 

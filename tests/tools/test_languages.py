@@ -108,7 +108,7 @@ def test_a_tool_below_a_hidden_folder_works_or_is_not_judged(
     change(lab / "checks.py", '"make"', '"maker"')
     variables = os.environ | {"PATH": f"{top / 'bin'}:{os.environ['PATH']}"}
     done = python("-m", "labtools", "check", lab, submission, env=variables)
-    if done.stderr:
+    if "chroot" in done.stderr or "no sandbox" in done.stderr:
         pytest.skip(done.stderr)
     assert done.returncode == status and ("cannot run" in said(done)) == bool(status), done.stdout
 
