@@ -10,27 +10,15 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from tests.grading.scripts import results
-from tests.grading.scripts.steps import Grade
 from tests.support.releases import since, unpacked
 
-V1_10 = "1.10.0"
 V1_11 = "1.11.0"
-RELEASES = V1_10, V1_11
 TODAY = "this tree"
 
 
 @dataclass(frozen=True)
 class Grader:
-    name: str
     process: subprocess.Popen
-
-    def run(self, command: Grade, course: Path) -> results.Result:
-        if self.name == V1_10:  # It has no --reset, and a left-out option has its default.
-            given = {name: value for name, value in command.options.items() if value is not None}
-            command = Grade(command.download, given)
-        status, said = self.run_words(command.words(), course)
-        return results.read(course / "out", status, f"$ {command}\n{said}")
 
     def run_words(self, words: list[str], course: Path) -> tuple[int, str]:
         """Return the exit status of `labs grade` with these arguments, and all that it prints."""
@@ -40,7 +28,7 @@ class Grader:
 
 
 @contextlib.contextmanager
-def started(releases: Iterable[str] = RELEASES) -> Iterator[dict[str, Grader]]:
+def started(releases: Iterable[str]) -> Iterator[dict[str, Grader]]:
     """Yield the graders of the releases and of this tree, by name."""
     trees = {release: unpacked(since(release)[0]) for release in releases} | {TODAY: ROOT}
     with contextlib.ExitStack() as stack:
@@ -55,5 +43,5 @@ def started(releases: Iterable[str] = RELEASES) -> Iterator[dict[str, Grader]]:
             )
             stack.enter_context(process)
             stack.callback(process.kill)
-            graders[name] = Grader(name, process)
+            graders[name] = Grader(process)
         yield graders

@@ -1,7 +1,7 @@
 """The `labs grade` examples of a release's manual give the same marks with it and with this tree.
 
-Unlike test_scripts.py, this types each command exactly as it stands, and excuses no kind of
-difference. Only the checks are faked: each reads its verdict from a comment in the work.
+Each command is typed exactly as it stands. Only the checks are faked: each reads its verdict from a
+comment in the work.
 """
 
 import json
