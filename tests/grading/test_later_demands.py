@@ -4,6 +4,7 @@ import argparse
 import functools
 import json
 import shutil
+from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
@@ -18,7 +19,7 @@ from labtools.grading.submissions.rubrics import load_rubric
 from tests.grading.samples import put
 from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
-from tests.support.releases import unpacked
+from tests.support.releases import first_and_last_in_ci, since, unpacked
 from tests.tools.commands import labs, score
 
 V1_3 = "4223893"
@@ -123,7 +124,14 @@ def test_only_a_class_that_had_the_sentence_pays(demand, starter, rubric, costs,
 def test_the_teacher_sees_what_a_submission_s_own_task_has_waived(kit_of, tmp_path):
     breaking(QUICKEST, tmp_path / "subs/ann/lab6", kit_of(V1_3))
     put(tmp_path, {"rubric.csv": f"lab,test,points\n6,{QUICKEST.check},2\n"})
-    done = labs("grade", tmp_path / "subs", tmp_path / "out", "--rubric", tmp_path / "rubric.csv")
+    done = labs(
+        "grade",
+        tmp_path / "subs",
+        tmp_path / "out",
+        "--rubric",
+        tmp_path / "rubric.csv",
+        "--no-sandbox",
+    )
     assert "ann has 2 points" in done.stderr and "Needs review" in done.stderr
     assert "TASK.md in the submission lacks" in (tmp_path / "out/index.html").read_text("utf-8")
 
@@ -134,6 +142,7 @@ def test_a_translation_waives_a_rule_in_the_open_until_the_edition_is_set(tmp_pa
     rubric = f"lab,test,points,sentence\n6,{QUICKEST.check},2,Eine verweigerte Stimme nicht.\n"
     put(tmp_path, {"de.csv": rubric, "out/overrides.csv": "submission,lab,comment\nann,6,Gut"})
     command = "grade", tmp_path / "subs", tmp_path / "out", "--rubric", tmp_path / "de.csv"
+    command += ("--no-sandbox",)
     said = labs(*command).stderr
     assert "ann has 2 points" in said and "waived for ann" in said and "--task-edition" in said
     assert "did not have" not in (tmp_path / "out/ann/report.md").read_text("utf-8")
@@ -168,6 +177,27 @@ def test_the_rubric_and_the_task_of_an_earlier_kit_let_an_answer_wait(release, k
     todays = tasks.of_class(3, load_rubric(DEFAULT_RUBRIC))
     assert todays.lacking == []
     assert tasks.of_student(todays, kit / "lab3").lacking == [LATE_ANSWER.words]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", first_and_last_in_ci(since("1.1.0")))
+def test_a_released_task_waives_the_rules_that_it_lacks_until_it_is_edited(release, tmp_path):
+    assert labs("kit", tmp_path, "--labs", "1,3,6,6b", cwd=unpacked(release)).returncode == 0
+    for lab, rules in LATER_RULES.items():
+        path = tmp_path / f"lab{label(lab)}/TASK.md"
+        text = path.read_text("utf-8")
+        path.write_bytes(text.replace("\n", "\r\n").encode("utf-8-sig"))
+        assert tasks.of_student(Task(rules), path.parent).lacking == Task(rules, "", text).lacking
+        path.write_text(text.replace("**R1.**", "**R1.** Not"), "utf-8")
+        assert tasks.of_student(Task(rules), path.parent).lacking == []
+
+
+def test_a_student_who_deletes_a_rule_from_the_task_still_pays_for_it(tmp_path):
+    lines = (TASKS / "lab3.md").read_text("utf-8").splitlines(keepends=True)
+    shorter = "".join(line for line in lines if "late answer" not in line.lower())
+    task = Task(LATER_RULES[3])
+    assert replace(task, text=shorter).lacking == [LATE_ANSWER.words]
+    assert tasks.of_student(task, put(tmp_path, {"TASK.md": shorter})).lacking == []
 
 
 def lacking(path, lab=6, edition=""):

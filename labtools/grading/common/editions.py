@@ -27,7 +27,7 @@ class Task:
     edition: str = ""  # as the teacher has set it
     text: str = ""  # Without an edition, a rule is charged only if its words are here.
     source: str = ""  # of that text, such as "the rubric"
-    graded_by: str = ""  # the first release that has marked the lab. The task cannot be newer.
+    graded_by: str = ""  # the newest release that the task can be from, as far as that is known
 
     def is_settled(self, rule: str) -> bool:
         """Tell whether the teacher's edition decides if a rule applies, and not the task's text."""
