@@ -20,6 +20,7 @@ from labtools.grading.runner.machine import Machine
 from tests.grading.samples import put, write_reports
 from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 from tests.grading.test_tries import graded, row
+from tests.tools.commands import labs
 
 
 def failed(kind, seen="none", error="", **fields):
@@ -36,7 +37,8 @@ WRONG_SUM = failed("wrong", "5")
     "tries, is_blamed",
     [
         pytest.param([LATE] * 3, True, id="timeouts"),
-        pytest.param([replace(LATE, certain=True)], True, id="one long timeout"),
+        pytest.param([replace(LATE, certain=True)] * 3, True, id="long timeouts"),
+        pytest.param([replace(LATE, has_own_load=True)] * 3, False, id="its own load"),
         pytest.param([replace(LATE, under_load=False)] * 3, True, id="also alone"),
         pytest.param([failed("crash", error="TimeoutError")] * 3, True, id="its own timeout"),
         pytest.param([failed("wrong", f"after {n} s") for n in (2, 1, 3)], True, id="late timers"),
@@ -87,19 +89,52 @@ def adds(scene):
         ("def", False),
         ("print('ready'); input(); print(5); input()", False),
         ("print('ready'); input(); print(1 / 0)", False),
-        ("print('ready')\nwhile True: pass", True),
+        ("print('ready'); input(); input()", True),
     ],
-    ids=["a syntax error", "a wrong sum", "an exception", "it still computes"],
+    ids=["a syntax error", "a wrong sum", "an exception", "no answer"],
 )
 def test_real_programs_on_a_busy_machine(
     folders, tmp_path, unhurried, monkeypatch, source, is_blamed
 ):
     monkeypatch.setattr(budget.OtherLoad, "is_high_since", lambda self, begun: True)
     # The checks are imported in the process that measures the delays.
-    always_late = "from labtools.grading.harness import delays\ndelays.MAX_LATE = -1\n"
+    always_late = (
+        "from labtools.grading.harness import delays\ndelays.MAX_LATE = delays.STALL = -1\n"
+    )
     monkeypatch.setattr(delays, "MAX_LATE", delays.MAX_LATE)
+    monkeypatch.setattr(delays, "STALL", delays.STALL)
     put(tmp_path, {"lab/checks.py": always_late + ADDER, "work/server.py": source})
     assert (results.BUSY in unhurried(*folders)) == is_blamed
+
+
+SPINS = """
+import os
+for _ in range(8 * os.cpu_count()):
+    if not os.fork():
+        break
+else:
+    print("ready")
+while True:
+    pass
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.alone
+@pytest.mark.linux
+def test_a_program_that_causes_the_load_itself_gets_its_mark(tmp_path):
+    files = {"adder/checks.py": ADDER, "adder/TASK.md": "", "adder/solution/server.py": ""}
+    put(tmp_path, files | {"subs/ann/server.py": SPINS})
+    done = labs("grade", "subs", "out", "--labs", "adder", cwd=tmp_path)
+    assert done.returncode == 0 and "ann has 0 points" in done.stderr
+    assert "busy" not in (tmp_path / "out/index.html").read_text("utf-8")
+
+
+def test_a_long_timeout_under_load_is_retried_and_may_pass():
+    machine = ScriptedMachine(a=[replace(LATE, certain=True)] * 2)
+    lab = graded(machine, row("a"))
+    assert lab.score == lab.most and machine.alone["a"] == [False, False, True]
 
 
 @pytest.mark.linux

@@ -91,6 +91,7 @@ class Outcome:
     is_excused: bool = field(default=False, kw_only=True)  # See `Scene._is_excused`.
     starved: bool = field(default=False, kw_only=True)  # so long that an answer could time out
     under_load: bool = field(default=False, kw_only=True)  # of processes outside the grader
+    has_own_load: bool = field(default=False, kw_only=True)  # see delays.is_load_ours
     error: str = ""  # the traceback of a fault of the grader
     findings: Findings = field(default_factory=Findings)
     tries: int = 1

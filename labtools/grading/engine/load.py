@@ -1,8 +1,29 @@
-"""Whether a report may say that a busy machine can have caused a failure. That changes no mark."""
+"""Whether a busy machine can have caused a failure. Such a failure gives a class no mark."""
+
+from dataclasses import replace
 
 from labtools.grading.common.failures import Failure, Kind, split_off_output
 from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.results import LabResult, Result
 from labtools.grading.harness.tracebacks import OF_LOAD
+
+_TOO_BUSY = "the machine was too busy to tell; the next run grades this again"
+
+
+def unjudged_if_busy(lab: LabResult) -> LabResult:
+    """Return a lab in which no check has lost its points through a busy machine."""
+
+    def unjudged(result: Result) -> Result:
+        return Result(result.test, 0, "unjudged", seen=_TOO_BUSY, tries=result.tries)
+
+    if lab.gate and lab.gate.failure.was_busy:
+        results = list(map(unjudged, lab.results))
+        return replace(lab, fault=_TOO_BUSY, results=results, gate=None, trace=[])
+    results = []
+    for result in lab.results:
+        was_busy = result.status == "failed" and result.failure.was_busy
+        results.append(unjudged(result) if was_busy else result)
+    return replace(lab, results=results)
 
 
 def a_delay_explains(tries: list[Outcome]) -> bool:

@@ -9,7 +9,8 @@ each scenario of a check, or to the check if it has no others.
   4. A doubtful try is repeated: a pass that a busy machine may have caused, or a try that has not
      reached its situation. Two failures overrule it, unless load may have caused all failures.
   5. If a busy machine may have decided the first two tries, any further try runs alone.
-  6. The report says so if a busy machine can have caused a failure.
+  6. A failure that a busy machine can have caused is retried, and then marked as such, unless the
+     programs have caused the load themselves. `labs grade` leaves it unjudged: see load.py.
   7. A safety violation counts, even if the test case passes later.
   8. A doubtful pass keeps its points, but is listed for the teacher unless a clear pass follows. It
      is flaky if a later try fails, or if an earlier one has failed and no clear pass follows.
@@ -58,7 +59,11 @@ class Tries:
             return False  # Its own invariant is broken, and by rule 7 no pass would undo that.
         if not self._has_tries_left(outcome):
             return False  # rule 1
-        return not (is_final(outcome, self.milestone) or self.is_retry_pointless(outcome))
+        # Rule 6: only a try that runs alone shows whose load it is.
+        is_disturbed = outcome.status == "failed" and outcome.under_load
+        may_be_load = is_disturbed and not outcome.has_own_load and a_delay_explains([outcome])
+        has_ended = is_final(outcome, self.milestone) and not may_be_load
+        return not (has_ended or self.is_retry_pointless(outcome))
 
     def _has_tries_left(self, outcome: Outcome) -> bool:
         count = len(self.earlier) + 1
@@ -196,8 +201,8 @@ def with_notice_of_doubt(test: Test, outcome: Outcome) -> Outcome:
 
 
 def _mark_if_machine_was_busy(failed: Outcome, failures: list[Outcome]) -> None:
-    """Rule 6. It changes no points."""
-    if not a_delay_explains(failures):
+    """Rule 6."""
+    if failed.has_own_load or not a_delay_explains(failures):
         return
     # So each failure was delayed. But the grader's own checks delay each other too, and that is no
     # busy machine. It takes outside load, or a delay even in the third try, which then ran alone.

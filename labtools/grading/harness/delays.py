@@ -6,6 +6,8 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
+import psutil
+
 from labtools.common.processor_waits import waits_by_thread
 
 TICK = 0.025  # s
@@ -59,7 +61,7 @@ class Delays:
         """
         if self._lateness() > STALL:
             return True
-        return self.matter(pids) and any(map(_is_runnable, pids))
+        return self.matter(pids) and any(map(_runnable_threads, pids))
 
 
 def too_much(late: float, waited: float, seconds: float) -> bool:
@@ -72,11 +74,24 @@ def _waited(pid: int) -> float:
     return max(waits_by_thread([pid]).values(), default=0.0)
 
 
-def _is_runnable(pid: int) -> bool:
-    """Tell whether a thread of this process is runnable. This works only on Linux."""
-    for path in Path(f"/proc/{pid}/task").glob("*/stat"):
-        with contextlib.suppress(OSError):  # The thread has ended.
-            after_the_name = path.read_bytes().rpartition(b")")[2]
-            if after_the_name.startswith(b" R"):
-                return True
-    return False
+def is_load_ours() -> bool:
+    """Tell whether most threads that want a processor are of our descendants; only on Linux."""
+    try:
+        runnable_and_all = Path("/proc/loadavg").read_text().split()[3]
+    except OSError:
+        return False
+    beside_this_thread = int(runnable_and_all.partition("/")[0]) - 1
+    descendants = psutil.Process().children(recursive=True)
+    ours = sum(_runnable_threads(process.pid) for process in descendants)
+    return ours > max(beside_this_thread - ours, 0)
+
+
+def _runnable_threads(pid: int) -> int:
+    """Return how many threads of a process run or wait for a processor; 0 except on Linux."""
+    count = 0
+    with contextlib.suppress(OSError):  # The process has ended.
+        for path in Path(f"/proc/{pid}/task").glob("*/stat"):
+            with contextlib.suppress(OSError):  # The thread has ended.
+                after_the_name = path.read_bytes().rpartition(b")")[2]
+                count += after_the_name.startswith(b" R")
+    return count

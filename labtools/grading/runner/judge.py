@@ -29,7 +29,7 @@ from labtools.grading.common.jobs import (
 from labtools.grading.common.results import LOST, UNOBSERVED
 from labtools.grading.harness import pictures, tested
 from labtools.grading.harness.blame import steps_of, wrong_step
-from labtools.grading.harness.delays import Delays
+from labtools.grading.harness.delays import Delays, is_load_ours
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.row_paths import RowPaths
@@ -231,6 +231,7 @@ def _add_circumstances(outcome: Outcome, scene: Scene, job: Job, delays: Delays)
     pids = [program.pid for program in scene.programs if program.running]
     is_late = delays.matter(pids)
     outcome.starved = delays.may_explain_a_timeout(pids)
+    outcome.has_own_load = is_late and is_load_ours()
     has_raised = any(program.has_own_error for program in scene.programs)
     outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
     outcome.delayed &= is_late and not has_raised

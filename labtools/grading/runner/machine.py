@@ -20,6 +20,7 @@ from labtools.grading import sandbox
 from labtools.grading.common import jobs
 from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.jobs import GATE, NEEDS, PROBE, Job, Outcome
+from labtools.grading.harness.delays import is_load_ours
 from labtools.grading.runner import fixed_ports
 from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.runner.lacks import Lacks
@@ -79,7 +80,18 @@ class Supervisor:
         self.reusable = sys.platform == "linux"
 
     def run(self, job: Job, tell: _Tell | None = None) -> Outcome:
-        timer = threading.Timer(job.findings.time_limit, self.stop)
+        failure = Failure(Kind.TIMEOUT)
+        seen = f"none within {job.findings.time_limit:g} s"
+        # A check bounds each wait, so load is the likely cause.
+        late = Outcome(
+            "failed", "the check ends", seen, delayed=True, starved=True, failure=failure
+        )
+
+        def time_out() -> None:
+            late.has_own_load = is_load_ours()
+            self.stop()
+
+        timer = threading.Timer(job.findings.time_limit, time_out)
         timer.start()
         try:
             self._requests.write(jobs.encode(job))
@@ -91,12 +103,8 @@ class Supervisor:
                 line = self._answers.readline()
             return jobs.decode_outcome(line)
         except (OSError, ValueError):
-            if self._requests.closed:  # a check bounds each wait, so load is the likely cause
-                seen = f"none within {job.findings.time_limit:g} s"
-                failure = Failure(Kind.TIMEOUT)
-                return Outcome(
-                    "failed", "the check ends", seen, delayed=True, starved=True, failure=failure
-                )
+            if self._requests.closed:
+                return late
             self.reusable = False
             return Outcome("unjudged", seen="the process that ran the check has died")
         finally:
