@@ -18,6 +18,7 @@ simulations  describes the results of `labs grade --simulate`
 import json
 import os
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -114,7 +115,9 @@ def write_one(
 
 def write_sheet(out: Path, sheet: Sheet, fingerprint: str, writer: _Writer) -> None:
     folder = out / sheet.submission.name
-    content = json.dumps(formats.gradescope(sheet, fingerprint), indent=1)
+    # The teacher may hand out the whole folder, so no file in it tells of a hidden check.
+    marks = {lab: mark.without_secrets() for lab, mark in sheet.marks.items()}
+    content = json.dumps(formats.gradescope(replace(sheet, marks=marks), fingerprint), indent=1)
     writer(folder / "results.json", content + "\n")
     for name in ("report.md", "report.html"):
         writer(folder / name, render(name, sheet=sheet))

@@ -6,7 +6,7 @@ from itertools import chain
 
 from labtools.catalog import LabId, label, order
 from labtools.common.words import counted
-from labtools.grading.common.results import IN_CHECK, LabResult, Result
+from labtools.grading.common.results import IN_CHECK, LabResult, Result, Test, capping
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import number, submissions
@@ -90,6 +90,29 @@ class Mark:
         # The walk may have tried the rule of a hidden check.
         finding = None if hidden else self.lab.finding
         return replace(self.lab, results=shown, notes=notes, finding=finding)
+
+    def without_secrets(self) -> "Mark":
+        """Return the same mark, with one nameless row in the place of all hidden checks."""
+        hidden = [result for result in self.lab.results if result.test.visibility != "visible"]
+        if not hidden:
+            return self
+        shown = Mark(self.graded, Override()).for_student()
+        most = rounded(sum(result.test.points for result in hidden))
+        score = rounded(sum(result.score for result in hidden))
+        undecided = [result for result in hidden if result.test.test not in self.override.points]
+        states = {result.status for result in undecided} & {"unjudged", "missing", "blocked"}
+        status = max(states, default="passed" if score == most else "failed")
+        test = Test(shown.lab, "hidden_checks", most, "Hidden checks", "", visibility="hidden")
+        rows = [Result(test, score, status)]
+        for violation in capping(hidden)[:1]:  # The student's report names this harm too.
+            harm = violation.failure.harm or violation.test.outcome
+            cap = replace(test, test="hidden_cap", points=0, outcome=harm, cap=violation.test.cap)
+            rows.append(Result(cap, 0, "unsafe"))
+        visible = {WHOLE_LAB, *(result.test.test for result in shown.results)}
+        unrepeated = [result for result in shown.unrepeated if result.test.test in visible]
+        lab = replace(shown, results=shown.results + rows, unrepeated=unrepeated)
+        points = {name: given for name, given in self.override.points.items() if name in visible}
+        return Mark(lab, replace(self.override, points=points))
 
     def while_withheld(self) -> "Mark":
         """Return the mark of the visible checks, as if no hidden one had excused or failed them."""
