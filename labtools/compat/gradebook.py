@@ -42,11 +42,6 @@ def gradebook(sheets: list[Sheet], labs: list[LabId] | None = None) -> Table:
     return writer.new_table(accounts, writer.labs_with_marks(accounts) if labs is None else labs)
 
 
-def with_gaps(sheets: list[Sheet]) -> list[str]:
-    """Return the submissions that have a mark in some of the class's labs, but not in all."""
-    return writer.with_gaps([_account(sheet, Student(sheet.submission.name)) for sheet in sheets])
-
-
 def feedback_zip(sheets: list[Sheet], labs: list[LabId]) -> bytes | None:
     """Return the zip with the final reports on these labs; None if no LMS would take any."""
     archive, _ = make_feedback(sheets, labs, None)

@@ -157,7 +157,7 @@ _MOVED = {
     "grading.reports": "write_all=compat.gradebook:write_all",
     "grading.reports.diagram": "compat.single_names",
     "grading.reports.formats": "gradebook=compat.gradebook:gradebook"
-    " with_gaps=compat.gradebook:with_gaps moodle_date=grading.term.gradebook:_moodle_date"
+    " moodle_date=grading.term.gradebook:_moodle_date"
     " FORMULA=compat.single_names:FORMULA",
     "grading.reports.packages": "grading.submissions.own_modules",
     "grading.reports.review": "grading.reports.packages",

@@ -22,6 +22,7 @@ from labtools.grading.harness.scene import Scene
 from labtools.grading.loader import known
 from labtools.grading.loader.languages import OPEN_GAP
 from labtools.grading.submissions import Roster, tables
+from labtools.grading.submissions.naming import Names
 from labtools.grading.submissions.overrides import (
     OPTIONAL,
     REQUIRED,
@@ -122,9 +123,10 @@ def has_test(lab: LabId, name: str) -> bool:
 def read_overrides(path: Path | None, roster: Roster, rubric: list[Test]) -> Overrides:
     """Return the overrides in a CSV file; raise Unusable for a row that cannot be applied."""
     overrides = Overrides(path)
+    names = Names(roster)
     for place, row in tables.read_table(path, REQUIRED, OPTIONAL) if path else ():
         with tables.located(place):
-            name, lab = key_of(row, roster)
+            name, lab = key_of(row, names)
             override = overrides.labs.setdefault((name, lab), Override())
             apply_row(row, override, lab, [test for test in rubric if test.lab == lab])
     return overrides

@@ -31,11 +31,11 @@ def test_overrides_start_an_odd_program_and_survive_regrading(tmp_path):
     files = lab_files(1)
     needs_a_word = "import sys\nassert sys.argv.pop(1) == 'serve'\n" + files["server.py"]
     export = {"doe_12_34_main-1.py": needs_a_word, "doe_12_35_client.py": files["client.py"]}
-    assert grade(tmp_path, export, "file_is_saved") == ["doe,12,,,,0"]
+    assert grade(tmp_path, export, "file_is_saved") == ["doe,12,,0,0"]
     with (tmp_path / "out/overrides.csv").open("a") as file:
         file.write("12,1,,,-2,server,main.py serve {port},Use the command line of the task\n")
-    assert grade(tmp_path, export, "file_is_saved") == ["doe,12,,,,8"]
-    assert grade(tmp_path, export, "start_is_acked") == ["doe,12,,,,8"]
+    assert grade(tmp_path, export, "file_is_saved") == ["doe,12,,8,8"]
+    assert grade(tmp_path, export, "start_is_acked") == ["doe,12,,8,8"]
     assert "Use the command line" in (tmp_path / "out/doe_12/report.md").read_text()
 
 

@@ -112,16 +112,9 @@ def test_missing_packages_are_counted_by_submission_and_own_files_are_none():
     assert reports.missing_packages(graded) == {"numpy": 2, "opencv-python": 1}
 
 
-@pytest.mark.parametrize(
-    "lms, lines",
-    [
-        ("Moodle", ["Identifier,Full name,Grade,Last modified (grade)", "Participant 7,Ян,20,"]),
-        ("Canvas", ["Student,ID,SIS User ID,SIS Login ID,Section,Lab 1", "Ян,7,,,,20"]),
-        ("Gradescope", ["Name,SID,Email,Lab 1,Total", "Ян,7,,20,20", "'=A1,8,,20,20"]),
-    ],
-)
-def test_the_gradebook_has_the_form_and_the_ids_of_the_lms(tmp_path, lms, lines):
-    team = Submission("ann", Path(), (Student("Ян", "7"), Student("=A1", "8")), lms)
+def test_the_gradebook_has_a_row_for_each_member_of_a_group(tmp_path):
+    lines = "Name,SID,Email,Lab 1,Total", "Ян,7,,20,20", "'=A1,8,,20,20"
+    team = Submission("ann", Path(), (Student("Ян", "7"), Student("=A1", "8")), "Gradescope")
     files = write_reports(tmp_path, a_class(), known=[team])
     assert files["gradebook.csv"].startswith("\ufeff" + "\n".join(lines))
     for line in files["gradebook.csv"].splitlines():  # absent or unjudged is not 0

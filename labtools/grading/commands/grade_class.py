@@ -23,7 +23,6 @@ from labtools.grading.commands import (
     cli,
     due_labs,
     guessing,
-    older_out,
     regrading,
     removing,
 )
@@ -85,11 +84,8 @@ def _attempt(
         resolver.require_no_guess(settings, hand_ins, run.due)
         resolver.keep_checks_hidden(settings.rubric, hand_ins, run.due)
         run.notices += resolver.notices
-        if "labs" not in request.given:
-            if settings.are_labs_named:
-                run.notices += due_labs.left_out(request, survey, term, hand_ins, settings.labs)
-            elif not resolver.earlier.has_saved_settings:
-                older_out.warn_of_replaced_marks(request, term, hand_ins, run)
+        if "labs" not in request.given and settings.are_labs_named:
+            run.notices += due_labs.left_out(request, survey, term, hand_ins, settings.labs)
         for line in resolver.lines:
             say(f"  {line}")
         batch.require_sandbox(settings, term, hand_ins)
@@ -119,7 +115,8 @@ def _attempt(
 
 
 def _new_run(request: Request, settings: Settings, saved: SavedSettings) -> Run:
-    run = Run(settings.labs, class_list=settings.class_list)
+    run = Run(settings.labs, settings.are_labs_named, class_list=settings.class_list)
+    run.named_labs = {digest: download.labs for digest, download in saved.downloads.items()}
     if settings.overrides:
         *run.more_overrides, run.overrides = settings.overrides
     run.stand_ins = settings.stand_ins

@@ -60,8 +60,9 @@ def confirm(
     again = [lab for lab in due if lab in marked]
     if again and "labs" in dropped:
         asking.explain(
-            f"If you go on, changed work on {in_words(again)} counts as a resubmission. It "
-            "replaces the student's mark, along with your overrides for the earlier submission."
+            f"If you go on, changed work on {in_words(again)} counts as a resubmission, unless it "
+            "comes with a new lab. It replaces the student's mark, along with your overrides for "
+            "the earlier submission."
         )
     without = f" without {_flags(dropped)}" if dropped else ""
     if not asking.agrees(f"Go on{without}, and grade {in_words(due)}?"):

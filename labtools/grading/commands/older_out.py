@@ -12,9 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.common.words import typed, with_commands
 from labtools.grading.commands import lab_folders
-from labtools.grading.commands.request import Request
 from labtools.grading.common.editions import release_order
 from labtools.grading.common.results import Test
 from labtools.grading.engine.options import Options
@@ -24,7 +22,7 @@ from labtools.grading.term import basis, inheritance
 from labtools.grading.term.copies import COPIES
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.guesses import WouldGuess
-from labtools.grading.term.record import FOLDER, Account, Run, Term, Work
+from labtools.grading.term.record import FOLDER, Account, Term, Work
 from labtools.grading.term.saved_settings import LabOptions, SavedFile, SavedSettings
 from labtools.grading.term.upgrades import have_same_rows
 
@@ -155,21 +153,6 @@ def require_map(hand_ins: list[HandIn], labs: list[LabId]) -> None:
             if work.lab in labs and work.lab not in hand_in.mapped and _was_mapped(work):
                 reason = f"A submission of lab {label(work.lab)} was found by an unsaved map."
                 raise WouldGuess("map", reason, "FILE", None, details=f"({account.name})")
-
-
-def warn_of_replaced_marks(request: Request, term: Term, hand_ins: list[HandIn], run: Run) -> None:
-    """Add a notice if a run without --labs brings a new lab, and replaces older marks too.
-
-    The run goes on, since the earlier runs may have had no --labs either.
-    """
-    new = [lab for lab in run.due if not term.last_graded(lab)]
-    works = (pair for hand_in in hand_ins for pair in hand_in.works)
-    has_changes = any(account.last_mark(work.lab) and not work.basis for account, work in works)
-    if not (new and has_changes):
-        return
-    text = "Without --labs, changes to earlier labs count as resubmissions. To leave them out, run:"
-    undo = typed(["grade", "--undo", request.out])
-    run.notices.append(with_commands(text, [undo, request.command(labs=new)]))
 
 
 def _seed(works: list[Work]) -> int | None:

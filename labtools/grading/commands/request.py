@@ -47,8 +47,6 @@ class Request:
         given = {name: values[name] for name in REMEMBERED if _was_typed(values.get(name))}
         if given.get("rubric") == DEFAULT_RUBRIC:
             given["rubric"] = None
-        if given.get("labs") == list(REQUIRED):
-            given["labs"] = None
         if given.get("overrides") == args.out / "overrides.csv":  # It is read without the option.
             del given["overrides"]
         for name, flag in REMEMBERED.items():

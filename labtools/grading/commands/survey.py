@@ -41,11 +41,13 @@ class Survey:
         keys = set()
         for hand_in in self._hand_ins:
             keys.add((hand_in.submission.name, hand_in.upload))
-            keys |= {(hand_in.submission.name, files.digest) for files in hand_in.files.values()}
+            for files in hand_in.files.values():
+                keys |= {(hand_in.submission.name, key) for key in (files.digest, files.programs)}
         counts: Counter[str] = Counter()
         for account in term:
             for work in account.works:
-                own_keys = {(work.receipt.name, work.upload), (work.receipt.name, work.digest)}
+                digests = work.upload, work.digest, work.programs
+                own_keys = {(work.receipt.name, digest) for digest in digests}
                 if work.lab in labs and work.content == PROGRAMS and own_keys & keys:
                     counts[work.download] += 1
         return [

@@ -9,7 +9,7 @@ from labtools.grading.common.failures import Excerpt, Failure
 from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 
-VERSION = 12  # the format of OUT; the results of version 1 name none
+VERSION = 13  # the format of OUT; the results of version 1 name none
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"

@@ -9,6 +9,7 @@ own_modules  recognises a module that cannot be imported as a file of the lab, a
 tasks        finds out which edition of the task a student had
 rubrics      reads a rubric; titles finds a check by its function's name or its title
 overrides    reads the teacher's decisions: where a lab is, how to start it, and what it is worth
+naming       tells which student or group a word in those decisions means
 tables       reads the teacher's files as Excel and Notepad save them
 """
 

@@ -11,6 +11,7 @@ Gradescope  submission_789/server.py                        names in submission_
 Classroom   lab-1-submissions/lab-1-jdoe/server.py          see term/clones.py
 """
 
+import html
 import re
 from collections.abc import Container
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from labtools.grading.submissions.archives import is_archive
 MOODLE = "Moodle"
 CANVAS = "Canvas"
 GRADESCOPE = "Gradescope"
+ANONYMOUS_IN_CANVAS = "anon"  # the name of each student in an anonymous assignment
 METADATA = "submission_metadata.yml"
 MOODLE_ENTRY = re.compile(
     r"(?P<owner>(?P<name>.+?)(?:_(?P<id>\d+))?)_assignsubmission_[a-z]+_?(?P<file>.*)"
@@ -78,10 +80,22 @@ class Receipt:
     group: tuple[str, ...] = ()  # the words that name its group, if it is a group's
 
     @property
+    def group_names(self) -> tuple[str, ...]:
+        """The words of `group` without its id. The first is the name of its folder."""
+        further = [word for word in self.group[2:] if word and not word.isdigit()]
+        return *self.group[:2], *further
+
+    @property
     def moodle_owner(self) -> Student | None:
         """The student or group as Moodle's download names it; None if it came another way."""
         upload = _moodle([self.file]).get(self.file)
         return upload.students[0] if upload else None
+
+
+def in_moodle_download(group: str) -> str:
+    """Return a group's name as Moodle's download has it: "Ann & Bob" is "Ann amp; Bob" there."""
+    escaped = html.escape(group, quote=False).replace("_", " ")
+    return re.sub(r"""[&<>"`|':\\/]""", "", escaped)
 
 
 def is_export(container: str, names: list[str], owners: Container[str] = ()) -> bool:
@@ -140,7 +154,7 @@ def _canvas(names: list[str]) -> dict[str, Upload]:
     ids = {user for _, user in people}
     shared_id = len(ids) < len(people) or len(set(packed)) < len(packed)
     several = len(people) > 1 or len(packed) > 1
-    if shared_id or (several and len(called) == 1 and called != {"anon"}):
+    if shared_id or (several and len(called) == 1 and called != {ANONYMOUS_IN_CANVAS}):
         return {}
     return {name: _canvas_upload(hit) for name, hit in hits.items()}
 

@@ -9,6 +9,7 @@ from labtools.grading.harness import commands
 from labtools.grading.loader import known
 from labtools.grading.submissions import tables
 from labtools.grading.submissions.folders import LABS
+from labtools.grading.submissions.naming import Names
 from labtools.grading.submissions.roster import Roster
 from labtools.grading.submissions.titles import checks_called
 
@@ -51,22 +52,20 @@ class Overrides:
 def read_map(path: Path, roster: Roster) -> dict[tuple[str, LabId], str]:
     """Return {(submission, lab): path} of a CSV file with these three columns."""
     found: dict[tuple[str, LabId], str] = {}
+    names = Names(roster)
     for place, row in tables.read_table(path, (*REQUIRED, "path")):
         with tables.located(place):
             folder = row["path"].replace("\\", "/")
-            earlier = found.setdefault(key_of(row, roster), folder)
+            earlier = found.setdefault(key_of(row, names), folder)
             if earlier != folder:
                 raise ValueError(f"an earlier row names {earlier} for this lab: keep one of them")
     return found
 
 
-def key_of(row: tables.Row, roster: Roster) -> tuple[str, LabId]:
-    """Return the submission and the lab that a row is about."""
-    word = row["submission"]
+def key_of(row: tables.Row, names: Names) -> tuple[str, LabId]:
+    """Return the submission and the lab that a row is about. One member stands for a group."""
     lab = tables.parse_lab(row["lab"])
-    first_member = next(iter(roster.members(word, lab)), "")
-    name = first_member or roster.resolve(word)
-    return name, lab
+    return names.students(row["submission"], lab)[0], lab
 
 
 def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]) -> None:

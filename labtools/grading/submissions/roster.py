@@ -1,6 +1,5 @@
 """Split what the teacher has into submissions, one for each student or group."""
 
-import difflib
 import shutil
 import tempfile
 from collections import defaultdict
@@ -90,29 +89,6 @@ class Roster:
             count += 1
             new.name = f"{wanted} ({count})"
         self.submissions[new.name] = new
-
-    def members(self, word: str, lab: LabId) -> list[str]:
-        """Return the students who have handed in a lab as the group that a word stands for."""
-        members = []
-        for name, submission in self.submissions.items():
-            group = submission.receipts.get(lab, Receipt()).group
-            if _as_typed(word) in map(_as_typed, group):
-                members.append(name)
-        return members
-
-    def resolve(self, word: str) -> str:
-        """Return the name of the submission that a word stands for; raise ValueError if unclear."""
-        if word in self.submissions:
-            return word
-        aliases = {name: submission.aliases() for name, submission in self.submissions.items()}
-        names = [name for name in aliases if _as_typed(word) in map(_as_typed, aliases[name])]
-        if len(names) > 1:
-            raise ValueError(f"{word} fits several submissions: write one of {', '.join(names)}")
-        if not names:
-            close = difflib.get_close_matches(word, set[str]().union(*aliases.values()), 1)
-            hint = f" (did you mean {close[0]}?)" if close else ""
-            raise ValueError(f"it names no submission: {word}{hint}")
-        return names[0]
 
 
 def collect(
@@ -278,11 +254,6 @@ def _without_wrapper(folder: Path) -> Path:
     has_each_once = bool(labs) and len(labs) == len(set(labs))
     has_labs = has_each_once or any(map(known.is_source, below))
     return folder if has_labs else inside[0]
-
-
-def _as_typed(word: str) -> str:
-    """Return a name with plain blanks, or an id without the leading zeros that Excel drops."""
-    return word.lstrip("0") if word.isdigit() else " ".join(word.split())
 
 
 def _stem(path: Path) -> str:

@@ -22,8 +22,9 @@ OPTIONAL = (
 VISIBILITIES = "visible", "hidden", "after_due_date", "after_published"
 YES = ("true", "yes", "1")
 NO = ("false", "no", "0")
-_HOW_TO_HIDE = "to hide a check, set its 'visibility' to hidden"
-_ABOUT_HIDING = re.compile(r"(is.?)?(hid(e|den)|(in)?visible|secret|private|public|shown?)\??")
+# Further fields that take yes or no, and say whether students see a check.
+_HIDES = re.compile(r"(is.?)?(hid(e|den)|invisible|secret|private)\??")
+_SHOWS = re.compile(r"(is.?)?(visible|public|shown?)\??")
 
 
 @dataclass(frozen=True)
@@ -105,23 +106,31 @@ def _require_one_edition(new: Test, tests: Iterable[Test]) -> None:
         raise ValueError(f"lab {label(new.lab)} has the task_edition {both}: write one in all rows")
 
 
-def _unknown_fields(row: tables.Row) -> list[str]:
+def _further_fields(row: tables.Row) -> list[str]:
     return [name for name in row if name not in REQUIRED + OPTIONAL]
 
 
-def _fields_about_hiding(row: tables.Row) -> Iterator[str]:
-    """Yield the fields by which a row tries to hide its check, and which have no effect."""
-    if "visibility" not in row:
-        for name in _unknown_fields(row):
-            if _ABOUT_HIDING.fullmatch(name) or row[name].lower() in VISIBILITIES:
-                yield name
+def _is_about_hiding(row: tables.Row, field: str) -> bool:
+    is_yes_or_no = _HIDES.fullmatch(field) or _SHOWS.fullmatch(field)
+    return bool(is_yes_or_no) or row[field].lower() in VISIBILITIES
 
 
-def hiding_in_vain(rubric: Rubric, labs: list[LabId]) -> str:
-    """Return a sentence if a rubric tries to hide a check of these labs in an unknown way."""
-    rows = (row for row in rubric.rows if _key(row)[0] in labs)
-    name = next((name for row in rows for name in _fields_about_hiding(row)), "")
-    return f"The field {name!r} of the rubric hides nothing: {_HOW_TO_HIDE}." if name else ""
+def _visibility_in(row: tables.Row, field: str) -> str:
+    """Return the visibility that a field about hiding gives a check."""
+    word = row[field].lower()
+    if word in VISIBILITIES:
+        return word
+    hiding_answers = YES if _HIDES.fullmatch(field) else NO
+    return "hidden" if _choice(row, field, YES + NO) in hiding_answers else "visible"
+
+
+def _visibility(row: tables.Row) -> str:
+    """Return a row's visibility. If its fields disagree, one that hides the check counts."""
+    stated = [_choice(row, "visibility", VISIBILITIES)]
+    for field in _further_fields(row):
+        if _is_about_hiding(row, field):
+            stated.append(_visibility_in(row, field))
+    return next((word for word in stated if word != "visible"), "visible")
 
 
 def rows_of(path: Path, lab: LabId) -> list[tables.Row]:
@@ -134,7 +143,7 @@ def hidden_in(path: Path, lab: LabId) -> dict[str, str]:
     """Return the visibility of each check of a lab that a file hides."""
     with tables.located(str(path)):
         rows = rows_of(path, lab)
-        by_check = {row["test"]: _choice(row, "visibility", VISIBILITIES) for row in rows}
+        by_check = {row["test"]: _visibility(row) for row in rows}
     return {check: word for check, word in by_check.items() if word != "visible"}
 
 
@@ -173,13 +182,13 @@ def as_stated_in(path: Path, tests: list[Test], lab: LabId) -> list[Test]:
 
 def ignored_fields(rubric: Rubric) -> str:
     """Return a warning if a rubric has fields that the grader does not know."""
-    names = sorted({name for row in rubric.rows for name in _unknown_fields(row)})
+    names: set[str] = set()
+    for row in rubric.rows:
+        names.update(field for field in _further_fields(row) if not _is_about_hiding(row, field))
     if not names:
         return ""
-    listed = ", ".join(map(repr, names))
-    warning = f"the rubric {rubric.path} has unknown fields, which have no effect: {listed}"
-    is_about_hiding = any(any(_fields_about_hiding(row)) for row in rubric.rows)
-    return f"{warning}; {_HOW_TO_HIDE}" if is_about_hiding else warning
+    listed = ", ".join(map(repr, sorted(names)))
+    return f"the rubric {rubric.path} has unknown fields, which have no effect: {listed}"
 
 
 def labs_left_out(rubric: Rubric, taken: list[LabId]) -> str:
@@ -259,7 +268,7 @@ def _parse(row: tables.Row, default: Test) -> Test:
         name=row.get("name", default.name),
         sentence=row.get("sentence", default.sentence),
         part=row.get("part", ""),
-        visibility=_choice(row, "visibility", VISIBILITIES),
+        visibility=_visibility(row),
         # A teacher's own sentence has none of our ids.
         requirement=row.get("requirement", "" if "sentence" in row else default.requirement),
         milestone=int(milestone),

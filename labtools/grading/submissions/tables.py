@@ -28,12 +28,8 @@ _ESCAPED = re.compile(rf"{_CELL_START}'(?=\s*{_FORMULA_SIGN})")
 _SIGNS_OR_NUMBER = re.compile(r"[-+]+|[-+][\d., ]+([eE][-+]?\d+)?")
 
 
-def read_text(path: Path, *, guess: bool = False) -> str:
-    """Return the text of a file in UTF-8 or UTF-16; raise Unusable for anything else.
-
-    Args:
-        guess: also take the Western or Cyrillic code page in which Excel saves a plain "CSV".
-    """
+def read_text(path: Path) -> str:
+    """Return the text of a file in UTF-8 or UTF-16; raise Unusable for anything else."""
     try:
         data = path.read_bytes()
     except OSError as error:
@@ -41,7 +37,7 @@ def read_text(path: Path, *, guess: bool = False) -> str:
     if data.startswith(WORKBOOKS):
         raise Unusable(f'{path} is a workbook: save it as "CSV UTF-8"')
     try:
-        text = data.decode(_guessed_encoding(data) if guess else encoding_of(data))
+        text = data.decode(encoding_of(data))
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise Unusable(
@@ -49,21 +45,6 @@ def read_text(path: Path, *, guess: bool = False) -> str:
             'save the file as UTF-8 (in Excel, as "CSV UTF-8")'
         ) from error
     return unicodedata.normalize("NFC", re.sub(r"\r+\n?", "\n", text))
-
-
-def _guessed_encoding(data: bytes) -> str:
-    encoding = encoding_of(data)
-    if encoding != "utf-8-sig" or _is_mostly_utf8(data):
-        return encoding
-    # Accented letters stand among ASCII letters; Cyrillic letters make whole words.
-    words = [word for word in re.findall(rb"[A-Za-z\xc0-\xff]{2,}", data) if not word.isascii()]
-    cyrillic = sum(min(word) >= 0xC0 for word in words)
-    return "cp1251" if cyrillic > len(words) / 2 else "cp1252"
-
-
-def _is_mostly_utf8(data: bytes) -> bool:
-    text = data.decode("utf-8", "replace")
-    return 2 * text.count("\ufffd") <= sum(not letter.isascii() for letter in text)
 
 
 @contextlib.contextmanager
@@ -104,7 +85,7 @@ def read_table(
 
 def read_cells(path: Path) -> list[list[str]]:
     """Return the rows of a CSV file that have any content, with their cells as they are."""
-    text = re.sub(r"\Asep=.", "", read_text(path, guess=True))  # Excel's hint
+    text = re.sub(r"\Asep=.", "", read_text(path))  # Excel's hint
 
     def rows(delimiter: str) -> list[list[str]]:
         reader = csv.reader(io.StringIO(text), delimiter=delimiter)

@@ -12,20 +12,24 @@ copies       of the teacher's files; saved_settings has the options that name th
 inheritance  lets an appeal or late work follow the options of the class's download
 guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show
-migration    takes the results of earlier releases into the record
+migration    takes the results of earlier releases into the record; recovered_rows, their overrides
 restoring    restores intact records that an older grader has set aside as damaged
 upgrades     keeps the marks of unchanged work after an upgrade
 notices      tells the teacher if the marks of one lab were not all given by the same rules
 class_lists  reads the LMS's list of the class; students finds a submission's students
 classroom    finds the accounts of a class by their logins; clones finds a folder's owner
+anonymous    joins a nameless account with its student's; merging joins any two
 identity     tells whether an id, an email address or a login names one person
 groups       keeps a group's submission with those who have handed it in
+             group_names finds the group that a folder stands for
 downloads    looks into the submissions; intake enters them
+             programs tells whether they are new; earlier_labs, which changes do not count
 statuses     reads from Moodle's worksheet which submissions are late, or drafts
 starters     tells a starter from a student's own programs
 decisions    ties the overrides to submissions; override_files joins those of several files
              replaced_rows keeps those out of force that an older release had replaced
 publishing   writes the pages, with gradebook, feedback and similarity
+own_grades   decides between the grader's grade and a tutor's
 cache        lets student_reports and similarity redo only what is new
 columns      finds a lab's column in the gradebook; assignments, the marks of a Moodle worksheet
 comparable   chooses the files, and the parts of their code, that similarity compares

@@ -4,12 +4,15 @@ A student has another id in each assignment, so a submission's id names its assi
 One lab can be in several, as when it has a retake.
 """
 
-from collections.abc import Container
+from collections import Counter, defaultdict
+from collections.abc import Container, Mapping
 
-from labtools.catalog import LabId
+from labtools.catalog import LabId, label
+from labtools.grading.reports.review import some
 from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term.class_lists import ClassList, Line
-from labtools.grading.term.record import NOTHING, Account, Term, Work
+from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 
 
 class Assignment:
@@ -20,16 +23,36 @@ class Assignment:
     ) -> None:
         self._handed_in = handed_in
         self.most: dict[LabId, float] = {}  # the points that each of its labs can bring
+        self._works: dict[Account, list[Work]] = {}
         for line, account in rows:
-            for work in account.works:
-                if self._came_in(work, line) and (work.content != NOTHING or work.override.points):
-                    self.most[work.lab] = account.current[work.lab].result.most
+            own = [work for work in account.works if self._came_in(work, line)]
+            own = [work for work in own if work.content != NOTHING or work.override.points]
+            self._works[account] = own
+            for work in own:
+                self.most[work.lab] = account.current[work.lab].result.most
         self._retaken: set[LabId] = set()
         for line, account in rows:
             for lab in account.current:
                 ids = _ids(account, lab)
                 if ids and ids[0] != line.student.id:
                     self._retaken.add(lab)
+
+    def usual_labs(
+        self, named: Mapping[str, tuple[LabId, ...]], coming: Mapping[Account, set[LabId]] = {}
+    ) -> set[LabId]:
+        """Return the labs that most students have handed in, or that --labs has named before.
+
+        Args:
+            named: by the digest of each download, the labs that were named for it.
+            coming: the labs that students hand in now, and that the record lacks so far.
+        """
+        labs: set[LabId] = set()
+        handed_in = []
+        for account, works in self._works.items():
+            labs.update(work.lab for work in works if work.lab in named.get(work.download, ()))
+            recorded = {work.lab for work in works if work.content == PROGRAMS}
+            handed_in.append(recorded | coming.get(account, set()))
+        return labs | _of_most(handed_in) or set(self.most)
 
     def has(self, line: Line, account: Account, lab: LabId) -> bool:
         """Tell whether a student's mark in a lab belongs here.
@@ -47,6 +70,43 @@ class Assignment:
     def _came_in(self, work: Work, line: Line) -> bool:
         # A submission that is handed in again unchanged keeps its first receipt.
         return work.receipt.id == line.student.id or (work, line.student.id) in self._handed_in
+
+
+def _of_most(handed_in: list[set[LabId]]) -> set[LabId]:
+    """Return the labs of more than half of those who have any, or else the commonest labs."""
+    counts = Counter(lab for labs in handed_in for lab in labs)
+    majority = sum(map(bool, handed_in)) // 2 + 1
+    needed = min(majority, max(counts.values(), default=0))
+    return {lab for lab, count in counts.items() if count >= needed}
+
+
+def leave_out_strays(term: Term, run: Run, hand_ins: list[HandIn]) -> None:
+    """Keep the labs out of a run that only a few students have put into Moodle's assignment."""
+    sheet = run.class_list
+    if not sheet or sheet.lms != MOODLE:
+        return
+    ids = {line.student.id for line in sheet.lines}
+    uploads = []
+    coming = defaultdict(set)
+    for hand_in in hand_ins:
+        members = [account for account, receipt in hand_in.members if receipt.id in ids]
+        if members and hand_in.submission.lms == MOODLE:
+            uploads.append(hand_in)
+            for account in members:
+                coming[account].update(hand_in.labs_with_programs)
+    rows = [(line, term.accounts[line.account]) for line in sheet.lines]
+    usual = Assignment(rows, ()).usual_labs(run.named_labs, coming)
+    strays = defaultdict(list)
+    for hand_in in uploads:
+        if usual.intersection(hand_in.labs):
+            for lab in hand_in.labs_with_programs - usual:
+                strays[lab].append(hand_in.submission.name)
+            hand_in.labs = [lab for lab in hand_in.labs if lab in usual]
+    for lab, names in strays.items():
+        run.notices.append(
+            f"Lab {label(lab)} is not graded, since few students have handed it in: {some(names)}. "
+            "If it belongs to this assignment, name all its labs with --labs"
+        )
 
 
 def labs_of_others(term: Term, sheet: ClassList | None) -> set[LabId]:

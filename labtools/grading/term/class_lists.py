@@ -11,6 +11,7 @@ list    Name,ID,Email,Group,Login
 Moodle translates every heading, so its columns are found by their order and their content.
 """
 
+import functools
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -29,6 +30,13 @@ _LATE = re.compile(r"(?!.*(\d{4}|[:：]|early)).*\d")
 _STATUS_WITH_TIME = re.compile(r" - .*\d")  # Moodle joins the parts alike in every language.
 # Moodle's translations explain a draft in brackets, and no other state of a submission.
 _DRAFT = re.compile(r".+[(（].+[)）]")
+_REOPENED = {  # the status of a new attempt that has no submission yet, in Moodle's translations
+    *("reopened", "erneut geöffnet", "rouvert", "reabierto", "re-abierto", "reaberto", "reaberta"),
+    *("reoberta", "berrirekita", "riaperto", "heropend", "redeschis", "återöppnad"),
+    *("vėl atidarytas", "tekrar açıldı", "dibuka kembali", "άνοιξε ξανά", "дозволено перездати"),
+    *("разрешен повторный ответ", "أُعيد فتحه", "دوبارہ کھول دیا گیا"),
+    *("重新开启", "再オープン", "다시 오픈됨"),
+}
 _GROUP_HEADING = re.compile(r"groupe?|groep|grupp?[eo]?|групп?[аы]")
 _CLASSROOM = "identifier", "githubusername", "githubid", "name", "groupname"
 _HEADINGS = {
@@ -57,6 +65,7 @@ class Line:
     late: str | None = ""
     may_be_late: str = ""  # in that case, the cell that looks like a status with a time
     draft: str = ""  # Moodle's status, if it says that the files are not submitted
+    is_reopened: bool = False  # Moodle waits for a new attempt.
 
     @property
     def aliases(self) -> set[str]:
@@ -77,9 +86,14 @@ class ClassList:
     maxima: list[str] = field(default_factory=list)  # Canvas's row "Points Possible"
     changeable: int = 0  # Moodle's column "Grade can be changed", if it has one
     named: dict[LabId, str] = field(default_factory=dict)  # the titles that the teacher has chosen
-    identifying: list[int] = field(default_factory=list)  # a class list's name, id, email and group
+    identifying: list[int] = field(default_factory=list)  # the columns that tell who is who
     has_logins: bool = False  # It is a class list with a column for them.
     has_groups: bool = False  # It is a worksheet whose column of groups has a known heading.
+
+    @functools.cached_property
+    def date(self) -> float:
+        """When the file was downloaded, or last saved."""
+        return self.path.stat().st_mtime
 
 
 def read_class_list(path: Path) -> ClassList:
@@ -128,7 +142,8 @@ def _canvas(path: Path, table: list[list[str]]) -> ClassList | None:
             student = Student(name, _id(row[name_columns]))
             lines.append(Line(student, row, keys=_keys(header, row)))
     maxima = next((row for row in table if _word(row[0]) == "pointspossible"), [])
-    return ClassList(path, CANVAS, table, lines, maxima=maxima)
+    identifying = list(range(header.index("section") + 1))
+    return ClassList(path, CANVAS, table, lines, maxima=maxima, identifying=identifying)
 
 
 def _keys(header: list[str], row: list[str]) -> list[str]:
@@ -154,6 +169,7 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         email = next(filter(_EMAIL.fullmatch, about), "")
         name = _text(row[1]) if has_names else hit[1].strip()
         line = Line(Student(name, hit[2], email), row, about, _keys(header, row))
+        line.is_reopened = any(map(_says_reopened, row[1:grade]))
         if status:
             parts = _text(row[status]).split(" - ")
             line.late = next(filter(_LATE.match, parts), "").rstrip(" -")
@@ -170,6 +186,11 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
     return ClassList(
         path, MOODLE, table, lines, grade, modified, changeable=changeable, has_groups=has_groups
     )
+
+
+def _says_reopened(cell: str) -> bool:
+    state, _, _ = _text(cell).partition(" - ")
+    return state.rstrip(" -").lower() in _REOPENED
 
 
 def _grade_column(rows: list[list[str]], first_date: int) -> int:

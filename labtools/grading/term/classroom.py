@@ -11,8 +11,7 @@ from pathlib import Path
 from labtools.catalog import LabId, label
 from labtools.grading.submissions import Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import MOODLE
-from labtools.grading.term import identity
-from labtools.grading.term.basis import NEW_WORK
+from labtools.grading.term import identity, merging
 from labtools.grading.term.class_lists import Line
 from labtools.grading.term.clones import Clones, Owner, slug
 from labtools.grading.term.record import NOTHING, Account, Run, Term, Work
@@ -160,42 +159,20 @@ class ClassroomDirectory(Directory):
         if len(owners) != 1 or owners[0].team or self._row_of(folder):
             return
         account = self.of_line(owners[0].lines[0])
-        if folder.name in self._term.to_regrade:
-            self._term.to_regrade.add(account.name)
-        elif not account.works:  # It had no reports that the teacher could have deleted.
-            self._term.to_regrade.discard(account.name)
-        for lab, work in folder.current.items():
-            own = account.works_on(lab)
-            uploads = [(known.receipt.name, known.upload) for known in own]
-            if (work.receipt.name, work.upload) in uploads:
-                continue  # An earlier run has merged this lab, and was then killed.
-            _merge(account, folder, lab)
-            if own and NOTHING not in (own[-1].content, work.content):
+        earlier = account.current
+        merged = {(work.lab, work.receipt.name, work.upload) for work in account.works}
+        # An earlier run may have merged some labs, and was then killed.
+        works = folder.current.values()
+        new = [work for work in works if (work.lab, work.receipt.name, work.upload) not in merged]
+        merging.merge(self._term, account, folder, [work.lab for work in new])
+        for work in new:
+            own = earlier.get(work.lab)
+            if own and NOTHING not in (own.content, work.content):
                 self._notices.append(
-                    f"{account.name}: Lab {label(lab)} is in {own[-1].receipt.name} and in "
-                    f"{folder.name}; {account.current[lab].receipt.name} counts, as submission "
-                    f"{len(account.works_on(lab))}"
+                    f"{account.name}: Lab {label(work.lab)} is in {own.receipt.name} and in "
+                    f"{folder.name}; {account.current[work.lab].receipt.name} counts, as "
+                    f"submission {len(account.works_on(work.lab))}"
                 )
-        add_aliases(account, {folder.name, *folder.aliases})
-        self._term.drop(folder.name)
-
-
-def _merge(account: Account, other: Account, lab: LabId) -> None:
-    """Give an account the submissions and marks that both have in a lab, the later ones last."""
-    both = [holder for holder in (account, other) if lab in holder.current]
-    both.sort(key=lambda holder: (holder.current[lab].progress, holder.current[lab].receipt.date))
-    works: list[Work] = []
-    history = [entry for entry in account.history if entry.lab != lab]
-    for holder in both:
-        entries = [entry for entry in holder.history if entry.lab == lab]
-        marks = [replace(entry, work=entry.work + len(works)) for entry in entries]
-        last = both[0].last_mark(lab)
-        if marks and works and last:
-            marks[0] = replace(marks[0], before=last.points, reasons=[NEW_WORK], listed=False)
-        history += marks
-        works += holder.works_on(lab)
-    account.works = [work for work in account.works if work.lab != lab] + works
-    account.history = history
 
 
 def _folder_of(submission: Submission) -> tuple[str, str]:

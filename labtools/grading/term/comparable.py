@@ -16,6 +16,12 @@ def source_files(
     folder: Path, suffixes: Collection[str], other_labs: Collection[Path] = ()
 ) -> list[Path]:
     """Return the sources that an author has written in a lab's folder, at any depth."""
+    paths = own_files(folder, other_labs)
+    return [path for path in paths if path.suffix in suffixes and "_pb2" not in path.name]
+
+
+def own_files(folder: Path, other_labs: Collection[Path]) -> list[Path]:
+    """Return the files of a lab's folder, without hidden ones and those of installed packages."""
     paths = work_files(folder)
     foreign = {path.parent for path in paths if path.name == "pyvenv.cfg"}.union(other_labs)
 
@@ -24,11 +30,7 @@ def source_files(
         places = (folder / parent for parent in name.parents[:-1])
         return foreign.isdisjoint(places) and not any(map(is_litter, name.parts))
 
-    return [
-        path
-        for path in paths
-        if path.suffix in suffixes and "_pb2" not in path.name and is_own(path)
-    ]
+    return list(filter(is_own, paths))
 
 
 def lines_of(source: str) -> list[str]:

@@ -16,10 +16,11 @@ from labtools.grading.common.results import NOT_FOUND, LabResult, Result, Test
 from labtools.grading.engine.options import Options
 from labtools.grading.reports.marks import NOT_HANDED_IN
 from labtools.grading.reports.words import number
-from labtools.grading.submissions import Roster, tables
+from labtools.grading.submissions import tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
+from labtools.grading.submissions.naming import Names
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
-from labtools.grading.term import override_files, replaced_rows
+from labtools.grading.term import override_files, recovered_rows, replaced_rows
 from labtools.grading.term.override_files import normalized
 from labtools.grading.term.record import NOTHING, Account, Term, Work
 from labtools.grading.term.saved_settings import from_out
@@ -61,8 +62,9 @@ def tie(
     for account in term:
         for lab, current in account.current.items():
             own = rows.get((account.name, lab), [])
-            own = _without_replaced(own, account, lab, source, date)
             works = account.works_on(lab)
+            recovered_rows.hand_over(works[0], [row.cells for row in own])
+            own = _without_replaced(own, account, lab, source, date)
             if not own and not any(source in work.rows_by_file for work in works):
                 continue
             rows_before = current.rows
@@ -212,6 +214,22 @@ def lapsed(account: Account, lab: LabId) -> list[str]:
     return lines
 
 
+def newly_lapsed(term: Term) -> Iterator[str]:
+    """Yield a line for each decision that a submission has ended since the last complete run."""
+    for account in term:
+        for lab in account.current:
+            works = account.works_on(lab)
+            marks = [entry for entry in account.history if entry.lab == lab]
+            if len(works) < 2 or any(mark.listed and mark.work == len(works) for mark in marks):
+                continue
+            rows = [_said(row) for work in works[:-1] for row in work.rows if _said(row)]
+            if rows:
+                yield (
+                    f"{account.name}: Lab {label(lab)}: new programs were handed in, so your "
+                    f"override for the earlier ones does not count ({'; '.join(rows)})"
+                )
+
+
 def split_groups(term: Term, due: list[LabId]) -> list[str]:
     """Return a line for each group whose members' overrides give them different marks.
 
@@ -237,7 +255,7 @@ def split_groups(term: Term, due: list[LabId]) -> list[str]:
 
 
 def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], list[_Row]]:
-    roster = term.roster()
+    names = Names(term.roster())
     rows = defaultdict(list)
     graded = {work.lab: work.tests for account in term for work in account.works}
     for place, cells in tables.read_table(path, REQUIRED, OPTIONAL):
@@ -245,7 +263,7 @@ def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], l
             word = cells.pop("submission")
             lab = tables.parse_lab(cells.pop("lab"))
             cells = {column: cell for column, cell in cells.items() if column in OPTIONAL}
-            accounts = _accounts_of_row(term, roster, word, lab, "command" in cells)
+            accounts = _accounts_of_row(term, names, word, lab, "command" in cells)
             if lab not in accounts[0].current:
                 tests = graded.get(lab) or options.tests(lab)
                 if tests:
@@ -274,15 +292,15 @@ def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
 
 
 def _accounts_of_row(
-    term: Term, roster: Roster, word: str, lab: LabId, is_command: bool
+    term: Term, names: Names, word: str, lab: LabId, is_command: bool
 ) -> list[Account]:
     """Return the students of a row: one, or all members of a group."""
-    names = roster.members(word, lab) or [roster.resolve(word)]
-    work = term.accounts[names[0]].current.get(lab)
+    folders = names.students(word, lab)
+    work = term.accounts[folders[0]].current.get(lab)
     # A group's submission runs once. In earlier releases, a member's name stood for the group.
     if work and work.receipt.group and (is_command or work.adopted):
-        names = list(dict.fromkeys(names + roster.members(work.receipt.name, lab)))
-    return [term.accounts[name] for name in names]
+        folders = list(dict.fromkeys(folders + names.group_of(folders[0], lab)))
+    return [term.accounts[folder] for folder in folders]
 
 
 def _steps_back(cells: tables.Row, account: Account, lab: LabId) -> int | None:

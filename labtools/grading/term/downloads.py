@@ -12,6 +12,7 @@ from labtools.grading.common.files import LITTER, encoding_of, is_library, work_
 from labtools.grading.common.results import LabResult
 from labtools.grading.common.simulations import Simulation
 from labtools.grading.engine.grade import seed_of
+from labtools.grading.engine.load import unjudged_if_busy
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known, languages
 from labtools.grading.reports import words
@@ -19,7 +20,7 @@ from labtools.grading.reports.marks import Mark
 from labtools.grading.reports.packages import installable
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.folders import MAX_SOURCE
-from labtools.grading.term import basis, starters, upgrades, violations
+from labtools.grading.term import basis, programs, starters, upgrades, violations
 from labtools.grading.term.comparable import source_files
 from labtools.grading.term.decisions import absent
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
@@ -40,6 +41,7 @@ class Files:
     has_rival: bool = False  # another folder would fit as well
     littered: str = ""  # the digest with a file manager's files, as release 1.2.0 has stored it
     is_begun: bool = False  # It is a starter, but its first milestone is done.
+    programs: str = ""  # their digest; see programs.py
 
 
 @dataclass
@@ -60,9 +62,14 @@ class HandIn:
     mapped_in_vain: set[LabId] = field(default_factory=set)  # It lacks the map's folder for these.
     # The labs whose folder in a remembered map is unchanged, though a new upload has another.
     changed_elsewhere: list[LabId] = field(default_factory=list)
+    passed_over: set[tuple[Account, LabId]] = field(default_factory=set)  # see earlier_labs.py
 
     def of(self, lab: LabId) -> Files:
         return self.files.get(lab, Files())
+
+    @property
+    def labs_with_programs(self) -> set[LabId]:
+        return {lab for lab in self.labs if self.of(lab).content == PROGRAMS}
 
     def members_in(self, lab: LabId) -> Members:
         return self.members_by_lab.get(lab, self.members)
@@ -111,6 +118,7 @@ class HandIn:
             result = by_lab.get(work.lab)
             if not result:
                 continue
+            result = unjudged_if_busy(result)
             if _is_skipped(work, result):
                 result = absent(work.lab, options, "there is only a starter with open gaps")
             today = basis.basis(work.lab, options, packages)
@@ -323,13 +331,24 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
             # A file manager writes these when the teacher only looks into a folder.
             if path.name not in LITTER and not path.name.startswith((".DS_Store", "._")):
                 digest.update(entry)
-    sources = _sources(found, lab_folders)
-    content = STARTER if starters.is_starter(found, sources) else PROGRAMS
-    is_begun = starters.has_only_copied_lab_6(sources)
-    seed = seed_of(found)
-    has_rival = bool(found.others)
-    whole = digest.hexdigest() + _of_libraries(found)
-    return Files(content, whole, sources, seed, has_rival, littered.hexdigest(), is_begun)
+    other_labs = set(lab_folders) - _homes(found)
+    sources = _sources(found, other_labs)
+    libraries = _of_libraries(found)
+    return Files(
+        content=STARTER if starters.is_starter(found, sources) else PROGRAMS,
+        digest=digest.hexdigest() + libraries,
+        sources=sources,
+        seed=seed_of(found),
+        has_rival=bool(found.others),
+        littered=littered.hexdigest(),
+        is_begun=starters.has_only_copied_lab_6(sources),
+        programs=programs.digest(found, other_labs) + libraries,
+    )
+
+
+def _homes(found: Found) -> set[Path]:
+    """Return the folders that a lab's programs are in."""
+    return {(found.folder / script).parent for script in found.scripts.values()}
 
 
 def _of_libraries(found: Found) -> str:
@@ -344,10 +363,10 @@ def _of_libraries(found: Found) -> str:
     return "+" + basis.hashed(digests)
 
 
-def _sources(found: Found, lab_folders: list[Path]) -> dict[str, str]:
+def _sources(found: Found, other_labs: set[Path]) -> dict[str, str]:
     """Return a lab's sources by name. Of too many, those beside its programs come first."""
-    homes = {(found.folder / script).parent for script in found.scripts.values()}
-    paths = source_files(found.folder, known.get(found.lab).suffixes, set(lab_folders) - homes)
+    homes = _homes(found)
+    paths = source_files(found.folder, known.get(found.lab).suffixes, other_labs)
     paths = [path for path in paths if path.stat().st_size <= MAX_SOURCE]
     paths.sort(key=lambda path: path.parent not in homes)
     return {

@@ -22,12 +22,13 @@ from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.pages import render
 from labtools.grading.submissions.exports import CANVAS, MOODLE, TAKES_REPORT, Receipt, Student
 from labtools.grading.term.class_lists import ClassList
-from labtools.grading.term.students import lines_of_group
+from labtools.grading.term.group_names import lines_of_group
 
 # Why a report is left out.
 _NO_UPLOAD = "Canvas needs the name of an upload that is text or an archive"
 _NO_WORKSHEET = "without Moodle's worksheet as --roster, it is not known who would get the file"
 _ELSEWHERE = "their submission is not recorded under their id in this worksheet"
+_REOPENED = "Moodle would show it as feedback on their new attempt"
 _NO_GROUP = "Moodle needs a group's id, and the folder of their submission has none"
 _NOT_A_MEMBER = "the worksheet does not have them in the group that has handed in"
 _NOT_SHARED = "Moodle gives a file to all members of a group, and not all have the same report"
@@ -91,6 +92,8 @@ def make_feedback(
     feedback = _Feedback()
     _add_for_canvas(feedback, _final(by_lms[CANVAS]))
     of_moodle = by_lms[MOODLE]
+    if class_list:
+        of_moodle = _without_reopened(feedback, of_moodle, class_list)
     if not class_list or class_list.lms != MOODLE:
         _add_without_worksheet(feedback, of_moodle)
     elif _may_take_group_ids(of_moodle, class_list):
@@ -114,6 +117,16 @@ def _reports(sheet: Sheet, labs: list[LabId]) -> Iterator[_Report]:
 
 def _final(reports: list[_Report]) -> list[_Report]:
     return [report for report in reports if report.sheet.judged]
+
+
+def _without_reopened(
+    feedback: _Feedback, reports: list[_Report], roster: ClassList
+) -> list[_Report]:
+    reopened = {line.student.id for line in roster.lines if line.is_reopened}
+    for report in reports:
+        if report.receipt.id in reopened:
+            feedback.leave_out(report, _REOPENED)
+    return [report for report in reports if report.receipt.id not in reopened]
 
 
 def _accounts_by_id(worksheet: ClassList) -> dict[str, str]:

@@ -7,9 +7,10 @@ members in the record go before those in the list.
 from dataclasses import replace
 
 from labtools.catalog import LabId, label
+from labtools.grading.term.class_lists import Line
 from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.group_names import is_of_group
 from labtools.grading.term.record import PROGRAMS, Account, Run, Term, Work
-from labtools.grading.term.students import is_of_group
 
 
 def keep_members(term: Term, run: Run, hand_in: HandIn) -> None:
@@ -23,7 +24,7 @@ def keep_members(term: Term, run: Run, hand_in: HandIn) -> None:
     if sheet and sheet.lms:
         ids = {line.account: line.student.id for line in sheet.lines}
     for lab in run.labs:
-        members = _members(term, hand_in, lab, today)
+        members = _members(term, hand_in, lab, today, sheet.lines if sheet else [])
         if set(members) == set(today):
             continue
         receipts = (replace(receipt, id=ids.get(account.name, "")) for account in members)
@@ -36,13 +37,16 @@ def keep_members(term: Term, run: Run, hand_in: HandIn) -> None:
             )
 
 
-def _members(term: Term, hand_in: HandIn, lab: LabId, today: list[Account]) -> list[Account]:
+def _members(
+    term: Term, hand_in: HandIn, lab: LabId, today: list[Account], lines: list[Line]
+) -> list[Account]:
     """Return the students for whom one lab of a group's submission counts."""
+    submission = hand_in.submission
 
     def is_this_group_s(work: Work) -> bool:
         # A starter, or a lab that is missing, may be handed in later by other members.
         is_handed_in = work.content == PROGRAMS or work.upload == hand_in.upload
-        return is_handed_in and is_of_group(work.receipt, hand_in.submission.title)
+        return is_handed_in and is_of_group(work.receipt, submission.title, submission.lms, lines)
 
     works = {account: own for account in term if (own := account.works_on(lab))}
     last = {account: own[-1] for account, own in works.items()}

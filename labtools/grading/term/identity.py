@@ -43,6 +43,11 @@ def differ(one: str, other: str) -> bool:
     return one.casefold().lstrip("0") != other.casefold().lstrip("0")  # Excel drops the zeros.
 
 
+def letters(name: str) -> str:
+    """Return a name without what an LMS or a teacher changes to make a file name of it."""
+    return re.sub(r"[\s!-/:-@\[-`{-~]", "", name).casefold().lstrip("0")
+
+
 def names_agree(one: str, other: str) -> bool:
     """Tell whether a name may be a correction of another: by its spelling, or by a new surname."""
     shorter, longer = sorted([_words(one), _words(other)], key=len)
@@ -70,8 +75,8 @@ def shared_values(students: Iterable[Student]) -> set[str]:
 
 def _words(name: str) -> list[str]:
     """Return the words of a name without accents, the given name first."""
-    letters = unicodedata.normalize("NFKD", name.partition("@")[0].casefold())
-    plain = "".join(letter for letter in letters if not unicodedata.combining(letter))
+    decomposed = unicodedata.normalize("NFKD", name.partition("@")[0].casefold())
+    plain = "".join(letter for letter in decomposed if not unicodedata.combining(letter))
     surname, _comma, given_name = plain.partition(",")
     return re.findall(r"[^\s,-]+", f"{given_name} {surname}")
 

@@ -10,8 +10,17 @@ from labtools.grading.engine.grade import unjudged
 from labtools.grading.engine.options import Options
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable, tasks
-from labtools.grading.submissions.exports import MOODLE
-from labtools.grading.term import assignments, decisions, downloads, groups, statuses, students
+from labtools.grading.submissions.exports import MOODLE, Receipt
+from labtools.grading.term import (
+    anonymous,
+    assignments,
+    decisions,
+    downloads,
+    earlier_labs,
+    groups,
+    statuses,
+    students,
+)
 from labtools.grading.term.classroom import ClassroomDirectory
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.guesses import reading
@@ -42,6 +51,7 @@ def take_in(
     hand_ins = downloads.receive(roster, directory, run.labs)
     for line in lines:
         directory.of_line(line)
+    anonymous.join_revealed(term, hand_ins, run.class_list)
     run.notices += students.renamings(names_before)
     for hand_in in hand_ins:
         groups.keep_members(term, run, hand_in)
@@ -49,6 +59,9 @@ def take_in(
         is_remembered = "map" in run.remembered
         with reading("map", is_remembered):
             downloads.follow_map(term, hand_ins, map_file, run.labs, is_remembered)
+    if not run.are_labs_named:
+        assignments.leave_out_strays(term, run, hand_ins)
+        earlier_labs.pass_over(hand_ins)
     _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     for path in *run.more_overrides, run.overrides:
@@ -118,30 +131,53 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[La
     Args:
         elsewhere: the labs for which a teacher's own folder must not get the worksheet's id.
     """
-    offers: dict[tuple[Account, LabId], list[_Offer]] = defaultdict(list)
-    for hand_in in hand_ins:
-        why = hand_in.fault or "it is not graded yet"
-        for lab in hand_in.labs:
-            for account, receipt in hand_in.members_in(lab):
-                [pending] = unjudged(replace(options, labs=[lab]), why)
-                files = hand_in.of(lab)
-                work = Work(
-                    receipt, pending, files.content, files.digest, hand_in.upload, files.sources
-                )
-                if lab in elsewhere and not hand_in.submission.lms:
-                    work.receipt = replace(receipt, id="")
-                offers[account, lab].append((hand_in, work))
-    for (account, lab), own in offers.items():
+    for (account, lab), own in _offers(run, hand_ins, options, elsewhere).items():
         *others, (hand_in, work) = _in_order(own, account.works_on(lab))
         _offer(run, hand_in, account, work)
         for other, other_work in others:
-            if other_work.digest in ("", work.digest):
+            if other_work.programs in ("", work.programs):
                 continue
             if other_work.receipt.place == work.receipt.place:
                 both = f"{other.submission.name} and {hand_in.submission.name}"
                 hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
             elif is_later(other_work, account.works_on(lab), other.of(lab)):
                 _skip(run, other, account, other_work)  # Only a repeated download ranks above it.
+
+
+def _offers(
+    run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[LabId]
+) -> dict[tuple[Account, LabId], list[_Offer]]:
+    """Return what SUBS has of each student's labs, without the changes that are passed over."""
+    offers = defaultdict(list)
+    passed_over = defaultdict(list)
+    for hand_in in hand_ins:
+        for lab in hand_in.labs:
+            for account, receipt in hand_in.members_in(lab):
+                if lab in elsewhere and not hand_in.submission.lms:
+                    receipt = replace(receipt, id="")
+                work = _as_work(hand_in, lab, receipt, options)
+                if _is_passed_over(hand_in, account, work):
+                    passed_over[lab].append(account.name)
+                else:
+                    offers[account, lab].append((hand_in, work))
+    run.notices += earlier_labs.notices(passed_over)
+    return offers
+
+
+def _as_work(hand_in: HandIn, lab: LabId, receipt: Receipt, options: Options) -> Work:
+    [pending] = unjudged(replace(options, labs=[lab]), hand_in.fault or "it is not graded yet")
+    files = hand_in.of(lab)
+    work = Work(receipt, pending, files.content, files.digest, hand_in.upload, files.sources)
+    work.programs = files.programs
+    return work
+
+
+def _is_passed_over(hand_in: HandIn, account: Account, new: Work) -> bool:
+    """Tell whether a submission would replace a marked one that is to be left alone."""
+    if (account, new.lab) not in hand_in.passed_over:
+        return False
+    old = account.current[new.lab]
+    return new.progress >= old.progress and not _is_same(old, new, hand_in.of(new.lab))
 
 
 def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
@@ -154,7 +190,7 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
             return *new.progress, new.receipt.serial, new.receipt.date
         repeats = [is_repeat(work, new, hand_in.of(new.lab)) for work in works]
         is_replaced = any(repeats) and not repeats[-1]
-        first_date = min(work.receipt.date for _, work in offers if work.digest == new.digest)
+        first_date = min(work.receipt.date for _, work in offers if work.programs == new.programs)
         return *new.progress, not is_replaced, first_date, new.receipt.date
 
     return sorted(offers, key=rank)
@@ -174,18 +210,24 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
         return
     counting = account.current[new.lab]
     hand_in.works.append((account, counting))
-    run.handed_in.add((counting, new.receipt.id))
+    if (account, new.lab) not in hand_in.passed_over:  # It belongs to an earlier assignment.
+        run.handed_in.add((counting, new.receipt.id))
 
 
 def is_repeat(old: Work, new: Work, files: Files) -> bool:
-    """Tell whether the record shows that two submissions have the same files."""
+    """Tell whether the record shows that two submissions have the same programs."""
+    if old.programs and new.programs:
+        return old.programs == new.programs or old.upload == new.upload
     if old.upload:
         # Releases up to 1.3.0 stored no digest of the installed packages.
         own, _, libraries = old.digest.partition("+")
         new_own, _, new_libraries = new.digest.partition("+")
         if libraries and new_libraries and libraries != new_libraries:
             return False
-        return old.upload == new.upload or own in {new_own, files.littered} - {""}
+        # Up to format 12, only the sources tell whether the programs are among the changed files.
+        has_same_sources = bool(old.sources) and old.sources == new.sources
+        has_same_files = own in {new_own, files.littered} - {""}
+        return old.upload == new.upload or has_same_files or has_same_sources
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
     if old.receipt.serial and new.receipt.serial:
         return old.receipt.serial == new.receipt.serial
@@ -230,6 +272,7 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
         old.receipt = replace(now, date=before.date, place=before.place) if is_dated else now
     old.content = new.content
     old.digest = new.digest
+    old.programs = new.programs
     old.upload = new.upload
     old.sources = new.sources
 
@@ -248,7 +291,7 @@ def _skip(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
         run.notices.append(
             f"{account.name}: Lab {label(new.lab)}: {name} is submission "
             f"{works.index(repeated[-1]) + 1} again, so submission {len(works)} still counts; "
-            "to let it count instead, add a file to its lab"
+            "to let it count instead, add a comment to one of its programs"
         )
     elif not repeated:
         why = _why_not_counted(hand_in, new)

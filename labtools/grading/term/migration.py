@@ -16,6 +16,7 @@ from labtools.grading.reports.marks import Entry, rounded
 from labtools.grading.submissions import Student, Submission, Unusable, exports
 from labtools.grading.submissions.exports import GRADESCOPE, Receipt
 from labtools.grading.submissions.tables import unescape_formulas
+from labtools.grading.term import recovered_rows
 from labtools.grading.term.basis import GRADER, NEW_WORK, OVERRIDE
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Term, Work
 from labtools.grading.term.students import Directory
@@ -151,13 +152,16 @@ def _enter(account: Account, receipt: Receipt, result: LabResult, path: Path) ->
     """Enter a result with the mark that was given for it, which includes the overrides."""
     basis = {GRADER: f"version {result.version}"}
     content = PROGRAMS if _was_found(result) else NOTHING
-    account.works.append(Work(receipt, result, content, basis=basis, adopted=True))
-    if not result.judged:
-        return
-    rows = json.loads(path.read_bytes()).get("tests", [])
+    work = Work(receipt, result, content, basis=basis, adopted=True)
+    account.works.append(work)
+    stored = json.loads(path.read_bytes())
+    rows = stored.get("tests", [])
     own = [row for row in rows if row["name"].partition(":")[0] == f"Lab {label(result.lab)}"]
     scores = [row["score"] for row in own]
     points = rounded(sum(scores)) if scores else result.score
+    recovered_rows.recover(work, stored, points)
+    if not account.mark(result.lab).judged:
+        return
     count = len(account.works_on(result.lab))
     basis = {NEW_WORK: str(count), OVERRIDE: "unknown", **basis}
     entry = Entry(

@@ -4,7 +4,6 @@ import copy
 from collections import Counter
 from collections.abc import Iterator
 from itertools import product
-from pathlib import Path
 from urllib.parse import quote
 
 from labtools.catalog import LabId, label, slug
@@ -31,12 +30,15 @@ def publish(term: Term, run: Run) -> Overview:
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     facts = [*run.facts, *decisions.split_groups(term, run.due), *_remaining_caps(sheets, run.due)]
+    facts += decisions.newly_lapsed(term)
     overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(term, run)])
     overview.settings = run.settings
     overview.is_complete = not run.doubts
-    _export(term, run, overview)
+    gradebook.export(term, run, overview)
+    for lab in term.labs:  # Up to format 12, Canvas got unscaled marks in these files.
+        term.journal.remove(term.out / "gradebooks" / f"{slug(lab)}.csv")
     feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
-    _write_or_remove(term, term.out / "feedback.zip", feedback, overview)
+    _write_feedback(term, feedback, overview)
     overview.facts += feedback_facts
     for account in term:
         overview.reasons[account.name] = [
@@ -47,10 +49,9 @@ def publish(term: Term, run: Run) -> Overview:
     _compare(term, run, overview)
     reports.write_class(term.out, roster, graded, overrides, overview, term.journal.write)
     for account in term:
-        if not all(entry.listed for entry in account.history):
-            for entry in account.history:
-                entry.listed = True
-            term.save(account)
+        for entry in account.history:
+            entry.listed = True
+        term.save(account)  # It also has the grades that were exported.
     return overview
 
 
@@ -62,22 +63,14 @@ def _remaining_caps(sheets: list[Sheet], labs: list[LabId]) -> Iterator[str]:
             yield f"{sheet.submission.name}: Lab {label(lab)}: {cap}"
 
 
-def _export(term: Term, run: Run, overview: Overview) -> None:
-    of_labs = gradebook.export(term, run, overview)
-    for lab in term.labs:
-        path = term.out / "gradebooks" / f"{slug(lab)}.csv"
-        _write_or_remove(term, path, of_labs.get(lab), overview)
-
-
-def _write_or_remove(
-    term: Term, path: Path, content: str | bytes | None, overview: Overview
-) -> None:
+def _write_feedback(term: Term, feedback: bytes | None, overview: Overview) -> None:
     """Leave no file of an earlier run that could be uploaded by mistake."""
-    if content is None:
+    path = term.out / "feedback.zip"
+    if feedback is None:
         term.journal.remove(path)
     else:
-        term.journal.write(path, content)
-        overview.files.append(path.name if path.suffix == ".zip" else f"gradebooks/{path.name}")
+        term.journal.write(path, feedback)
+        overview.files.append(path.name)
 
 
 def _notices(term: Term, run: Run) -> list[str]:

@@ -71,6 +71,9 @@ class Work:
     # By file: the rows that an older release had replaced; see replaced_rows.py.
     replaced_rows: dict[str, list[dict[str, str]]] = field(default_factory=dict)
     download: str = ""  # the digest of the saved download whose options it has
+    programs: str = ""  # their digest; see programs.py
+    # The digests of the programs that came in beside a new lab, and so did not replace it.
+    passed_over: list[str] = field(default_factory=list)
 
     @property
     def lab(self) -> LabId:
@@ -93,6 +96,16 @@ class Work:
         return hashed(self.basis.get(OVERRIDE, ""), override)
 
 
+@dataclass
+class Exported:
+    """A grade that a run has had for a cell of a roster; see own_grades.py."""
+
+    grade: float
+    share: float  # of the possible points. Unlike the grade, it is the same on every scale.
+    roster: float  # the date of the first roster that it was for
+    date: float  # of that run
+
+
 @dataclass(eq=False)
 class Account:
     """A student's part of the record. `name` is that of the student's folder in OUT."""
@@ -103,6 +116,8 @@ class Account:
     aliases: list[str] = field(default_factory=list)  # each name and id that the student has had
     works: list[Work] = field(default_factory=list)  # the last of each lab counts
     history: list[Entry] = field(default_factory=list)
+    exported: dict[str, list[Exported]] = field(default_factory=dict)  # by the name of the cell
+    pseudonym: str = ""  # what the LMS called the student before it revealed the names
 
     def works_on(self, lab: LabId) -> list[Work]:
         return [work for work in self.works if work.lab == lab]
@@ -169,6 +184,9 @@ class Run:
     """What the reports tell of this run, beside the record."""
 
     labs: list[LabId]  # of --labs
+    are_labs_named: bool = False  # by --labs, in this run or in the download's last
+    # By the digest of each saved download: the labs that --labs has named for it.
+    named_labs: dict[str, tuple[LabId, ...]] = field(default_factory=dict)
     due: list[LabId] = field(default_factory=list)  # of its downloads
     class_list: ClassList | None = None
     overrides: Path | None = None
@@ -423,6 +441,8 @@ def _from_json(stored: dict[str, Any]) -> Account:
     account.student = Student(**stored["student"])
     account.history = [Entry(**entry) for entry in stored["history"]]
     account.works = list(map(_work_from_json, stored["works"]))
+    for cell_name, grades in stored.get("exported", {}).items():
+        account.exported[cell_name] = [Exported(**grade) for grade in grades]
     return account
 
 

@@ -6,7 +6,6 @@ assignment, Moodle's file names look the same but have the group's name and id.
 """
 
 import copy
-import html
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection
@@ -15,10 +14,18 @@ from itertools import product
 
 from labtools.catalog import LabId
 from labtools.grading.common.files import portable
-from labtools.grading.submissions import Student, Submission
-from labtools.grading.submissions.exports import CANVAS, GRADESCOPE, MOODLE, Receipt
+from labtools.grading.submissions import Student, Submission, Unusable
+from labtools.grading.submissions.exports import (
+    ANONYMOUS_IN_CANVAS,
+    CANVAS,
+    GRADESCOPE,
+    MOODLE,
+    Receipt,
+)
 from labtools.grading.term import identity
 from labtools.grading.term.class_lists import ClassList, Line
+from labtools.grading.term.group_names import lines_of_group
+from labtools.grading.term.identity import letters
 from labtools.grading.term.record import PROGRAMS, Account, Term
 
 _GROUP = re.compile(
@@ -40,6 +47,7 @@ class Directory:
         for line in self._lines:
             for word in _words(line):
                 self._called[word].append(line)
+        self._of_groups: set[str] = set()  # folders of groups, whose names also fit a student
         self._shared = identity.shared_values(line.student for line in self._lines)
         self._namesakes = {name for name in self._listed if self._listed[name] > 1}
 
@@ -51,7 +59,34 @@ class Directory:
         namesakes = {name for name in names if names[name] > 1}
         # Only Gradescope's downloads have values that a person has typed.
         self._shared |= identity.shared_values(_students_from(GRADESCOPE, download))
+        folders = [submission.name for submission in download if not submission.lms]
+        self._of_groups = self._folders_of_groups(folders)
         return [self._members(submission, labs, namesakes, has_groups) for submission in download]
+
+    def _folders_of_groups(self, folders: list[str]) -> set[str]:
+        """Return those folders of groups that also fit a student, as 7 fits a group and an id.
+
+        The download's other folders decide; raise Unusable if they do not.
+        """
+        if not self._list or self._list.lms:
+            return set()
+        members = defaultdict(list)
+        for line in self._lines:
+            for group in line.groups:
+                members[group].append(line)
+        students = {name: self._line_of(Student(name), "") for name in folders}
+        of_students = {name for name, line in students.items() if line}
+        of_groups = {name for name in folders if members.get(name) not in (None, [students[name]])}
+        unclear = of_students & of_groups
+        has_students = bool(of_students - unclear)
+        has_groups = bool(of_groups - unclear)
+        if unclear and has_students == has_groups:
+            raise Unusable(
+                f"the folder {min(unclear)} fits both a group and a student in "
+                f"{self._list.path.name}: name it after the student's name or email address, or "
+                "rename the group in both places"
+            )
+        return unclear if has_groups else set()
 
     def of_line(self, line: Line) -> Account:
         """Return the account of a row in the class list."""
@@ -94,11 +129,11 @@ class Directory:
             return self._group(submission, name, members)
         student = next(iter(submission.students), Student(name))
         has_no_id = False
-        if not self._line_of(student, lms):
+        if name in self._of_groups or not self._line_of(student, lms):
             members = self._listed_group(submission) or self._known_group(name, labs)
             if members:
                 return self._group(submission, name, members)
-            has_no_id = has_groups if lms == MOODLE else student.name == "anon"
+            has_no_id = has_groups if lms == MOODLE else student.name == ANONYMOUS_IN_CANVAS
         account, id_ = self._individual(student, lms, name, labs, student.name in namesakes)
         add_aliases(account, (submission.aliases() - {submission.path.name}) | {name})
         receipt = replace(submission.receipt, lms=account.lms, id="" if has_no_id else id_)
@@ -196,9 +231,9 @@ class Directory:
         for account in self._term:
             works = [work for work in account.works if work.lab in labs]
             latest = (works or account.works)[-1:]
-            if any(name in work.receipt.group for work in latest):
+            if any(name in work.receipt.group_names for work in latest):
                 members.append((account, ""))
-            elif any(name in work.receipt.group for work in works):
+            elif any(name in work.receipt.group_names for work in works):
                 former.append((account, ""))
         return members or former
 
@@ -217,7 +252,9 @@ class Directory:
         return fitting[0] if len(fitting) == 1 else None
 
     def _lines_called(self, word: str) -> list[Line]:
-        return self._called.get(_letters(word), [])
+        """Return the rows that have exactly this name or key, or else one like it."""
+        alike = self._called.get(letters(word), [])
+        return [line for line in alike if word in (line.student.name, *line.keys)] or alike
 
     def _by_key(self, student: Student, lms: str) -> Account | None:
         """Return the account with a student's email address or id, if that names one person."""
@@ -242,7 +279,7 @@ class Directory:
             return True
         has_other_email = self._has_other_email(account, student.email)
         has_other_id = self._has_other_id(account, student, lms)
-        is_same_name = _letters(known.name) == _letters(student.name)
+        is_same_name = letters(known.name) == letters(student.name)
         if not self._is_unique_key(key):
             is_only_one = student.name not in self._namesakes
             return is_same_name and is_only_one and not (has_other_id or has_other_email)
@@ -263,7 +300,7 @@ class Directory:
         if identity.is_placeholder(key) or folded in self._shared:
             return False
         holders = [account for account in self._term if _has_had(account, folded)]
-        return len({_letters(account.student.name) for account in holders}) < 2
+        return len({letters(account.student.name) for account in holders}) < 2
 
     def _has_other_email(self, account: Account, email: str) -> bool:
         known = account.student.email
@@ -306,25 +343,6 @@ def _students_from(lms: str, download: list[Submission]) -> list[Student]:
         if submission.lms == lms:
             students += submission.students
     return students
-
-
-def lines_of_group(lines: list[Line], title: str, lms: str) -> list[Line]:
-    """Return the rows of today's members of the group that a download or a folder calls so."""
-    # Moodle's own spelling goes first, since only that tells "Team 1 & 2" from "Team 12".
-    spellings = [_escaped_letters, _letters] if lms == MOODLE else [_letters]
-    for spelling in spellings:
-        name = spelling(title)
-        members = [line for line in lines if name and name in map(spelling, line.groups)]
-        if members:
-            return members
-    return []
-
-
-def is_of_group(receipt: Receipt, title: str) -> bool:
-    """Tell whether a submission came from the group that a download or a folder calls so."""
-    names = receipt.group[:2]  # The third word is an id.
-    spellings = _escaped_letters, _letters
-    return any(spelling(title) in map(spelling, names) for spelling in spellings)
 
 
 def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...]]:
@@ -402,6 +420,8 @@ def _are_different_students(one: Account, other: Account) -> bool:
 
 def _update(account: Account, student: Student, lms: str) -> None:
     add_aliases(account, {student.name, student.id})
+    if account.pseudonym and letters(student.name) == letters(account.pseudonym):
+        return  # The anonymous download is graded again.
     if account.lms and not lms:  # a class list has the school's ids, and the LMS needs its own
         student = replace(student, id=account.student.id)
     if identity.is_placeholder(student.email):
@@ -438,7 +458,7 @@ def _words(line: Line) -> set[str]:
     parts = student.name.split(", ") if ", " in student.name else student.name.rsplit(" ", 1)
     names = student.name, " ".join(reversed(parts))
     words = *names, *line.keys, student.email, student.email.partition("@")[0]
-    return set(map(_letters, words)) - {""}
+    return set(map(letters, words)) - {""}
 
 
 def _is_named(line: Line, name: str) -> bool:
@@ -447,18 +467,4 @@ def _is_named(line: Line, name: str) -> bool:
     # Excel's plain "CSV" has "?" for a letter outside its code page, which we can only guess.
     shapes = {re.sub(r"[^ -~]", "?", spelling) for spelling in (listed, name)}
     is_garbled = len(shapes) == 1 and bool(re.search(r"[?A-Za-z]", listed))
-    return is_garbled or (_letters(listed) != "" and _letters(listed) in _letters(name))
-
-
-def _letters(name: str) -> str:
-    """Return a name without what an LMS or a teacher changes to make a file name of it."""
-    return re.sub(r"[\s!-/:-@\[-`{-~]", "", name).casefold().lstrip("0")
-
-
-def _escaped_letters(group: str) -> str:
-    """Return the `_letters` of a group's name as Moodle's download has it.
-
-    Moodle escapes that name for HTML before it makes a file name of it. So the folder of
-    "Ann & Bob" is called "Ann amp; Bob".
-    """
-    return _letters(html.escape(group, quote=False))
+    return is_garbled or (letters(listed) != "" and letters(listed) in letters(name))

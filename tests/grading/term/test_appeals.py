@@ -51,7 +51,7 @@ def test_a_download_that_is_unpacked_over_an_appeal_does_not_undo_it(teacher):
     for points in 0, 100, 0:
         teacher.grade(put(teacher.folder / "subs", work("bob/", 1, points)))
     assert marks(teacher) == ["100"]
-    put(teacher.folder / "subs", {"bob/note.txt": "This one counts."})
+    put(teacher.folder / "subs", {"bob/client.py": "# This one counts."})
     assert "changed from 100 to 0 (new submission)" in teacher.grade("subs")
 
 

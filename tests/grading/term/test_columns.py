@@ -12,6 +12,12 @@ def export(teacher, *titles):
     return "--roster", teacher.write("canvas.csv", text)
 
 
+def filled_in(teacher):
+    """Return Ann's marks in the gradebook, by the title of their column."""
+    header, _points_possible, *rows = teacher.table()
+    return {title: cell for row in rows for title, cell in zip(header[3:], row[3:], strict=True)}
+
+
 @pytest.fixture
 def week2(teacher):
     teacher.download("week2.zip", canvas("ann_1", 20, 2, 60))
@@ -30,7 +36,7 @@ def week2(teacher):
 )
 def test_a_title_of_the_lab_s_number_and_subject_is_filled_in(week2, right, other):
     week2.grade("week2.zip", *export(week2, other, right))
-    assert week2.table()[2][3:] == ["", "6"]
+    assert filled_in(week2) == {f"{right} (71)": "6"}
 
 
 @pytest.mark.parametrize(
@@ -49,7 +55,7 @@ def test_a_title_of_the_lab_s_number_and_subject_is_filled_in(week2, right, othe
 )
 def test_any_other_title_is_left_empty_and_the_teacher_is_asked(week2, titles):
     said = week2.grade("week2.zip", *export(week2, *titles), status=2)
-    assert "--column 2=" in said and not any(week2.table()[2][3:])
+    assert "--column 2=" in said and not filled_in(week2)
 
 
 @pytest.mark.parametrize(
@@ -57,10 +63,10 @@ def test_any_other_title_is_left_empty_and_the_teacher_is_asked(week2, titles):
 )
 def test_a_named_column_is_filled_in_for_the_rest_of_the_term(week2, name):
     week2.grade("week2.zip", *export(week2, "Lab 2", "Threaded TCP server"), "--column", name)
-    assert week2.table()[2][3:] == ["", "6"]
+    assert filled_in(week2) == {"Threaded TCP server (71)": "6"}
     week2.download("week1.zip", canvas("ann_1", 10))
     week2.grade("week1.zip", *export(week2, "Lab 2", "Renamed since", "Lab 1"))
-    assert week2.table()[2][3:] == ["", "6", "10"]
+    assert filled_in(week2) == {"Renamed since (71)": "6", "Lab 1 (72)": "10"}
 
 
 def test_a_column_that_is_named_for_one_lab_gets_no_other(week2):

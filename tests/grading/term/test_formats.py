@@ -39,6 +39,7 @@ DIGESTS = {
     10: "76319263813a",
     11: "23f1b62778b2",
     12: "23f1b62778b2",  # Only settings.json has new fields.
+    13: "ee031a3c09af",
 }
 
 
@@ -56,7 +57,7 @@ def test_the_stored_fields_change_only_with_the_format_s_number():
 
 
 @pytest.mark.slow
-# formats 4 to 12
+# formats 4 to 12, the last in two releases
 @pytest.mark.parametrize(
     "commit",
     [
@@ -69,6 +70,7 @@ def test_the_stored_fields_change_only_with_the_format_s_number():
         "eb4ea1c9",
         "ba208116",
         "5be9efe4",
+        "e153c9eb",
     ],
 )
 def test_a_record_of_an_earlier_format_is_continued(teacher, commit):

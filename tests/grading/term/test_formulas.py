@@ -90,7 +90,7 @@ def test_a_summary_without_a_record_gives_back_the_names_as_they_were(teacher):
 
 @pytest.mark.parametrize("note, is_named", [("x;=1+1;", True), ("-2.00", False)])
 def test_the_file_of_an_lms_keeps_its_cells_and_a_formula_is_named(teacher, note, is_named):
-    text = f"Student,ID,Section,Notes,Lab 1 (71)\nAnn,1,A,{note},"
+    text = f"Student,ID,Section,Lab 1 (71)\nAnn,1,{note},"
     teacher.download("week1.zip", canvas("ann_1", 10))
     said = teacher.grade("week1.zip", "--roster", teacher.write("canvas.csv", text))
     assert (teacher.out / "gradebook.csv").read_text() == f"{text}100\n"

@@ -36,6 +36,14 @@ def worksheet(first_id, groups=("", "", ""), people=PARTICIPANTS):
     return "\n".join([GERMAN, *rows, ""])
 
 
+def with_grades(sheet, *grades):
+    """Return a worksheet whose first rows have these grades."""
+    header, *rows = sheet.splitlines(keepends=True)
+    for place, grade in enumerate(grades):
+        rows[place] = rows[place].replace(',,"20,00"', f',{grade},"20,00"')
+    return "".join([header, *rows])
+
+
 def anonymous(sheet):
     """Return a worksheet without its columns of names and email addresses."""
     return re.sub(r"(?m)^([^,]*),[^,]*,[^,]*", r"\1", sheet)
@@ -56,35 +64,38 @@ def feedback(teacher):
         return {name: archive.read(name) for name in archive.namelist()}
 
 
-def test_canvas_gets_no_column_for_a_lab_that_nobody_has_and_no_empty_cell(teacher):
-    teacher.download("week2.zip", canvas("ann_1", 20, 2), {"bob_2_21_notes.txt": ""})
-    teacher.grade("week2.zip")
-    assert [row[5:] for row in teacher.table()] == [["Lab 2"], ["100"]]
-    teacher.download("week1.zip", canvas("ann_1", 10, 1, 0), canvas("bob_2", 11))
-    assert "gradebook.csv leaves out bob_2" in teacher.grade("week1.zip")
-    assert [row[5:] for row in teacher.table()] == [["Lab 1", "Lab 2"], ["0", "100"]]
-    assert [row[5:] for row in teacher.table("gradebooks/lab1.csv")] == [["Lab 1"], ["0"], ["100"]]
+def test_without_its_roster_an_lms_gets_no_file_that_it_would_import(teacher):
+    teacher.write("out/gradebooks/lab1.csv", "Student,ID")  # as release 1.14.0 wrote it
+    teacher.download("week1.zip", canvas("ann_1", 10), moodle("Owls_5", 1, 60))
+    said = teacher.grade("week1.zip")
+    assert "not for import into Canvas" in said and "not for import into Moodle" in said
+    assert teacher.table()[0] == ["Name", "SID", "Email", "Lab 1", "Total"]
+    assert not (teacher.out / "gradebooks/lab1.csv").exists()
 
 
 @pytest.mark.parametrize("form", [(",", "utf-8"), (";", "utf-8-sig"), ("\t", "utf-16")])
-def test_canvas_s_export_comes_back_with_only_our_cells_changed(teacher, form):
+def test_canvas_s_export_comes_back_with_only_our_column_and_our_students(teacher, form):
     teacher.download("week1.zip", canvas("leeann_1", 10), canvas("roebob_2", 11, 1, 60))
     roster = teacher.write("canvas.csv", as_excel_saves(CANVAS, *form))
     assert "is lab 1, scaled from 100 to 10" in teacher.grade("week1.zip", "--roster", roster)
-    expected = cells(CANVAS)
-    expected[3][6] = "10"
-    expected[4][6] = "6"
-    assert teacher.table() == expected
+    assert teacher.table() == [
+        ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", "Lab 1: UDP (71)"],
+        ["", "", "", "", "", ""],
+        ["    Points Possible", "", "", "", "", "10.00"],
+        ["Lee, Ann", "1", "s1", "ann", "A", "10"],
+        ["Roe, Bob", "2", "s2", "bob", "A", "6"],
+    ]
     assert teacher.marks() == {"leeann_1": ["100"], "roebob_2": ["60"], "Wu, Cy": [""]}
 
 
-def test_a_mark_from_elsewhere_is_named_when_replaced_and_stays_in_an_earlier_lab(teacher):
+def test_a_mark_from_elsewhere_is_named_and_stays_out_of_a_later_lab_s_file(teacher):
     roster = teacher.write("canvas.csv", CANVAS)
     teacher.download("week2.zip", canvas("leeann_1", 20, 2))
     assert "Lee, Ann has 77.00 in lab 2" in teacher.grade("week2.zip", "--roster", roster)
+    assert teacher.table()[3][5:] == ["77.00"]
     teacher.download("week1.zip", canvas("leeann_1", 10))
     teacher.grade("week1.zip", "--roster", roster)
-    assert teacher.table()[3][6:8] == ["10", "77.00"]
+    assert teacher.table()[3][5:] == ["10"]
 
 
 def test_a_student_who_handed_in_nothing_can_get_points_until_work_comes(teacher):
@@ -92,7 +103,7 @@ def test_a_student_who_handed_in_nothing_can_get_points_until_work_comes(teacher
     teacher.download("week2.zip", canvas("leeann_1", 20, 2))
     teacher.decide("2,2,0")
     teacher.grade("week2.zip", *roster)
-    assert [row[7] for row in teacher.table()[3:]] == ["100", "0", ""]
+    assert [row[5] for row in teacher.table()[3:]] == ["77.00", "0"]
     teacher.download("late.zip", canvas("roebob_LATE_2", 21, 2))
     assert "changed from 0 to 100 (new submission" in teacher.grade("late.zip", *roster)
 
@@ -126,24 +137,19 @@ def test_moodle_s_weeks_are_joined_although_each_has_new_ids(teacher):
     assert teacher.table() == cells(first.read_text("utf-8"))
 
 
-def test_without_a_worksheet_moodle_gets_this_week_s_ids_and_marks(teacher):
+def test_without_a_worksheet_only_the_name_joins_moodle_s_weeks(teacher):
     teacher.download("week1.zip", moodle("Ann_11"), moodle("Bob_12"))
     teacher.download("week2.zip", moodle("Ann_21", 2, 40))
     teacher.download("namesake.zip", moodle("Ann_22", 2, 60))
     for name in "week1.zip", "week2.zip", "namesake.zip":
-        assert "--roster" in teacher.grade(name)
-    rows = teacher.table()[1:]
-    assert [row[:3] for row in rows] == [
-        ["Participant 21", "Ann", "40"],
-        ["Participant 22", "Ann", "60"],
-    ]
-    assert all(row[3].endswith(" UTC") for row in rows) and len(teacher.marks()) == 3
+        teacher.grade(name)
+    assert list(teacher.marks().values()) == [["100", "40"], ["", "60"], ["100", ""]]
 
 
 def test_a_group_s_mark_goes_to_its_members_and_never_to_the_student_with_its_id(teacher):
     teacher.download("week1.zip", moodle("Team A_13", 1, 60))
     teacher.grade("week1.zip")
-    assert teacher.table()[1:] == [] and not (teacher.out / "feedback.zip").exists()
+    assert not (teacher.out / "feedback.zip").exists()
     roster = "--roster", teacher.write("w.csv", worksheet(11, ["Team A", "Team A", "Team B"]))
     teacher.decide("Team A,1,,10", "Bob Roe,1,,-20")
     teacher.grade("week1.zip", *roster)
@@ -151,7 +157,6 @@ def test_a_group_s_mark_goes_to_its_members_and_never_to_the_student_with_its_id
     assert not (teacher.out / "feedback.zip").exists()  # Both members would get either report.
     teacher.grade("week1.zip", "--reset", "roster")
     assert teacher.marks() == {"Ann Lee": ["70"], "Bob Roe": ["50"], "Cy Wu": [""]}
-    assert [row[0] for row in teacher.table()[1:]] == ["Participant 11", "Participant 12"]
 
 
 def test_gradescope_s_groups_may_change_from_week_to_week(teacher):
@@ -191,7 +196,7 @@ def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
     teacher.grade("week1.zip", "--roster", teacher.write("class.csv", "Name,ID\nAnn Lee,2"))
     assert teacher.table()[1] == ["Ann Lee", "2", "100", "lab1"]
     teacher.grade("week1.zip", "--reset", "roster")
-    assert teacher.table()[1:] == [["Ann Lee", "1", "", "", "", "100"]]
+    assert teacher.table()[1:] == [["Ann Lee", "1", "", "100", "100"]]
 
 
 @pytest.mark.parametrize(

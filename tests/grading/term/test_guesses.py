@@ -76,7 +76,7 @@ def test_hidden_checks_stay_hidden_until_a_run_names_a_rubric(week1):
         week1.run("both.zip out")
         assert not shows_hidden_check(1) and not shows_hidden_check(2)
     assert week1.graded == 0
-    week1.run("both.zip out --reset rubric")
+    week1.run("both.zip out --labs 1,2 --reset rubric")
     assert shows_hidden_check(1) and shows_hidden_check(2)
 
 

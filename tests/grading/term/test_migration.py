@@ -17,8 +17,8 @@ FORMAT_2 = "fd99408"
 FORMAT_3 = "6aaaec8"
 
 
-def grade_by_release(commit, teacher, subs):
-    words = teacher.folder / subs, teacher.out, "--rubric", teacher.folder / "rubric.csv"
+def grade_by_release(commit, teacher, subs, *more):
+    words = teacher.folder / subs, teacher.out, "--rubric", teacher.folder / "rubric.csv", *more
     release = releases.unpacked(commit)
     done = commands.python("-c", SCRIPTED, *words, "--labs", "1,2", cwd=release)
     assert done.returncode == 0, done.stderr
@@ -32,8 +32,8 @@ def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teach
     teacher.download("week2.zip", canvas("ann_1", 20, 2), canvas("bob_2", 21, 2))
     assert "an older grader's results of 2 submissions" in teacher.grade("week2.zip")
     assert [row[1:] for row in teacher.table()[1:]] == [
-        ["1", "", "", "", "100", "100"],
-        ["2", "", "", "", "90", "100"],
+        ["1", "", "100", "100", "200"],
+        ["2", "", "90", "100", "190"],
     ]
     assert "Changed marks: none" in teacher.section("changes")
     assert "Lab 1 has marks of an older version" in teacher.section("review")
@@ -41,6 +41,33 @@ def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teach
     assert "ann_1: Lab 1: changed from 100 to 60 (grader)" in said and "older" not in said
     assert teacher.marks()["bob_2"] == ["90", "100"]
     assert contents(teacher.out / "grader-version-2") == before
+
+
+@pytest.mark.parametrize(
+    "rows, points",
+    [
+        (["ann,1,,,-30,Late"], "70"),
+        (["ann,1,,,-10,Late", "ann,1,,,-20,Copied"], "70"),
+        (["ann,1,,40,,", "ann,1,,,5,"], "45"),
+        (["ann,1,file_is_saved,10,,Slow"], "70"),
+    ],
+    ids=["a penalty", "two penalties", "points", "a check"],
+)
+def test_overrides_of_format_2_stay_without_their_file_and_count_once_with_it(
+    teacher, rows, points
+):
+    header = "submission,lab,test,points,adjust,comment"
+    overrides = "--overrides", teacher.write("mine.csv", "\n".join([header, *rows]))
+    teacher.download("week1.zip", work("ann/"))
+    grade_by_release(FORMAT_2, teacher, "week1.zip", *overrides)
+    teacher.grade(teacher.download("late.zip", work("bob/")))
+    assert teacher.marks()["ann"] == [points]
+    for options in ("--new-marks",), overrides:
+        teacher.grade("week1.zip", *options)
+        assert teacher.marks()["ann"] == [points]
+    teacher.write("mine.csv", header)
+    teacher.grade("week1.zip", *overrides)
+    assert teacher.marks()["ann"] == ["100"]
 
 
 def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):

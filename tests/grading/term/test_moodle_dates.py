@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from tests.grading.term.test_gradebooks import worksheet
+from tests.grading.term.test_gradebooks import with_grades, worksheet
 from tests.grading.term.works import RUBRIC, moodle, work
 
 OVERWRITES = "overwrites what a tutor has entered"
@@ -14,8 +14,8 @@ OVERWRITES = "overwrites what a tutor has entered"
 
 def overwriting(teacher, download):
     """Return the names in the rows of the gradebook that are newer than a downloaded file."""
-    header, *rows = teacher.table()
-    column = header.index("Last modified (grade)") if "Grade" in header else 9
+    _header, *rows = teacher.table()
+    column = 9  # "Last modified (grade)"
     downloaded = int((teacher.folder / download).stat().st_mtime)
     names = []
     for row in rows:
@@ -71,6 +71,19 @@ def test_a_changed_mark_is_newer_than_the_worksheet_and_the_run_names_its_studen
         assert line.endswith(": Bob Roe (12)") and overwriting(teacher, "w.csv") == ["Bob Roe"]
 
 
+def test_a_worksheet_that_shows_our_last_grade_needs_no_later_date(teacher):
+    grade(teacher)
+    teacher.write("w.csv", with_grades(worksheet(11), "20", "12"))
+    teacher.decide("Bob Roe,1,70")
+    assert OVERWRITES not in grade(teacher) and overwriting(teacher, "w.csv") == []
+    teacher.decide("Bob Roe,1,80")  # The 70 points may have been imported.
+    grade(teacher)
+    assert overwriting(teacher, "w.csv") == ["Bob Roe"]
+    teacher.decide()
+    grade(teacher)
+    assert teacher.table()[2][5] == "12" and overwriting(teacher, "w.csv") == ["Bob Roe"]
+
+
 def test_a_change_before_the_download_has_the_date_of_the_worksheet(teacher):
     grade(teacher)
     teacher.decide("Bob Roe,1,70")
@@ -94,11 +107,3 @@ def test_a_new_rubric_changes_the_scaled_grade_and_not_the_points(teacher):
     # Ann has 120 points in place of 100, and Bob still has 60.
     assert [row[5] for row in teacher.table()[1:3]] == ["20", "10"]
     assert overwriting(teacher, "w.csv") == ["Bob Roe"]
-
-
-def test_without_a_worksheet_the_date_of_the_submissions_counts(teacher):
-    teacher.grade("week1.zip")
-    assert overwriting(teacher, "week1.zip") == []
-    teacher.decide("Bob Roe,1,70")
-    teacher.grade("week1.zip")
-    assert overwriting(teacher, "week1.zip") == ["Bob Roe"]

@@ -52,7 +52,7 @@ def test_one_folder_counts_for_the_old_group_in_one_lab_and_for_the_new_in_the_n
     put(week1.folder / "subs", work("red/lab2/", 2, 60) | work("blue/lab2/", 2, 40))
     put(week1.folder / "subs", work("blue/lab1/", 1, 40))
     for roster in teams(week1, SWAPPED), ():
-        week1.grade("subs", *roster)
+        week1.grade("subs", "--labs", "1,2", *roster)
         marks = list(week1.marks().values())
         assert marks == [["100", "60"], ["100", "40"], ["40", "60"], ["40", "40"]]
 

@@ -103,7 +103,7 @@ def test_new_checks_may_lift_the_cap_but_the_teacher_keeps_the_evidence(teacher,
 
 @pytest.mark.parametrize(
     "file, points, notice",
-    [("notes.txt", "70", WARNING), ("client.py", "100", "a race may pass a repeat")],
+    [("notes.proto", "70", WARNING), ("client.py", "100", "a race may pass a repeat")],
 )
 def test_an_appeal_lifts_the_cap_only_with_other_sources(teacher, file, points, notice):
     grade(teacher, FIRST, TRACED)

@@ -181,7 +181,7 @@ def test_an_account_that_was_merged_comes_back_with_undo(teacher):
     assert semester() == before
 
 
-def test_canvas_s_gradebooks_and_feedback_keep_only_the_other_students(teacher):
+def test_canvas_s_gradebook_and_feedback_keep_only_the_other_students(teacher):
     teacher.download("1.zip", canvas("ann_1", 10), canvas("zed_2", 11))
     teacher.download("2.zip", canvas("zed_2", 20, 2), canvas("bob_3", 21))
     teacher.grade("1.zip")
@@ -190,7 +190,7 @@ def test_canvas_s_gradebooks_and_feedback_keep_only_the_other_students(teacher):
     teacher.grade(teacher.download("3.zip", canvas("ann_1", 30, 1, 60), canvas("bob_3", 21)))
     assert traces() == []
     teacher.run("--undo out")
-    assert {"out/feedback.zip", "out/gradebooks/lab1.csv"} <= set(traces("ann"))
+    assert {"out/feedback.zip", "out/gradebook.csv"} <= set(traces("ann"))
 
 
 @pytest.mark.parametrize("roster", [(), ("--roster", "sheet.csv")])

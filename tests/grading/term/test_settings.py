@@ -12,7 +12,6 @@ from labtools.grading.commands import cli
 from labtools.grading.submissions import rubrics
 from tests.grading.samples import put
 from tests.grading.scripted import SCRIPTED
-from tests.grading.term.conftest import offered
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import CHECKS, RUBRIC, moodle, work
 from tests.support.marks import next_stage, one_now
@@ -283,12 +282,26 @@ def test_a_run_parses_its_rubric_once(teacher, monkeypatch):
     assert parsed == [Path("rubric.csv")]
 
 
-@pytest.mark.parametrize("field, cell", [("hidden", "true"), ("Public", "0"), ("mode", "hidden")])
-def test_an_unknown_way_to_hide_a_check_is_questioned(teacher, field, cell):
-    teacher.write("rubric.csv", f"lab,test,points,{field}\n1,start_is_acked,5,{cell}\n")
-    assert teacher.declined("week1.zip out --rubric rubric.csv")
-    assert "set its 'visibility'" in teacher.grade("week1.zip")
-    assert "hides nothing" in teacher.section("review")
+@pytest.mark.parametrize(
+    "fields, cells, is_hidden",
+    [
+        ("hidden", "yes", True),
+        ("Public", "0", True),
+        ("mode", "hidden", True),
+        ("visibility,hidden", "visible,TRUE", True),
+        ("hidden", "no", False),
+        ("visible", "yes", False),
+    ],
+)
+def test_a_further_column_that_hides_a_check_is_obeyed(teacher, fields, cells, is_hidden):
+    teacher.write("rubric.csv", f"lab,test,points,{fields}\n1,start_is_acked,5,{cells}\n")
+    assert "no effect" not in teacher.grade("week1.zip")
+    assert ("include hidden checks" in (teacher.out / "ann/report.md").read_text()) == is_hidden
+
+
+def test_an_unclear_word_in_such_a_column_stops_the_run(teacher):
+    teacher.write("rubric.csv", "lab,test,points,hidden\n1,start_is_acked,5,ja\n")
+    assert "line 2: 'hidden' must be one of" in teacher.grade("week1.zip", status=2)
 
 
 def test_any_other_unknown_field_is_named(teacher):
@@ -303,11 +316,7 @@ def test_an_older_out_asks_once_for_what_its_record_shows(teacher):
     command = teacher.declined("week2.zip out")[0]
     command = command.replace("roster FILE", "roster class.csv").replace("FILE", "rubric.csv")
     said = teacher.run(command)
-    assert "changed from 60 to 100" in said
-    undo, command = offered(said)
-    teacher.run(undo)
-    assert command == "week2.zip out --rubric rubric.csv --roster class.csv --labs 2"
-    assert "task-edition: 1.3.0 (as before)" in teacher.run(command)
+    assert "Lab 1 keeps its marks" in said and "task-edition: 1.3.0 (as before)" in said
     teacher.run("week1.zip out --labs 1")
     assert teacher.table()[:2] == [["Name", "ID", "Sockets", "Lab 1"], ["Ann", "1", "100", "60"]]
     assert not shows_hidden_check(1) and not shows_hidden_check(2)

@@ -75,7 +75,7 @@ def test_a_starter_does_not_replace_work_that_has_left_the_first_gap_open(teache
     partial = starter(2, SOLVED) | {"client.py": starter(2)["client.py"]}
     hand_in(teacher, 2, starter(2))
     hand_in(teacher, 2, partial)
-    hand_in(teacher, 2, starter(2) | {"notes.txt": ""}, counts=False)
+    hand_in(teacher, 2, starter(2) | {"notes.py": ""}, counts=False)
 
 
 @pytest.mark.parametrize("saved", [dict, as_on_windows])

@@ -71,5 +71,5 @@ def test_the_edition_and_the_task_s_words_overrule_the_record(course):
     course.grade("subs", "--task-edition", __version__)
     assert lacking(course) == []
     put(course.folder, {"subs/ann/lab3/TASK.md": (TASKS / "lab3.md").read_text("utf-8")})
-    course.grade("subs")
+    course.grade("subs", "--reset", "task-edition")
     assert lacking(course) == []

@@ -3,6 +3,7 @@
 import pytest
 
 from labtools.grading.common.jobs import Outcome
+from labtools.grading.submissions import Unusable
 from labtools.grading.term.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import as_excel_saves, worksheet
@@ -12,26 +13,20 @@ CANVAS = "Student,ID,Section,Lab 1 (71),Lab 2 (72)\nPoints Possible,,,10,10\nAnn
 
 
 @pytest.mark.parametrize(
-    "names, encoding",
-    [
-        (["José Müller", "Ann Lee", "Éloïse Größ"], "cp1252"),
-        (["Conceição Ó Sé"], "cp1252"),
-        (["Ян Ли", "Ann Lee", "Пётр Ёлкин"], "cp1251"),
-    ],
+    "name, encoding", [("José Müller", "cp1252"), ("Łucja Wałek", "cp1250"), ("Ян Ли", "cp1251")]
 )
-def test_a_roster_is_read_in_the_code_page_of_excel_s_plain_csv(tmp_path, names, encoding):
-    text = "Name,ID\n" + "".join(f"{name},{n}\n" for n, name in enumerate(names))
-    path = put(tmp_path, {"r.csv": as_excel_saves(text, ";", encoding)}) / "r.csv"
-    assert [line.student.name for line in read_class_list(path).lines] == names
+def test_a_roster_in_the_code_page_of_excel_s_plain_csv_is_refused(tmp_path, name, encoding):
+    path = put(tmp_path, {"r.csv": as_excel_saves(f"Name,ID\n{name},1\n", ";", encoding)}) / "r.csv"
+    with pytest.raises(Unusable, match="line 2: .*CSV UTF-8"):
+        read_class_list(path)
 
 
-@pytest.mark.parametrize("encoding", ["cp1252", "cp1250"])
-def test_names_that_excel_has_garbled_keep_their_marks_and_their_one_row(teacher, encoding):
+def test_names_that_excel_has_garbled_keep_their_marks_and_their_one_row(teacher):
     people = ("Lech Wałęsa", "lech"), ("Ян Ли", "yan"), ("José Müller", "jose")
     text = worksheet(11, people=people)
     works = (moodle(f"{name}_{11 + n}", 1, 60) for n, (name, _) in enumerate(people))
     teacher.download("week1.zip", *works)
-    saved = as_excel_saves(text.encode(encoding, "replace").decode(encoding), ";", encoding)
+    saved = as_excel_saves(text.encode("cp1252", "replace").decode("cp1252"), ";", "utf-8-sig")
     for roster in saved, text:
         teacher.grade("week1.zip", "--roster", teacher.write("w.csv", roster))
         assert [row[5] for row in teacher.table()] == ["Bewertung", "12", "12", "12"]
@@ -50,7 +45,7 @@ def test_a_class_list_keeps_the_teacher_s_notes_and_earlier_marks(teacher):
     roster = "--roster", teacher.write("class.csv", text)
     teacher.download("week1.zip", canvas("leeann_LATE_1", 10))
     said = teacher.grade("week1.zip", *roster)
-    assert "has 55 in lab 1, which is not from this grader: the import replaces it by 100" in said
+    assert "Ann Lee has 55 in lab 1, and would get 100" in said
     teacher.download("week2.zip", canvas("leeann_1", 20, 2, 60))
     teacher.grade("week2.zip", *roster)
     assert teacher.table()[1] == ["Ann Lee", "55", "Bob", "ill in May", "60", "lab1"]
@@ -64,9 +59,9 @@ def test_a_foreign_mark_is_named_in_a_column_of_two_labs(teacher):
         text = worksheet(11).replace(',,"20,00"', f',{cell},"20,00"', 1)
         return teacher.grade("both.zip", "--roster", teacher.write("w.csv", text))
 
-    assert "has 19 in lab 1 + lab 2, which is not from this grader" in grade(19)
+    assert "has 19 in lab 1 + lab 2, and would get 16" in grade(19)
     teacher.decide("Ann Lee,2,,-10")
-    assert "not from this grader" not in grade(16) and teacher.table()[1][5] == "15"
+    assert "not from" not in grade(16) and teacher.table()[1][5] == "15"
 
 
 def test_an_earlier_mark_that_the_teacher_has_restored_is_not_replaced_unseen(teacher):
@@ -74,7 +69,7 @@ def test_an_earlier_mark_that_the_teacher_has_restored_is_not_replaced_unseen(te
     teacher.download("again.zip", canvas("ann_1", 15, 1, 40))
     teacher.download("week2.zip", canvas("ann_1", 20, 2))
     teacher.grade("week1.zip")
-    teacher.grade("again.zip")
+    teacher.grade("again.zip", "--roster", teacher.write("g.csv", CANVAS.format("")))
     said = teacher.grade("week2.zip", "--roster", teacher.write("g.csv", CANVAS.format(10)))
     assert "Ann has the earlier mark 10 in lab 1: the import replaces it by 4" in said
     said = teacher.grade("week2.zip", "--roster", teacher.write("g.csv", CANVAS.format(4)))
@@ -100,10 +95,10 @@ def test_a_penalty_s_comment_does_not_accept_the_points_of_a_lab_that_lacks_a_pa
     teacher.download("week1.zip", canvas("ann_1", 10, 1, 40, seen=lack))
     teacher.decide("ann_1,1,,-10,A day late")
     teacher.grade("week1.zip", status=2)
-    assert teacher.table()[1][5:] == []
+    assert teacher.table()[1][-1] == ""
     teacher.decide("ann_1,1,,-10,A day late", "ann_1,1,,,The task forbids sympy")
     teacher.grade("week1.zip")
-    assert teacher.table()[1][5:] == ["30"]
+    assert teacher.table()[1][-1] == "30"
 
 
 def test_a_download_of_a_lab_that_the_rubric_lacks_is_refused_with_that_cause(teacher):

@@ -12,6 +12,7 @@ from labtools.grading.common.jobs import Outcome
 from labtools.grading.term import basis, intake
 from tests.grading.samples import lab, put, result, write_reports
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
+from tests.grading.test_busy_machine import LATE
 
 
 @pytest.fixture
@@ -44,7 +45,7 @@ def test_a_skipped_week_counts_in_the_total_and_gives_no_mark(week1):
     assert [row[4] for row in week1.table("summary.csv")] == ["most", "200", "200", "200"]
     report = (week1.out / "cy_3/report.md").read_text("utf-8")
     assert "100 of 200 points\n\nLab 1 (100 points) has no submission" in report
-    assert [row[0] for row in week1.table("gradebooks/lab2.csv")] == ["Student", "ann", "cy"]
+    assert [row[4] for row in week1.table()] == ["Lab 2", "100", "", "100"]
 
 
 def test_an_override_that_leaves_a_cap_names_the_check_that_holds_it(teacher):
@@ -64,7 +65,7 @@ def test_a_late_student_is_graded_alone_and_joins_the_class(week1):
     week1.download("late.zip", canvas("cy_LATE_3", 12))
     week1.grade("late.zip")
     assert week1.graded == 1
-    assert [row[-1] for row in week1.table()] == ["Lab 1", "100", "60", "100"]
+    assert [row[3] for row in week1.table()] == ["Lab 1", "100", "60", "100"]
     assert [row[-1] for row in week1.table("summary.csv")] == ["late", "", "", "lab1"]
     assert week1.section("marks").count(">late<") == 1
 
@@ -205,7 +206,7 @@ def test_a_lab_that_lacks_a_package_has_no_mark_until_the_teacher_decides(teache
     lacks = canvas("ann_1", 10, 1, 40, "ModuleNotFoundError: No module named 'numpy'")
     teacher.download("week1.zip", lacks, canvas("bob_2", 11))
     assert "--with numpy" in teacher.grade("week1.zip", status=2)
-    assert [row[0] for row in teacher.table()] == ["Student", "bob"]
+    assert [row[3] for row in teacher.table()[1:]] == ["", "100"]
     teacher.decide("ann,1,,,The task allows no numpy")
     assert "--with" not in teacher.grade("week1.zip")
     assert (teacher.table()[1][-1], teacher.graded) == ("40", 0)
@@ -217,6 +218,16 @@ def test_a_regrade_that_cannot_judge_keeps_the_mark(week1):
     assert week1.marks() == {"ann_1": ["100"], "bob_2": ["60"]}
     assert "ann_1: Lab 1: could not be graded again (no memory)" in said
     assert "could not be graded again (no memory)" in week1.section("review")
+
+
+@pytest.mark.parametrize("check", ["gate", "file_is_saved"])
+def test_a_failure_on_a_busy_machine_gives_no_mark_and_the_next_run_repeats_it(teacher, check):
+    teacher.machine.outcomes[check] = [LATE] * 3
+    teacher.download("week1.zip", work("ann/"))
+    teacher.grade("week1.zip", status=2)
+    assert teacher.table()[1][-1] == "" and "too busy" in teacher.section("review")
+    teacher.grade("week1.zip")
+    assert teacher.table()[1][-1] == "100"
 
 
 def test_a_regrade_that_lacks_a_package_names_the_option(week1):
@@ -236,7 +247,7 @@ def test_a_damaged_record_is_put_aside_and_its_mark_is_taken_from_the_results(we
     (week1.out / "record/bob_2.json").write_text("{")
     week1.download("late.zip", canvas("cy_3", 12))
     assert "bob_2.json was damaged" in week1.grade("late.zip")
-    assert week1.table()[2] == ["bob", "2", "", "", "", "60"]
+    assert week1.table()[2] == ["bob", "2", "", "60", "60"]
     assert [path.read_text() for path in week1.out.glob("record/*.damaged")] == ["{"]
 
 
@@ -316,7 +327,7 @@ def test_a_damaged_file_in_a_download_leaves_only_its_student_unjudged(teacher):
     clash = {"Ann_1_assignsubmission_file/server.py/notes.txt": ""}
     teacher.download("week1.zip", moodle("Ann_1"), clash, moodle("Bob_2"))
     teacher.grade("week1.zip", status=2)
-    assert [row[1:3] for row in teacher.table()[1:]] == [["Ann", ""], ["Bob", "100"]]
+    assert [row[3] for row in teacher.table()[1:]] == ["", "100"]
     assert "notes.txt cannot be unpacked" in teacher.section("review")
 
 

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.grading.samples import put
-from tests.grading.term.test_gradebooks import anonymous, cells, worksheet
-from tests.grading.term.works import moodle, work
+from tests.grading.term.test_gradebooks import cells, feedback, worksheet
+from tests.grading.term.works import RUBRIC, moodle, work
 from tests.support.marks import one_now, one_row_now
 
 
@@ -60,7 +60,7 @@ def test_labs_of_two_worksheets_are_not_added_up(week1):
     ann = "Ann Lee_21_assignsubmission_file"
     both = work(f"{ann}/lab1/", 1, 60), work(f"{ann}/lab2/", 2)
     week1.download("week2.zip", *both, moodle("Bob Roe_22", 2))
-    said = week1.grade("week2.zip", *sheet(week1, 21), status=2)
+    said = week1.grade("week2.zip", "--labs", "1,2", *sheet(week1, 21), status=2)
     assert grades(week1) == ["16", "", ""] and "Bob Roe has handed in only lab 2" in said
 
 
@@ -130,15 +130,51 @@ def test_an_appeal_does_not_go_into_the_worksheet_of_another_lab(week1):
     assert grades(week1) == ["20", "20", "0"]
 
 
-def test_overrides_by_number_pass_from_an_anonymous_out_to_that_of_the_semester(week1):
-    blind = anonymous(worksheet(21).replace("Teilnehmer/in", "Participant "))
-    overrides = "--overrides", week1.write("o.csv", "submission,lab,adjust\n22,2,-30\n")
-    semester = week1.out
-    week1.out = week1.folder / "anonymous"
-    week1.download("blind.zip", moodle("Participant_21", 2), moodle("Participant_22", 2))
-    week1.grade("blind.zip", "--roster", week1.write("blind.csv", blind), *overrides)
-    assert [row[3] for row in week1.table()[1:]] == ["20", "14", ""]
-    week1.out = semester
-    week1.download("week2.zip", moodle("Ann Lee_21", 2), moodle("Bob Roe_22", 2))
-    week1.grade("week2.zip", *sheet(week1, 21), *overrides)
-    assert list(week1.marks().values()) == [["100", "100"], ["40", "70"], ["0", ""]]
+@pytest.mark.parametrize("status", ["Reopened -  - ", "Erneut geöffnet - 2 Tage zu spät"])
+def test_a_reopened_attempt_gets_neither_the_old_mark_nor_its_report(week1, status):
+    text = worksheet(11).replace("Neu", status, 1)
+    said = week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+    assert "reopened: Ann Lee (11)" in said and grades(week1) == ["", "8", "0"]
+    assert [name.split("_")[1] for name in feedback(week1)] == ["12"]
+    week1.grade("week1.zip", *sheet(week1, 11))
+    assert grades(week1) == ["20", "8", "0"]
+
+
+def with_labs(student, *labs):
+    folder = f"{student}_assignsubmission_file"
+    return [work(f"{folder}/lab{lab}/", lab) for lab in labs]
+
+
+def test_a_lab_that_few_have_handed_in_is_no_part_of_the_assignment(teacher):
+    teacher.download("week2.zip", *with_labs("Ann Lee_21", 2), *with_labs("Bob Roe_22", 1, 2))
+    assert "Lab 1 is not graded" in teacher.grade("week2.zip", *sheet(teacher, 21))
+    teacher.grade(teacher.download("late.zip", *with_labs("Cy Wu_23", 1, 2)), *sheet(teacher, 21))
+    assert grades(teacher) == ["20", "20", "20"]
+    assert list(teacher.marks().values()) == [["100"]] * 3
+
+
+def test_that_holds_if_a_run_without_the_worksheet_has_graded_the_lab(teacher):
+    teacher.download("week2.zip", *with_labs("Ann Lee_21", 2), *with_labs("Bob Roe_22", 1, 2))
+    teacher.grade("week2.zip")
+    assert "have not handed in lab 1" in teacher.grade("week2.zip", *sheet(teacher, 21))
+    assert grades(teacher) == ["20", "20", ""]
+
+
+@pytest.mark.parametrize("labs", ["1,2", "1,2,3,4,5,6"])
+def test_a_lab_that_was_named_stays_in_the_assignment_however_few_have_it(teacher, labs):
+    others = "3,server_passes_messages_on", "4,server_reverses", "6,old_terms_are_refused"
+    rows = [f"{row},1\n" for row in (*others, "5,keys_survive_changes_under_load")]
+    teacher.write("rubric.csv", "".join([RUBRIC, *rows]))
+    teacher.download("both.zip", *with_labs("Ann Lee_21", 2), *with_labs("Bob Roe_22", 1, 2))
+    teacher.grade("both.zip", "--labs", labs, *sheet(teacher, 21))
+    teacher.grade(teacher.download("late.zip", *with_labs("Cy Wu_23", 2)), *sheet(teacher, 21))
+    assert grades(teacher) == ["10", "20", "10"]
+
+
+def test_last_week_s_lab_in_every_repository_is_no_part_of_this_week_s_grade(week1):
+    ann = with_labs("Ann Lee_21", 1, 2)
+    bob = with_labs("Bob Roe_22", 1, 2)  # He has mended lab 1.
+    week1.download("week2.zip", *ann, *bob)
+    for _ in range(2):
+        assert "the grade is lab 2," in week1.grade("week2.zip", *sheet(week1, 21))
+        assert grades(week1) == ["20", "20", ""]

@@ -1,0 +1,61 @@
+"""Give students the marks that they got anonymously, once the LMS has revealed their names.
+
+Moodle keeps a participant's number when it reveals the name, and Canvas the id of each file.
+"""
+
+from collections.abc import Iterator
+
+from labtools.grading.submissions.exports import ANONYMOUS_IN_CANVAS, CANVAS, MOODLE
+from labtools.grading.term import merging
+from labtools.grading.term.class_lists import ClassList
+from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.identity import letters
+from labtools.grading.term.record import Account, Term
+
+
+def join_revealed(term: Term, hand_ins: list[HandIn], roster: ClassList | None) -> None:
+    """Merge each anonymous account into the one that this run has found for its student."""
+    in_this_run = {account for hand_in in hand_ins for account, _ in hand_in.members}
+    if roster:
+        in_this_run.update(term.accounts[line.account] for line in roster.lines)
+    unmet = [account for account in term if account not in in_this_run]
+    pairs = dict(_by_download(unmet, hand_ins))
+    if roster and roster.lms == MOODLE:
+        pairs.update(_by_worksheet(term, unmet, roster))
+    for nameless, account in pairs.items():
+        # An earlier run may have entered the same files under the name.
+        uploads = {(work.lab, work.upload) for work in account.works}
+        labs = [lab for lab, work in nameless.current.items() if (lab, work.upload) not in uploads]
+        account.pseudonym = nameless.student.name
+        merging.merge(term, account, nameless, labs)
+
+
+def _by_worksheet(
+    term: Term, unmet: list[Account], worksheet: ClassList
+) -> Iterator[tuple[Account, Account]]:
+    """Yield each account that is called like a row's identifier, with that row's account."""
+    by_identifier = {}
+    for account in unmet:
+        if account.lms == MOODLE:
+            by_identifier[letters(account.student.name + account.student.id)] = account
+    for line in worksheet.lines:
+        if nameless := by_identifier.get(letters(line.cells[0])):
+            yield nameless, term.accounts[line.account]
+
+
+def _by_download(unmet: list[Account], hand_ins: list[HandIn]) -> Iterator[tuple[Account, Account]]:
+    """Yield each account whose submission has come again under a name, with the named account."""
+    owners = {}
+    for account in unmet:
+        for work in account.works:
+            receipt = work.receipt
+            if receipt.lms == MOODLE and receipt.id and not account.student.email:
+                # A group can have a participant's number, so the files must be the same too.
+                owners[f"{receipt.id} {work.upload}"] = account
+            elif receipt.lms == CANVAS and account.student.name == ANONYMOUS_IN_CANVAS:
+                owners[str(receipt.serial or work.upload)] = account
+    for hand_in in hand_ins:
+        account, receipt = hand_in.members[0]
+        key = str(receipt.serial) if receipt.lms == CANVAS else f"{receipt.id} {hand_in.upload}"
+        if key in owners and not receipt.group:
+            yield owners[key], account

@@ -1,0 +1,105 @@
+"""A grade that a person has entered in the LMS stays, until the grader's own mark changes."""
+
+import os
+
+import pytest
+
+from tests.grading.term.test_gradebooks import with_grades, worksheet
+from tests.grading.term.works import canvas, moodle
+
+CANVAS = "Student,ID,Section,Lab 1 (71)\nPoints Possible,,,20\nAnn,1,A,{}\nBob,2,A,{}\n"
+
+
+class Moodle:
+    ann = moodle("Ann Lee_11", 1, 60)
+    bob = moodle("Bob Roe_12")
+
+    def roster(self, ann, bob):
+        return with_grades(worksheet(11), ann, bob)
+
+    def grades(self, teacher):
+        return [row[5] for row in teacher.table()[1:3]]
+
+
+class Canvas:
+    ann = canvas("ann_1", 10, 1, 60)
+    bob = canvas("bob_2", 11)
+
+    def roster(self, ann, bob):
+        return CANVAS.format(ann, bob)
+
+    def grades(self, teacher):
+        """Return the grades after the import, which leaves a student without a row alone."""
+        _, _, *before = (teacher.folder / "roster.csv").read_text().splitlines()
+        by_student = {line.split(",")[0]: line.split(",")[3] for line in before}
+        by_student.update((row[0], row[3]) for row in teacher.table()[2:])
+        return list(by_student.values())
+
+
+@pytest.fixture(params=[Moodle(), Canvas()], ids=["Moodle", "Canvas"])
+def lms(request):
+    return request.param
+
+
+@pytest.fixture
+def grade(teacher, lms):
+    """Return a function that grades with a new roster, which shows these grades."""
+    teacher.download("week1.zip", lms.ann)
+
+    def with_roster(ann="", bob=""):
+        roster = teacher.write("roster.csv", lms.roster(ann, bob))
+        return teacher.grade("week1.zip", "--roster", roster)
+
+    return with_roster
+
+
+def test_a_run_for_a_late_student_keeps_and_names_a_tutor_s_grade(teacher, lms, grade):
+    grade()
+    teacher.download("week1.zip", lms.ann, lms.bob)
+    assert "has 17 in lab 1, and would get 12" in grade("17")
+    assert lms.grades(teacher) == ["17", "20"]
+
+
+def test_a_changed_mark_replaces_it_once(teacher, lms, grade):
+    grade()
+    teacher.decide("ann@example.org,1,70" if isinstance(lms, Moodle) else "1,1,70")
+    teacher.grade("week1.zip", "--reset", "roster")  # This run exports nothing.
+    assert "replaces it by the new mark 14" in grade("17")
+    teacher.grade("week1.zip", "--roster", teacher.folder / "roster.csv")
+    assert lms.grades(teacher) == ["14", ""]
+    grade("17")  # After the import, the tutor insists.
+    assert lms.grades(teacher) == ["17", ""]
+
+
+def test_a_first_mark_replaces_only_the_zero_for_missing_work(teacher, lms, grade):
+    teacher.download("week1.zip", lms.ann, lms.bob)
+    grade("17", "0.00")
+    assert lms.grades(teacher) == ["17", "20"]
+    grade("", "0")
+    assert lms.grades(teacher) == ["12", "0"]
+
+
+def test_a_new_maximum_is_no_change_of_our_mark(teacher, lms, grade):
+    grade()
+    rescaled = lms.roster("85", "").replace('"20,00"', "100").replace(",,,20", ",,,100")
+    teacher.grade("week1.zip", "--roster", teacher.write("roster.csv", rescaled))
+    assert lms.grades(teacher) == ["85", ""]
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_the_marks_of_release_1_14_count_as_exported(teacher, lms):
+    teacher.download("week1.zip", lms.ann, lms.bob)
+    roster = teacher.write("roster.csv", lms.roster("", ""))
+    teacher.grade_with("e153c9eb", "week1.zip", "--roster", roster)
+    os.utime(teacher.write("roster.csv", lms.roster("17", "0")))
+    teacher.grade("week1.zip", "--roster", roster)
+    assert lms.grades(teacher) == ["17", "0"]
+
+
+def test_canvas_gets_no_row_that_could_only_undo_a_later_entry(teacher):
+    teacher.download("week1.zip", Canvas.ann, Canvas.bob)
+    teacher.grade("week1.zip", "--roster", teacher.write("g.csv", CANVAS.format("12.00", "")))
+    assert teacher.table()[2:] == [["Bob", "2", "A", "20"]]
+    said = teacher.grade("week1.zip", "--roster", teacher.write("g.csv", CANVAS.format(12, 20)))
+    assert "none to import" in said and teacher.table()[2:] == []
