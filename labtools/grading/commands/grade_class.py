@@ -99,6 +99,7 @@ def _attempt(
             count = reports.submissions(len(kept))
             say(f"an older grader's results of {count} are kept in {place}")
         resolver.save(settings, hand_ins, run.due)
+        run.named_labs = resolver.earlier.saved.named_labs
         term.save()
         student_reports = StudentReports(term)
         has_finished = batch.bring_up_to_date(settings, term, hand_ins, student_reports)
@@ -116,7 +117,7 @@ def _attempt(
 
 def _new_run(request: Request, settings: Settings, saved: SavedSettings) -> Run:
     run = Run(settings.labs, settings.are_labs_named, class_list=settings.class_list)
-    run.named_labs = {digest: download.labs for digest, download in saved.downloads.items()}
+    run.named_labs = saved.named_labs
     if settings.overrides:
         *run.more_overrides, run.overrides = settings.overrides
     run.stand_ins = settings.stand_ins

@@ -47,7 +47,11 @@ def download_of(work: Work, searched: Path | None) -> str:
 
 
 def _command(settings: Settings, run: Run, lab: LabId, download: str) -> str:
-    words = ["grade", download, settings.out, "--labs", cli.as_argument(lab), "--new-marks"]
+    roster = settings.class_list
+    # With fewer labs, the worksheet would get the grade of only a part of its assignment.
+    labs = run.due if roster and roster.lms == MOODLE and lab in run.due else [lab]
+    named = ",".join(map(cli.as_argument, labs))
+    words = ["grade", download, settings.out, "--labs", named, "--new-marks"]
     return typed([*words, *unsaved_options(settings, run, lab)])
 
 

@@ -15,6 +15,7 @@ from labtools.grading.submissions.exports import Receipt
 from labtools.grading.submissions.overrides import WHOLE_LAB, Override
 
 NOT_HANDED_IN = "Nothing was handed in."  # `LabResult.fault` of such a lab, also in stored records
+HIDDEN_SUM = "hidden_checks"  # the row that stands for all hidden checks of a lab
 
 
 def rounded(points: float) -> float:
@@ -102,7 +103,7 @@ class Mark:
         undecided = [result for result in hidden if result.test.test not in self.override.points]
         states = {result.status for result in undecided} & {"unjudged", "missing", "blocked"}
         status = max(states, default="passed" if score == most else "failed")
-        test = Test(shown.lab, "hidden_checks", most, "Hidden checks", "", visibility="hidden")
+        test = Test(shown.lab, HIDDEN_SUM, most, "Hidden checks", "", visibility="hidden")
         rows = [Result(test, score, status)]
         for violation in capping(hidden)[:1]:  # The student's report names this harm too.
             harm = violation.failure.harm or violation.test.outcome

@@ -2,9 +2,10 @@
 
 import difflib
 from collections import defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass
 
-from labtools.catalog import LabId
+from labtools.catalog import LabId, label
 from labtools.grading.submissions.exports import Receipt, in_moodle_download
 from labtools.grading.submissions.roster import Roster, Submission
 
@@ -32,9 +33,17 @@ class _Party:
 
 
 class Names:
-    """The words for the students and groups of a class."""
+    """The words for the students and groups of a class.
 
-    def __init__(self, roster: Roster) -> None:
+    Args:
+        listed_groups: the names of groups that may have handed in nothing so far.
+    """
+
+    def __init__(self, roster: Roster, listed_groups: Iterable[str] = ()) -> None:
+        self._group_names = set(listed_groups)
+        for submission in roster.submissions.values():
+            for receipt in submission.receipts.values():
+                self._group_names.update(receipt.group_names)
         self._roster = roster
         self._students = list(map(_student, roster.submissions.values()))
         self._groups: dict[LabId, list[_Party]] = {}
@@ -42,6 +51,11 @@ class Names:
     def students(self, word: str, lab: LabId) -> list[str]:
         """Return the folders of those whom a word means; raise ValueError if that is unclear."""
         fitting = self._fitting(word, lab)
+        is_named = any(party.is_named_alike(word) for party in fitting)
+        if word in self._group_names and self._groups[lab] and not is_named:
+            raise ValueError(
+                f"the group {word} has not handed in lab {label(lab)}: write a row for each member"
+            )
         if not fitting:
             words = {word for party in self._parties(lab) for word in party.names}
             words.update(word for party in self._students for word in party.other_words)

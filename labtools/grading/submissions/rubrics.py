@@ -61,6 +61,7 @@ def load_rubric(path: Path) -> Rubric:
     if path == DEFAULT_RUBRIC and not path.exists():
         return Rubric(path, list(default.values()), [])
     rows = dict(_all_rows(path))
+    _require_no_blank_beside_yes(rows)
     return Rubric(path, _tests(path, rows, default), list(rows.values()))
 
 
@@ -122,6 +123,15 @@ def _visibility_in(row: tables.Row, field: str) -> str:
         return word
     hiding_answers = YES if _HIDES.fullmatch(field) else NO
     return "hidden" if _choice(row, field, YES + NO) in hiding_answers else "visible"
+
+
+def _require_no_blank_beside_yes(rows: dict[str, tables.Row]) -> None:
+    """Raise Unusable if a field such as `public` says yes in some rows, and nothing in others."""
+    cells = {(field, row[field].lower()) for row in rows.values() for field in _further_fields(row)}
+    for field in {field for field, word in cells if _SHOWS.fullmatch(field) and word in YES}:
+        for place, row in rows.items():
+            if field not in row:
+                raise Unusable(f"{place}: write yes or no under {field!r}, as in the other rows")
 
 
 def _visibility(row: tables.Row) -> str:

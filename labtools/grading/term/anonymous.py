@@ -5,12 +5,14 @@ Moodle keeps a participant's number when it reveals the name, and Canvas the id 
 
 from collections.abc import Iterator
 
-from labtools.grading.submissions.exports import ANONYMOUS_IN_CANVAS, CANVAS, MOODLE
+from labtools.grading.submissions.exports import ANONYMOUS_IN_CANVAS, CANVAS, MOODLE, Receipt
 from labtools.grading.term import merging
 from labtools.grading.term.class_lists import ClassList
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.identity import letters
 from labtools.grading.term.record import Account, Term
+
+_PSEUDONYMS = "Participant", ANONYMOUS_IN_CANVAS  # in a download
 
 
 def join_revealed(term: Term, hand_ins: list[HandIn], roster: ClassList | None) -> None:
@@ -39,23 +41,29 @@ def _by_worksheet(
         if account.lms == MOODLE:
             by_identifier[letters(account.student.name + account.student.id)] = account
     for line in worksheet.lines:
-        if nameless := by_identifier.get(letters(line.cells[0])):
+        if nameless := by_identifier.get(letters(line.identifier)):
             yield nameless, term.accounts[line.account]
 
 
 def _by_download(unmet: list[Account], hand_ins: list[HandIn]) -> Iterator[tuple[Account, Account]]:
     """Yield each account whose submission has come again under a name, with the named account."""
-    owners = {}
+    by_number = {}
     for account in unmet:
         for work in account.works:
-            receipt = work.receipt
-            if receipt.lms == MOODLE and receipt.id and not account.student.email:
-                # A group can have a participant's number, so the files must be the same too.
-                owners[f"{receipt.id} {work.upload}"] = account
-            elif receipt.lms == CANVAS and account.student.name == ANONYMOUS_IN_CANVAS:
-                owners[str(receipt.serial or work.upload)] = account
+            if not account.student.email:
+                by_number[_number(work.receipt)] = account, work
     for hand_in in hand_ins:
         account, receipt = hand_in.members[0]
-        key = str(receipt.serial) if receipt.lms == CANVAS else f"{receipt.id} {hand_in.upload}"
-        if key in owners and not receipt.group:
-            yield owners[key], account
+        if receipt.group or not _number(receipt) or _number(receipt) not in by_number:
+            continue
+        nameless, work = by_number[_number(receipt)]
+        # A group can have a participant's number, so that alone is not enough.
+        is_anonymous = nameless.student.name in _PSEUDONYMS and work.lab in hand_in.labs
+        if is_anonymous or (receipt.lms == MOODLE and work.upload == hand_in.upload):
+            yield nameless, account
+
+
+def _number(receipt: Receipt) -> str:
+    """Return what stays the same when an LMS reveals the name of a submission, if anything."""
+    number = {MOODLE: receipt.id, CANVAS: receipt.serial}.get(receipt.lms)
+    return f"{receipt.lms} {number}" if number else ""

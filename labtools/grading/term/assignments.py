@@ -37,22 +37,27 @@ class Assignment:
                 if ids and ids[0] != line.student.id:
                     self._retaken.add(lab)
 
-    def usual_labs(
+    def labs(
         self, named: Mapping[str, tuple[LabId, ...]], coming: Mapping[Account, set[LabId]] = {}
     ) -> set[LabId]:
-        """Return the labs that most students have handed in, or that --labs has named before.
+        """Return the labs that were named for the class's download, or else those of most students.
+
+        So the --labs of an appeal or of late work do not change the grades of the class.
 
         Args:
-            named: by the digest of each download, the labs that were named for it.
+            named: by the digest of each download, the labs of its --labs; the latest is last.
             coming: the labs that students hand in now, and that the record lacks so far.
         """
-        labs: set[LabId] = set()
+        students: Counter[str] = Counter()
         handed_in = []
         for account, works in self._works.items():
-            labs.update(work.lab for work in works if work.lab in named.get(work.download, ()))
+            students.update({work.download for work in works})
             recorded = {work.lab for work in works if work.content == PROGRAMS}
             handed_in.append(recorded | coming.get(account, set()))
-        return labs | _of_most(handed_in) or set(self.most)
+        largest = max(reversed(list(named)), key=students.__getitem__, default="")
+        if students[largest] > len(coming) and named[largest]:
+            return set(named[largest])
+        return _of_most(handed_in) or set(self.most)
 
     def has(self, line: Line, account: Account, lab: LabId) -> bool:
         """Tell whether a student's mark in a lab belongs here.
@@ -91,15 +96,16 @@ def leave_out_strays(term: Term, run: Run, hand_ins: list[HandIn]) -> None:
     for hand_in in hand_ins:
         members = [account for account, receipt in hand_in.members if receipt.id in ids]
         if members and hand_in.submission.lms == MOODLE:
-            uploads.append(hand_in)
+            labs = hand_in.labs_with_programs - _from_other_assignments(hand_in)
+            uploads.append((hand_in, labs))
             for account in members:
-                coming[account].update(hand_in.labs_with_programs)
+                coming[account].update(labs)
     rows = [(line, term.accounts[line.account]) for line in sheet.lines]
-    usual = Assignment(rows, ()).usual_labs(run.named_labs, coming)
+    usual = Assignment(rows, ()).labs(run.named_labs, coming)
     strays = defaultdict(list)
-    for hand_in in uploads:
+    for hand_in, labs in uploads:
         if usual.intersection(hand_in.labs):
-            for lab in hand_in.labs_with_programs - usual:
+            for lab in labs - usual:
                 strays[lab].append(hand_in.submission.name)
             hand_in.labs = [lab for lab in hand_in.labs if lab in usual]
     for lab, names in strays.items():
@@ -107,6 +113,16 @@ def leave_out_strays(term: Term, run: Run, hand_ins: list[HandIn]) -> None:
             f"Lab {label(lab)} is not graded, since few students have handed it in: {some(names)}. "
             "If it belongs to this assignment, name all its labs with --labs"
         )
+
+
+def _from_other_assignments(hand_in: HandIn) -> set[LabId]:
+    """Return the labs that a submission has just as they came in to another assignment."""
+    account, receipt = hand_in.members[0]
+    labs = set()
+    for lab, work in account.current.items():
+        if work.receipt.id not in ("", receipt.id) and work.programs == hand_in.of(lab).programs:
+            labs.add(lab)
+    return labs
 
 
 def labs_of_others(term: Term, sheet: ClassList | None) -> set[LabId]:

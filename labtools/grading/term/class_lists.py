@@ -65,6 +65,7 @@ class Line:
     late: str | None = ""
     may_be_late: str = ""  # in that case, the cell that looks like a status with a time
     draft: str = ""  # Moodle's status, if it says that the files are not submitted
+    identifier: str = ""  # in Moodle's worksheet, such as "Participant 22"
     is_reopened: bool = False  # Moodle waits for a new attempt.
 
     @property
@@ -88,7 +89,7 @@ class ClassList:
     named: dict[LabId, str] = field(default_factory=dict)  # the titles that the teacher has chosen
     identifying: list[int] = field(default_factory=list)  # the columns that tell who is who
     has_logins: bool = False  # It is a class list with a column for them.
-    has_groups: bool = False  # It is a worksheet whose column of groups has a known heading.
+    groups: set[str] = field(default_factory=set)  # if their column has a known heading
 
     @functools.cached_property
     def date(self) -> float:
@@ -169,6 +170,7 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         email = next(filter(_EMAIL.fullmatch, about), "")
         name = _text(row[1]) if has_names else hit[1].strip()
         line = Line(Student(name, hit[2], email), row, about, _keys(header, row))
+        line.identifier = hit[0]
         line.is_reopened = any(map(_says_reopened, row[1:grade]))
         if status:
             parts = _text(row[status]).split(" - ")
@@ -182,9 +184,9 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         lines.append(line)
     changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
     group = next((i for i in range(grade) if _GROUP_HEADING.fullmatch(_word(header[i]))), 0)
-    has_groups = bool(group) and any(_text(row[group]) for row in rows)
+    groups = {_text(row[group]) for row in rows if group} - {""}
     return ClassList(
-        path, MOODLE, table, lines, grade, modified, changeable=changeable, has_groups=has_groups
+        path, MOODLE, table, lines, grade, modified, changeable=changeable, groups=groups
     )
 
 
@@ -271,7 +273,10 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
                 line.github_id = _text(row[header.index("githubid")])
             lines.append(line)
     identifying = list(columns.values())
-    return ClassList(path, "", table, lines, identifying=identifying, has_logins="login" in columns)
+    sheet = ClassList(path, "", table, lines, identifying=identifying)
+    sheet.has_logins = "login" in columns
+    sheet.groups = {group for line in lines for group in line.groups}
+    return sheet
 
 
 def _check(lines: list[Line]) -> None:

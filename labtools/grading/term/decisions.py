@@ -21,6 +21,7 @@ from labtools.grading.submissions.exports import MOODLE, Receipt
 from labtools.grading.submissions.naming import Names
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
 from labtools.grading.term import override_files, recovered_rows, replaced_rows
+from labtools.grading.term.class_lists import ClassList
 from labtools.grading.term.override_files import normalized
 from labtools.grading.term.record import NOTHING, Account, Term, Work
 from labtools.grading.term.saved_settings import from_out
@@ -41,6 +42,7 @@ def tie(
     seen: Container[Work],
     due: Container[Work],
     copy: Path | None = None,
+    class_list: ClassList | None = None,
 ) -> list[str]:
     """Give each submission a file's overrides; raise Unusable for a row that cannot be applied.
 
@@ -55,7 +57,7 @@ def tie(
     place = str(path.resolve()) if path and source else ""
     if place:
         _rename(term, place, source)
-    rows = _read(term, copy or path, options) if path else {}
+    rows = _read(term, copy or path, options, class_list) if path else {}
     date = (copy or path).stat().st_mtime if path else 0
     undone_ties = UndoneTies(term)
     notices: list[str] = []
@@ -63,7 +65,9 @@ def tie(
         for lab, current in account.current.items():
             own = rows.get((account.name, lab), [])
             works = account.works_on(lab)
-            recovered_rows.hand_over(works[0], [row.cells for row in own])
+            is_first_run = not any(entry.listed for entry in account.history)
+            for work in works:
+                recovered_rows.hand_over(work, source, [row.cells for row in own], is_first_run)
             own = _without_replaced(own, account, lab, source, date)
             if not own and not any(source in work.rows_by_file for work in works):
                 continue
@@ -81,6 +85,18 @@ def tie(
                 if last := account.last_mark(lab):
                     last.answered = True
     return notices
+
+
+def carry_over(old: Work, new: Work) -> None:
+    """Move a submission's overrides to the next one, which has the same code."""
+    new.rows = old.rows
+    new.rows_by_file = old.rows_by_file
+    new.rows_file = old.rows_file
+    new.override = old.override
+    old.rows = []
+    old.rows_by_file = {}
+    old.rows_file = ""
+    old.override = Override()
 
 
 def _without_replaced(
@@ -123,7 +139,12 @@ def unread_files(term: Term, read: list[Path]) -> Iterator[str]:
     sources = {_source(term, path) for path in read}
     works = (work for account in term for work in account.current.values())
     counting = {file for work in works for file, _ in override_files.in_force(work)}
-    if names := ", ".join(map(_name, sorted(counting - sources))):
+    if recovered_rows.FILE in counting:
+        yield (
+            "the overrides that an older grader has applied still count, as the students' reports "
+            "show them. To change one, repeat its row with other points, or with adjust 0"
+        )
+    if names := ", ".join(map(_name, sorted(counting - sources - {recovered_rows.FILE}))):
         yield (
             f"the recorded rows of {names} still count; to change them, edit the file and give it "
             "as --overrides"
@@ -157,6 +178,8 @@ def _apply(work: Work, read: list[_Row], tests: list[Test]) -> None:
     """Make a submission's override of its rows in force, of which some have just been read."""
     override = Override()
     for file, cells in override_files.in_force(work):
+        if recovered_rows.is_in_hidden_sum(cells, work.lab, tests):
+            continue
         places = (row.place for row in read if row.cells == cells)
         with tables.located(next(places, f"a recorded row of {_name(file)}")):
             apply_row(cells, override, work.lab, tests)
@@ -254,8 +277,10 @@ def split_groups(term: Term, due: list[LabId]) -> list[str]:
     return lines
 
 
-def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], list[_Row]]:
-    names = Names(term.roster())
+def _read(
+    term: Term, path: Path, options: Options, class_list: ClassList | None
+) -> dict[tuple[str, LabId], list[_Row]]:
+    names = Names(term.roster(), class_list.groups if class_list else ())
     rows = defaultdict(list)
     graded = {work.lab: work.tests for account in term for work in account.works}
     for place, cells in tables.read_table(path, REQUIRED, OPTIONAL):

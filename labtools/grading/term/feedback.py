@@ -143,7 +143,7 @@ def _may_take_group_ids(reports: list[_Report], worksheet: ClassList) -> bool:
     # No download shows Moodle's version, so any group assignment may do so.
     titles = {report.group.name for report in reports if report.group}
     is_listed = any(lines_of_group(worksheet.lines, title, MOODLE) for title in titles)
-    return worksheet.has_groups or is_listed
+    return bool(worksheet.groups) or is_listed
 
 
 def _add_without_worksheet(feedback: _Feedback, reports: list[_Report]) -> None:

@@ -154,14 +154,14 @@ def _guard_against_formulas(sheet: ClassList, filled: Filled) -> None:
 def _moodle(sheet: ClassList, rows: list[tuple[Line, Account]], run: Run, filled: Filled) -> None:
     """Fill in one assignment: the labs that were handed in under the worksheet's ids."""
     assignment = Assignment(rows, run.handed_in)
-    allowed = run.labs if run.are_labs_named else assignment.usual_labs(run.named_labs)
+    allowed = assignment.labs(run.named_labs)
     most = {lab: points for lab, points in assignment.most.items() if lab in allowed}
     labs = labs_in_order(most)
     if not set(labs) & set(run.due):
         filled.doubts.append(f"{sheet.path.name} is the worksheet of another assignment")
         filled.is_complete = False
         return
-    _describe_grade(sheet, most, labs_in_order(assignment.most.keys() - most), run, filled)
+    _describe_grade(sheet, most, labs_in_order(assignment.most.keys() - most), filled)
     elsewhere = []
     reopened = []
     for line, account in rows:
@@ -184,26 +184,24 @@ def _moodle(sheet: ClassList, rows: list[tuple[Line, Account]], run: Run, filled
     lists = {
         "left out, with no submission to this assignment": elsewhere,
         "left out, since their marks are for an attempt before it was reopened": reopened,
-        "the import overwrites what a tutor has entered in Moodle for these students, since "
-        f"their grades have changed after you downloaded {sheet.path.name}": filled.changed,
+        "the import overwrites what a tutor has entered since you downloaded "
+        f"{sheet.path.name}, if anything, for these students with a corrected mark": filled.changed,
     }
     filled.facts += [f"{heading}: {some(names)}" for heading, names in lists.items() if names]
     _check_language(sheet, filled)
 
 
 def _describe_grade(
-    sheet: ClassList, most: dict[LabId, float], left_out: list[LabId], run: Run, filled: Filled
+    sheet: ClassList, most: dict[LabId, float], left_out: list[LabId], filled: Filled
 ) -> None:
     """Say which labs add up to the grade of Moodle's assignment, and how they are scaled."""
     maximum = number_in(sheet.lines[0].cells[sheet.grade + 1]) or 0
     total = sum(most.values())
     fact = f"the grade is {_named(labs_in_order(most))}{_scaling(total, maximum)}"
-    if left_out and run.are_labs_named:
-        filled.doubts.append(f"{fact}; --labs leaves out {_named(left_out)} of this assignment")
-    elif left_out:
+    if left_out:
         filled.doubts.append(
-            f"{fact}; most students have not handed in {_named(left_out)}. If it belongs to the "
-            "assignment, name all its labs with --labs"
+            f"{fact}, and leaves out {_named(left_out)}. If that belongs to the assignment, grade "
+            "the class's download with all its labs in --labs"
         )
     elif len(most) > 1 and total != maximum:
         filled.doubts.append(f"{fact}; if the assignment has fewer labs, name them with --labs")
@@ -235,7 +233,8 @@ def _put_grade(
             filled.is_complete = False
         return
     grades = OwnGrades(account, f"{MOODLE} {line.student.id}", own_most, scale, sheet.date)
-    if _put(line, sheet.grade, grades, _sum(marks), labs, filled):
+    is_ours = _put(line, sheet.grade, grades, _sum(marks), labs, filled)
+    if is_ours or grades.has_overruled:  # Then the row must bring the tutor's grade back.
         date = grades.date_for_moodle(cell)
         line.cells[sheet.modified] = _moodle_date(date)
         if date > sheet.date:
@@ -329,10 +328,11 @@ def _fill_canvas_column(
         scaling = _scaling(most, possible or most)
         is_ours = _put_lab(sheet, line, column, account, lab, possible, is_due, filled)
         has_changed = number_in(line.cells[column]) != number_in(before)
-        # In this run's lab, a tutor's grade keeps its row, so that the teacher sees it there.
+        # In this run's lab, a tutor's grade keeps its row: it may have to undo an import of ours.
         if has_changed or (is_due and not is_ours):
             students.add(line.student.id)
-    filled.facts.append(f'"{title}" is lab {label(lab)}{scaling}')
+    if is_due or students:
+        filled.facts.append(f'"{title}" is lab {label(lab)}{scaling}')
     return students
 
 
@@ -393,7 +393,7 @@ def _put_lab(
     mark = account.mark(lab)
     scale = functools.partial(_scaled, maximum=maximum)
     cell_name = f"{sheet.lms} {slug(lab)}".strip()
-    grades = OwnGrades(account, cell_name, {lab: mark.lab.most}, scale, sheet.date)
+    grades = OwnGrades(account, cell_name, {lab: mark.lab.most}, scale, sheet.date, bool(sheet.lms))
     return _put(line, column, grades, mark.score, [lab], filled, is_due)
 
 
@@ -408,7 +408,7 @@ def _put(
 ) -> bool:
     """Fill in a cell, unless a person's grade is to stay there; tell whether it was filled in."""
     cell = line.cells[column].strip()
-    grade = number(grades.export(points))
+    grade = number(grades.export(points, cell))
     name = line.student.name
     if not grades.is_foreign(cell):
         # The teacher may have gone back to an earlier mark of ours, or not imported the last.
@@ -417,7 +417,7 @@ def _put(
                 f"{name} has the earlier mark {cell} in {_named(labs)}: "
                 f"the import replaces it by {grade}"
             )
-    elif grades.overrules(cell):
+    elif grades.overrule(cell):
         filled.doubts.append(
             f"{name} has {cell} in {_named(labs)}, which is not from this grader: "
             f"the import replaces it by the new mark {grade}"

@@ -1,5 +1,6 @@
 """Find the group that a download or a folder stands for, among those of a roster."""
 
+import functools
 import re
 from collections.abc import Callable
 
@@ -41,7 +42,8 @@ def _are_alike(one: str, other: str) -> bool:
     return not _outlines(one).isdisjoint(_outlines(other))
 
 
-def _outlines(name: str) -> set[tuple[str, ...]]:
+@functools.cache  # Each folder is compared with each group.
+def _outlines(name: str) -> frozenset[tuple[str, ...]]:
     """Return a name's letters and its numbers, as it is and as Moodle's download has it.
 
     The numbers are kept apart, since the groups 1.11 and 11.1 have the same letters.
@@ -51,4 +53,4 @@ def _outlines(name: str) -> set[tuple[str, ...]]:
         numbers = [number.lstrip("0") for number in re.findall(r"\d+", spelling)]
         if letters(spelling):
             outlines.add((letters(spelling), *numbers))
-    return outlines
+    return frozenset(outlines)

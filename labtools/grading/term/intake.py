@@ -18,6 +18,7 @@ from labtools.grading.term import (
     downloads,
     earlier_labs,
     groups,
+    programs,
     statuses,
     students,
 )
@@ -68,7 +69,7 @@ def take_in(
         is_remembered = "overrides" in run.remembered and path != term.out / "overrides.csv"
         copy = run.stand_ins.get(path) if path else None
         with reading("overrides", is_remembered):
-            run.notices += decisions.tie(term, path, options, seen, due, copy)
+            run.notices += decisions.tie(term, path, options, seen, due, copy, run.class_list)
     statuses.enter(term, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
@@ -205,6 +206,8 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
         is_later(new, works, files) and (new.content != NOTHING or not hand_in.files)
     ):
         account.works.append(new)
+        if works and _has_same_code(works[-1], new):
+            decisions.carry_over(works[-1], new)
     else:
         _skip(run, hand_in, account, new)
         return
@@ -224,14 +227,17 @@ def is_repeat(old: Work, new: Work, files: Files) -> bool:
         new_own, _, new_libraries = new.digest.partition("+")
         if libraries and new_libraries and libraries != new_libraries:
             return False
-        # Up to format 12, only the sources tell whether the programs are among the changed files.
-        has_same_sources = bool(old.sources) and old.sources == new.sources
-        has_same_files = own in {new_own, files.littered} - {""}
-        return old.upload == new.upload or has_same_files or has_same_sources
+        return old.upload == new.upload or own in {new_own, files.littered} - {""}
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
     if old.receipt.serial and new.receipt.serial:
         return old.receipt.serial == new.receipt.serial
     return files.seed is not None and old.result.seed == files.seed
+
+
+def _has_same_code(old: Work, new: Work) -> bool:
+    if old.programs:
+        return programs.have_same_code(old.programs, new.programs)
+    return bool(old.sources) and old.sources == new.sources  # Format 12 has no other sign of it.
 
 
 def _is_same(old: Work, new: Work, files: Files) -> bool:

@@ -6,11 +6,10 @@ exported, and the date of the roster that each was first filled into.
 
 import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 from labtools.catalog import LabId
 from labtools.grading.common.editions import release_order
-from labtools.grading.reports.marks import Entry
 from labtools.grading.term.class_lists import number_in
 from labtools.grading.term.record import Account, Exported
 
@@ -26,6 +25,7 @@ class OwnGrades:
         cell_name: tells the cell from the student's others, also in later rosters.
         most: the labs that add up to the grade, with the points that each can bring.
         downloaded: the date of this run's roster.
+        is_imported: the roster comes from an LMS, and so gets our grades.
     """
 
     def __init__(
@@ -35,39 +35,51 @@ class OwnGrades:
         most: dict[LabId, float],
         scale: Scale,
         downloaded: float,
+        is_imported: bool = True,
     ) -> None:
         self._scale = scale
         self._most = sum(most.values())
         self._downloaded = downloaded
         self._exported = account.exported.setdefault(cell_name, [])
-        self._possible: set[float] = set()
-        of_older_releases: dict[float, tuple[float, float]] = {}  # The labs of a run share a date.
-        for entry, points, possible in _past_sums(account, most):
-            self._possible.add(scale(points, possible))
-            if release_order(entry.release) < _FIRST_TO_RECORD_EXPORTS:
-                of_older_releases[entry.date] = points, possible
+        self._is_imported = is_imported
         if not self._exported:
-            for date, (points, possible) in of_older_releases.items():
+            for date, (points, possible) in _of_older_releases(account, most).items():
                 self._add(points, possible, roster=date, date=date)
 
-    def export(self, points: float) -> float:
-        """Record today's points for the cell, and return their grade."""
+    def export(self, points: float, cell: str) -> float:
+        """Record today's points for a cell, and return their grade."""
         self._add(points, self._most, self._downloaded, time.time())
-        return self._exported[-1].grade
+        latest = self._exported[-1]
+        if latest.roster < self._downloaded and number_in(cell) == latest.grade:
+            # It has arrived. If an earlier grade comes back, a person has entered it.
+            del self._exported[:-1]
+        return latest.grade
 
     def is_foreign(self, cell: str) -> bool:
         """Tell whether a cell has a grade that a person has entered."""
-        ours = self._possible | {exported.grade for exported in self._exported}
-        return bool(cell) and number_in(cell) not in ours
+        return bool(cell) and all(number_in(cell) != exported.grade for exported in self._exported)
 
-    def overrules(self, foreign: str) -> bool:
-        """Tell whether our mark has changed since the last roster, and so replaces a person's."""
-        first = self._exported[0]
+    def overrule(self, foreign: str) -> bool:
+        """Let our mark replace a person's if it is new since the last roster; tell if it is."""
         latest = self._exported[-1]
+        is_first = all(exported.roster >= self._downloaded for exported in self._exported)
+        fills_a_gap = is_first and _FOR_MISSING_WORK.fullmatch(foreign)
+        # A class list gets no import, so it still has the old grade when the teacher saves it anew.
+        is_settled = not self._is_imported and latest.overruled == foreign
+        if fills_a_gap or is_settled or latest.share != self._before_this_roster().share:
+            latest.overruled = foreign
+            return True
+        return False
+
+    @property
+    def has_overruled(self) -> bool:
+        """Whether one of our grades has replaced a person's in this very roster."""
+        return any(past.overruled and past.roster >= self._downloaded for past in self._exported)
+
+    def _before_this_roster(self) -> Exported:
+        """Return our last grade for an earlier roster, or else our first."""
         before = [exported for exported in self._exported if exported.roster < self._downloaded]
-        if before:
-            return before[-1].share != latest.share
-        return first.share != latest.share or bool(_FOR_MISSING_WORK.fullmatch(foreign))
+        return before[-1] if before else self._exported[0]
 
     def has_gone_back(self, cell: str) -> bool:
         """Tell whether a cell has an older grade of ours, though the latest went out before."""
@@ -96,11 +108,15 @@ class OwnGrades:
             self._exported.append(Exported(grade, share, roster, date))
 
 
-def _past_sums(account: Account, most: dict[LabId, float]) -> Iterator[tuple[Entry, float, float]]:
-    """Yield each mark of the labs in `most`, and the sum of their points and maxima after it."""
+def _of_older_releases(
+    account: Account, most: dict[LabId, float]
+) -> dict[float, tuple[float, float]]:
+    """Return by date the sums of points and maxima that releases without `exported` have given."""
     points = dict.fromkeys(most, 0.0)
+    sums = {}
     for entry in account.history:
-        if entry.lab in most:
+        if entry.lab in most and release_order(entry.release) < _FIRST_TO_RECORD_EXPORTS:
             points[entry.lab] = entry.points
             most = most | {entry.lab: entry.most}
-            yield entry, sum(points.values()), sum(most.values())
+            sums[entry.date] = sum(points.values()), sum(most.values())
+    return sums

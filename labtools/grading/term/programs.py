@@ -1,10 +1,15 @@
 """Tell whether a student has handed in new programs, or only other files have changed.
 
-A teacher who looks at a submission may leave a report, protoc's stubs or notes in its folder.
-Those must not make it a new submission, for which the teacher's overrides would no longer count.
+A teacher who looks at a submission may leave a report, protoc's stubs or a script in its folder.
+Those must not end the teacher's overrides. So a lab's files are of three kinds:
+
+code      the programs, the modules that they import, .proto and build files
+extras    other sources, and data files that the code names. They may change the mark.
+the rest  It changes nothing.
 """
 
 import re
+from collections import defaultdict
 from pathlib import Path
 
 from labtools.grading import submissions
@@ -16,29 +21,51 @@ from labtools.grading.term.comparable import own_files
 
 
 def digest(found: Found, other_labs: set[Path]) -> str:
-    """Return a hash of a lab's sources, its build files, and the data files that they name."""
+    """Return a hash of a lab's code, a slash, and a hash of its extras."""
     lab = known.get(found.lab)
     paths = own_files(found.folder, other_labs)
-    if any(path.suffix == ".proto" for path in paths):
+    protos = {path for path in paths if path.suffix == ".proto"}
+    if protos:
         paths = [path for path in paths if "_pb2" not in path.name]
-    of_the_lab = {*found.scripts.values(), *(lab.recipe.files if lab.recipe else ())}
-    programs = {found.folder / name for name in of_the_lab}.intersection(paths)
-    programs.update(path for path in paths if path.suffix in (*lab.suffixes, ".proto"))
-    quoted = _quoted_names(programs)
-    programs.update(path for path in paths if path.name in quoted and _is_input(path))
-    names = sorted(path.relative_to(found.folder).as_posix() for path in programs)
-    return hashed([(name, submissions.digest(found.folder / name)) for name in names])
+    sources = {path for path in paths if path.suffix in lab.suffixes}
+    if lab.recipe:
+        code = sources | {found.folder / name for name in lab.recipe.files}.intersection(paths)
+    else:
+        code = _imported_by({found.folder / name for name in found.scripts.values()}, sources)
+    quoted = {name for path in code for name in re.split(r"""["'/\\]""", _text(path))}
+    data = {path for path in paths if path.name in quoted and _is_input(path)}
+    return f"{_hash(code | protos, found.folder)}/{_hash(sources | data, found.folder)}"
 
 
-def _quoted_names(sources: set[Path]) -> set[str]:
-    """Return all pieces of some sources that could be the name of a file in a string."""
-    names = set()
+def have_same_code(one: str, other: str) -> bool:
+    """Tell whether two digests differ at most in their extras."""
+    return one.partition("/")[0] == other.partition("/")[0]
+
+
+def _imported_by(scripts: set[Path], sources: set[Path]) -> set[Path]:
+    """Return some scripts, and each source whose module they mention, directly or in turn."""
+    by_module = defaultdict(list)
     for path in sources:
-        text = languages.head(path, MAX_SOURCE).decode(errors="replace")
-        names.update(re.split(r"""["'/\\]""", text))
-    return names
+        by_module[path.parent.name if path.stem == "__init__" else path.stem].append(path)
+    reached = set()
+    unread = list(filter(Path.is_file, scripts))
+    while unread:
+        path = unread.pop()
+        reached.add(path)
+        for word in set(re.findall(r"\w+", _text(path))):
+            unread += by_module.pop(word, [])
+    return reached
 
 
 def _is_input(path: Path) -> bool:
     """Tell a file that a program may read from a log or a database, which it has written."""
     return path.suffix != ".log" and languages.is_text(path)
+
+
+def _text(path: Path) -> str:
+    return languages.head(path, MAX_SOURCE).decode(errors="replace")
+
+
+def _hash(paths: set[Path], folder: Path) -> str:
+    names = sorted(path.relative_to(folder).as_posix() for path in paths)
+    return hashed([(name, submissions.digest(folder / name)) for name in names])

@@ -104,6 +104,7 @@ class Exported:
     share: float  # of the possible points. Unlike the grade, it is the same on every scale.
     roster: float  # the date of the first roster that it was for
     date: float  # of that run
+    overruled: str = ""  # the grade of a person that it has replaced
 
 
 @dataclass(eq=False)

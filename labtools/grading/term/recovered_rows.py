@@ -1,22 +1,24 @@
 """Recover the teacher's overrides from a results.json, when OUT has no record of them.
 
-That file does not tell where the rows came from. So they count like the rows of a file that is
-gone, until the teacher gives a file that decides the same.
+OUT does not tell which file the rows came from. So they count like the rows of a file that is gone,
+until the teacher gives a file that seems to be that one.
 """
 
 import contextlib
 import re
 from typing import Any
 
-from labtools.catalog import label
-from labtools.grading.common.results import LabResult
-from labtools.grading.reports.marks import Mark
+from labtools.catalog import LabId, label
+from labtools.grading.common.results import LabResult, Test
+from labtools.grading.reports.marks import HIDDEN_SUM, Mark
 from labtools.grading.reports.words import number
 from labtools.grading.submissions.overrides import Override, apply_row
 from labtools.grading.submissions.tables import Row
+from labtools.grading.submissions.titles import checks_called
+from labtools.grading.term.override_files import has_points
 from labtools.grading.term.record import Work
 
-FILE = "the overrides of an earlier run"  # in the place of a file's name
+FILE = "an older grader's report"  # in the place of a file's name
 _DECISION = re.compile(
     r"Points set to (?P<points>[\d.]+)\.|Points changed by (?P<adjust>[-+][\d.]+)\."
     r"|The (?P<program>\S+) was started as: (?P<command>.+)|(?P<comment>.+)"
@@ -37,13 +39,24 @@ def recover(work: Work, stored: dict[str, Any], given: float) -> None:
         work.override = override
 
 
-def hand_over(work: Work, rows: list[Row]) -> None:
-    """Forget the recovered rows if these rows of a file give the same points, as their source."""
-    if FILE in work.rows_by_file and rows:
-        recovered = _override(work, work.rows_by_file[FILE])
-        read = _override(work, rows)
-        if Mark(work.result, recovered).score == Mark(work.result, read).score:
-            del work.rows_by_file[FILE]
+def hand_over(work: Work, file: str, rows: list[Row], is_first_run: bool) -> None:
+    """Give the recovered rows to a file that is being read, if they seem to have come from it.
+
+    Args:
+        is_first_run: since the upgrade. It is likely to have the teacher's usual file.
+    """
+    if FILE not in work.rows_by_file or file in work.rows_by_file or not rows:
+        return
+    recovered = Mark(work.result, _override(work, work.rows_by_file[FILE]))
+    read = Mark(work.result, _override(work, rows))
+    if recovered.score == read.score or (is_first_run and any(map(has_points, rows))):
+        work.rows_by_file[file] = work.rows_by_file.pop(FILE)
+
+
+def is_in_hidden_sum(row: Row, lab: LabId, tests: list[Test]) -> bool:
+    """Tell whether a row is about a hidden check, of which a results.json has only the sum."""
+    has_sum = any(test.test == HIDDEN_SUM for test in tests)
+    return has_sum and "test" in row and not checks_called(row["test"], lab, tests)
 
 
 def _of_checks(result: LabResult, stored: dict[str, Any]) -> list[Row]:

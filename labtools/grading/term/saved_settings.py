@@ -89,6 +89,15 @@ class SavedSettings:
     no_sandbox: bool = False  # The teacher trusts the programs where no sandbox works.
     format: int = FORMAT  # in which they were read
 
+    @property
+    def named_labs(self) -> dict[str, tuple[LabId, ...]]:
+        """The labs that --labs has named for each download, or for its latest version."""
+        named = {}
+        for digest, download in self.downloads.items():
+            for version in *download.includes, digest:
+                named[version] = download.labs
+        return named
+
     def renew(self, table: SavedFile) -> None:
         """Give every entry of a roster, map or overrides file this newer copy."""
 

@@ -95,7 +95,8 @@ class Directory:
             student = line.student
             lms = self._list.lms
             account = self._known(line, self._list.lms)
-            account = account or self._term.open_account(portable(student.name), student, lms)
+            name = line.identifier if _is_anonymous(student, [line.identifier]) else student.name
+            account = account or self._term.open_account(portable(name), student, lms)
             self._enrol(account, line)
         return self._term.accounts[line.account]
 
@@ -181,7 +182,7 @@ class Directory:
         assert self._list
         line.account = account.name
         _update(account, line.student, self._list.lms)
-        add_aliases(account, line.aliases)
+        add_aliases(account, {*line.aliases, line.identifier})
         if line.student.email.casefold() in self._shared:
             # The record must still know that two had it when one of them gets another address.
             add_aliases(account, {line.student.email.casefold()})
@@ -351,6 +352,8 @@ def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...
     listed = {line.account for line in lines}
     called = defaultdict(list)
     for account in term:
+        if _is_anonymous(account.student, account.aliases):
+            continue
         ids = [account.student.id] if account.lms != MOODLE else []
         logins = [alias for alias in account.aliases if alias.startswith("@")]
         keys = [key for key in ids + logins if not identity.is_placeholder(key)]
@@ -374,6 +377,12 @@ def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...
         if suspects:
             found.append(suspects)
     return list(dict.fromkeys(found))
+
+
+def _is_anonymous(student: Student, identifiers: list[str]) -> bool:
+    """Tell whether Moodle has given a student no other name than the one in the identifier."""
+    spellings = f"{student.name} {student.id}", f"{student.name}{student.id}"
+    return bool(student.id) and any(spelling in identifiers for spelling in spellings)
 
 
 def listed_names(term: Term) -> dict[Account, str]:
@@ -457,7 +466,7 @@ def _words(line: Line) -> set[str]:
     student = line.student
     parts = student.name.split(", ") if ", " in student.name else student.name.rsplit(" ", 1)
     names = student.name, " ".join(reversed(parts))
-    words = *names, *line.keys, student.email, student.email.partition("@")[0]
+    words = *names, *line.keys, line.identifier, student.email, student.email.partition("@")[0]
     return set(map(letters, words)) - {""}
 
 

@@ -46,6 +46,17 @@ def test_the_worksheet_alone_reveals_a_student_whom_the_download_lacks(blind):
     assert blind.marks() == JOINED | {"Cy Wu": ["", "100"]}
 
 
+def test_a_participant_is_named_as_in_the_worksheet_and_is_no_double_of_another(teacher):
+    teacher.decide("Teilnehmer/in11,1,50")
+    for lab in 1, 2:
+        teacher.download(f"{lab}.zip", moodle(f"Teilnehmerin_{lab}1", lab))
+        roster = teacher.write(f"{lab}.csv", anonymous(worksheet(10 * lab + 1)))
+        assert "may be one student" not in teacher.grade(f"{lab}.zip", "--roster", roster)
+    marks = teacher.marks()
+    assert marks["Teilnehmerin_11_assignsubmission_file"] == ["50", ""]
+    assert marks["Teilnehmer_in23"] == ["", ""]
+
+
 def test_joining_can_be_taken_back(blind):
     before = blind.marks()
     blind.grade("named.zip", "--roster", blind.write("2.csv", worksheet(21)))
@@ -65,9 +76,13 @@ def test_a_run_that_is_killed_while_it_joins_loses_nothing(blind):
     "nameless, named",
     [
         (moodle("Participant_22"), moodle("Bob Roe_22")),
+        (
+            moodle("Participant_22"),
+            moodle("Bob Roe_22") | {"Bob Roe_22_assignsubmission_file/a": ""},
+        ),
         (canvas("anon_Ab3dE", 10), canvas("roebob_2", 10)),
     ],
-    ids=["Moodle", "Canvas"],
+    ids=["Moodle", "another upload", "Canvas"],
 )
 def test_without_a_roster_the_submission_joins_them(teacher, nameless, named):
     teacher.grade(teacher.download("blind submissions.zip", nameless))

@@ -39,7 +39,7 @@ DIGESTS = {
     10: "76319263813a",
     11: "23f1b62778b2",
     12: "23f1b62778b2",  # Only settings.json has new fields.
-    13: "ee031a3c09af",
+    13: "79886bc922e7",
 }
 
 

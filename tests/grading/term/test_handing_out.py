@@ -39,6 +39,16 @@ def test_the_folder_has_the_mark_and_no_word_of_the_check(teacher, visibility, s
     assert results["score"] == sum(entry["score"] for entry in results["tests"]) == points
 
 
+def test_an_override_for_a_hidden_check_survives_a_lost_record(teacher):
+    teacher.write("rubric.csv", RUBRIC.format("hidden"))
+    teacher.decide("ann,1,file_is_saved,4", columns="test,points")
+    teacher.grade(teacher.download("week1.zip", work("ann/")))
+    (teacher.out / "record/ann.json").unlink()
+    for download in teacher.download("late.zip", work("bob/")), "week1.zip":
+        teacher.grade(download)
+        assert teacher.marks()["ann"] == ["94"]
+
+
 def test_a_lost_record_gets_its_capped_mark_back_from_that_folder(teacher):
     teacher.write("rubric.csv", RUBRIC.format("hidden"))
     teacher.machine.outcomes["file_is_saved"] = [Outcome("unsafe", certain=True)]

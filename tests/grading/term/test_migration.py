@@ -70,6 +70,22 @@ def test_overrides_of_format_2_stay_without_their_file_and_count_once_with_it(
     assert teacher.marks()["ann"] == ["100"]
 
 
+@pytest.mark.parametrize("file", ["mine.csv", "out/overrides.csv"])
+@pytest.mark.parametrize(
+    "edited, points", [("ann,1,-20,One day", "80"), ("ann,1,0,Late", "100"), ("ann,1,,Seen", "70")]
+)
+def test_a_file_of_format_2_that_is_edited_before_the_upgrade_doubles_no_penalty(
+    teacher, file, edited, points
+):
+    header = "submission,lab,adjust,comment\n"
+    overrides = "--overrides", teacher.write(file, f"{header}ann,1,-30,Late")
+    teacher.download("week1.zip", work("ann/"))
+    grade_by_release(FORMAT_2, teacher, "week1.zip", *overrides)
+    os.utime(teacher.write(file, header + edited))
+    teacher.grade("week1.zip", *overrides)
+    assert teacher.marks() == {"ann": [points]}
+
+
 def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
     teacher.download("week1.zip", moodle("Ann_1"), moodle("Bob_2"))
     teacher.decide("Ann,1,40", "Bob,1,40", columns="points")

@@ -9,7 +9,7 @@ import pytest
 from tests.grading.term.test_gradebooks import with_grades, worksheet
 from tests.grading.term.works import RUBRIC, moodle, work
 
-OVERWRITES = "overwrites what a tutor has entered"
+OVERWRITES = "overwrites what a tutor"
 
 
 def overwriting(teacher, download):
@@ -82,6 +82,15 @@ def test_a_worksheet_that_shows_our_last_grade_needs_no_later_date(teacher):
     teacher.decide()
     grade(teacher)
     assert teacher.table()[2][5] == "12" and overwriting(teacher, "w.csv") == ["Bob Roe"]
+
+
+def test_withdrawing_an_override_brings_back_the_tutor_s_grade_that_it_has_replaced(teacher):
+    teacher.write("w.csv", with_grades(worksheet(11), "20", "17"))
+    for rows, expected in ([], "17"), (["Bob Roe,1,,-50"], "2"), ([], "17"):
+        teacher.decide(*rows)
+        grade(teacher)
+        assert teacher.table()[2][5] == expected
+    assert overwriting(teacher, "w.csv") == ["Bob Roe"]
 
 
 def test_a_change_before_the_download_has_the_date_of_the_worksheet(teacher):

@@ -28,6 +28,12 @@ def test_an_override_hits_the_group_with_that_name(teacher, word, expected):
     assert grades(teacher) == expected
 
 
+def test_a_group_that_has_handed_in_nothing_is_not_taken_for_an_id(teacher):
+    teacher.decide("10,1,0")
+    said = grade(teacher, ["9", "10", ""], moodle("9_10"), status=2)
+    assert "the group 10 has not handed in lab 1" in said
+
+
 def test_an_id_of_both_a_group_and_a_student_stops_the_run(teacher):
     teacher.decide("12,1,0")
     said = grade(teacher, ["Red", "Blue", ""], moodle("Red_12"), moodle("Blue_5"), status=2)

@@ -4,12 +4,19 @@ import os
 
 import pytest
 
+from labtools.grading.common.jobs import Outcome
 from tests.grading.samples import put
 from tests.grading.term.works import work
 
 LAPSES = "ann: Lab 1: new programs were handed in"
+CLIENT = """
+import lib.helper
+for name in "config.conf", "data/numbers.txt", "client.log", "state.db":
+    open(name)
+"""
 FILES = {
-    "client.py": 'open("data/numbers.txt")\nopen("client.log", "w")\nopen("state.db")\n',
+    "client.py": CLIENT,
+    "lib/helper.py": "",
     "lab.proto": "",
     "data/numbers.txt": "7",
 }
@@ -44,8 +51,19 @@ def test_a_file_that_the_teacher_leaves_makes_no_new_submission(week1, name, con
     assert (week1.marks(), week1.graded) == ({"ann": ["70"]}, 0)
 
 
-@pytest.mark.parametrize("name", ["client.py", "lab.proto", "lib/helper.py", "data/numbers.txt"])
-def test_a_changed_program_or_its_data_ends_the_penalty_and_the_run_says_so(week1, name):
+@pytest.mark.parametrize("name", ["config.conf", "data/numbers.txt", "my_test.py"])
+def test_a_file_that_may_change_the_mark_is_graded_and_keeps_the_penalty(week1, name):
+    put(week1.folder / "subs/ann/lab1", {name: "# changed"})
+    week1.machine.outcomes["file_is_saved"] = [Outcome("failed", certain=True)]
+    for _ in range(2):
+        assert LAPSES not in week1.grade("subs") and week1.marks() == {"ann": ["30"]}
+    week1.decide()
+    week1.grade("subs")
+    assert week1.marks() == {"ann": ["60"]}
+
+
+@pytest.mark.parametrize("name", ["client.py", "lab.proto", "lib/helper.py"])
+def test_a_changed_program_ends_the_penalty_and_the_run_says_so(week1, name):
     put(week1.folder / "subs/ann/lab1", {name: "# changed"})
     [line] = [line for line in week1.grade("subs").splitlines() if LAPSES in line]
     assert "adjust -30" in line and week1.marks() == {"ann": ["100"]}

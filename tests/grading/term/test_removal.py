@@ -128,6 +128,12 @@ def test_copies_that_stand_in_keep_only_the_other_students(teacher, header):
     assert copy_of("map.csv") == "submission,lab,path\nann,1,.\n"
 
 
+def test_the_heading_of_a_class_list_is_no_removed_student(teacher):
+    teacher.write("class.csv", "Name,ID,Email\nann,1,ann@example.org\nzed,2,zed@example.org\n")
+    teacher.run(WEEK1)
+    assert "erase" not in teacher.run(WEEK2)
+
+
 def test_a_student_without_a_submission_is_removed_by_the_record_alone(teacher):
     teacher.run(f"{WEEK2} {FILES}")
     remove(teacher, "Zed Quist")

@@ -299,6 +299,12 @@ def test_a_further_column_that_hides_a_check_is_obeyed(teacher, fields, cells, i
     assert ("include hidden checks" in (teacher.out / "ann/report.md").read_text()) == is_hidden
 
 
+def test_a_blank_in_a_column_of_public_checks_stops_the_run(teacher):
+    rows = "1,start_is_acked,5,yes\n1,file_is_saved,5,\n"
+    teacher.write("rubric.csv", f"lab,test,points,public\n{rows}")
+    assert "line 3: write yes or no" in teacher.grade("week1.zip", status=2)
+
+
 def test_an_unclear_word_in_such_a_column_stops_the_run(teacher):
     teacher.write("rubric.csv", "lab,test,points,hidden\n1,start_is_acked,5,ja\n")
     assert "line 2: 'hidden' must be one of" in teacher.grade("week1.zip", status=2)

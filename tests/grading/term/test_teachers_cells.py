@@ -68,8 +68,8 @@ def test_an_earlier_mark_that_the_teacher_has_restored_is_not_replaced_unseen(te
     teacher.download("week1.zip", canvas("ann_1", 10))
     teacher.download("again.zip", canvas("ann_1", 15, 1, 40))
     teacher.download("week2.zip", canvas("ann_1", 20, 2))
-    teacher.grade("week1.zip")
-    teacher.grade("again.zip", "--roster", teacher.write("g.csv", CANVAS.format("")))
+    for download in "week1.zip", "again.zip":
+        teacher.grade(download, "--roster", teacher.write("g.csv", CANVAS.format("")))
     said = teacher.grade("week2.zip", "--roster", teacher.write("g.csv", CANVAS.format(10)))
     assert "Ann has the earlier mark 10 in lab 1: the import replaces it by 4" in said
     said = teacher.grade("week2.zip", "--roster", teacher.write("g.csv", CANVAS.format(4)))

@@ -5,13 +5,14 @@ import os
 import pytest
 
 from tests.grading.term.test_gradebooks import with_grades, worksheet
-from tests.grading.term.works import canvas, moodle
+from tests.grading.term.works import canvas, moodle, work
 
 CANVAS = "Student,ID,Section,Lab 1 (71)\nPoints Possible,,,20\nAnn,1,A,{}\nBob,2,A,{}\n"
 
 
 class Moodle:
     ann = moodle("Ann Lee_11", 1, 60)
+    ann_again = moodle("Ann Lee_11")
     bob = moodle("Bob Roe_12")
 
     def roster(self, ann, bob):
@@ -23,6 +24,7 @@ class Moodle:
 
 class Canvas:
     ann = canvas("ann_1", 10, 1, 60)
+    ann_again = canvas("ann_1", 20)
     bob = canvas("bob_2", 11)
 
     def roster(self, ann, bob):
@@ -77,6 +79,35 @@ def test_a_first_mark_replaces_only_the_zero_for_missing_work(teacher, lms, grad
     assert lms.grades(teacher) == ["17", "20"]
     grade("", "0")
     assert lms.grades(teacher) == ["12", "0"]
+
+
+def test_a_tutor_may_go_back_to_an_earlier_mark_of_ours(teacher, lms, grade):
+    grade()
+    teacher.download("week1.zip", lms.ann_again)
+    grade("12")
+    grade("20")
+    grade("12")
+    assert lms.grades(teacher) == ["12", ""]
+
+
+def test_a_mark_that_was_never_exported_is_not_taken_for_ours(teacher, lms, grade):
+    teacher.grade("week1.zip")
+    teacher.download("week1.zip", lms.ann_again)
+    grade()
+    grade("12")
+    assert lms.grades(teacher) == ["12", ""]
+
+
+def test_a_class_list_that_is_saved_anew_does_not_bring_a_replaced_grade_back(teacher):
+    teacher.download("week1.zip", work("ann/", 1, 60))
+    roster = "--roster", teacher.write("class.csv", "Name,Lab 1\nAnn,55\n")
+    teacher.grade("week1.zip", *roster)
+    teacher.decide("Ann,1,80")
+    teacher.grade("week1.zip", *roster)
+    for cell, expected in ("55", "80"), ("90", "90"):
+        teacher.write("class.csv", f"Name,Lab 1\nAnn,{cell}\nBob,\n")
+        teacher.grade("week1.zip", *roster)
+        assert teacher.table()[1] == ["Ann", expected]
 
 
 def test_a_new_maximum_is_no_change_of_our_mark(teacher, lms, grade):

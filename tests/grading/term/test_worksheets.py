@@ -156,7 +156,7 @@ def test_a_lab_that_few_have_handed_in_is_no_part_of_the_assignment(teacher):
 def test_that_holds_if_a_run_without_the_worksheet_has_graded_the_lab(teacher):
     teacher.download("week2.zip", *with_labs("Ann Lee_21", 2), *with_labs("Bob Roe_22", 1, 2))
     teacher.grade("week2.zip")
-    assert "have not handed in lab 1" in teacher.grade("week2.zip", *sheet(teacher, 21))
+    assert "leaves out lab 1" in teacher.grade("week2.zip", *sheet(teacher, 21))
     assert grades(teacher) == ["20", "20", ""]
 
 
@@ -169,6 +169,36 @@ def test_a_lab_that_was_named_stays_in_the_assignment_however_few_have_it(teache
     teacher.grade("both.zip", "--labs", labs, *sheet(teacher, 21))
     teacher.grade(teacher.download("late.zip", *with_labs("Cy Wu_23", 2)), *sheet(teacher, 21))
     assert grades(teacher) == ["10", "20", "10"]
+
+
+@pytest.mark.parametrize("named", [(), ("--labs", "1,2")])
+def test_an_appeal_for_one_lab_leaves_the_assignment_its_other_lab(teacher, named):
+    bob = with_labs("Bob Roe_22", 1) + [work("Bob Roe_22_assignsubmission_file/lab2/", 2, 0)]
+    teacher.download("both.zip", *with_labs("Ann Lee_21", 1, 2), *bob)
+    teacher.grade("both.zip", *named, *sheet(teacher, 21))
+    appeal = put(teacher.folder / "appeal", work("Bob Roe/", 2, 60))
+    teacher.grade(appeal, "--labs", "2", *sheet(teacher, 21))
+    assert grades(teacher) == ["20", "16", ""]
+
+
+def test_the_labs_that_are_named_for_the_class_s_download_hold_for_late_work(teacher):
+    ann = with_labs("Ann Lee_21", 2) + [work("Ann Lee_21_assignsubmission_file/lab1/", 1, 0)]
+    teacher.download("both.zip", *ann, *with_labs("Bob Roe_22", 1, 2))
+    teacher.grade("both.zip", *sheet(teacher, 21))
+    assert grades(teacher) == ["10", "20", ""]
+    cy = with_labs("Cy Wu_23", 2)
+    teacher.download("again.zip", *ann, *with_labs("Bob Roe_22", 1, 2), *cy)
+    teacher.grade("again.zip", "--labs", "2", *sheet(teacher, 21))
+    assert grades(teacher) == ["20", "20", "20"]
+    teacher.grade(teacher.download("late.zip", moodle("Cy Wu_23", 2, 60)), *sheet(teacher, 21))
+    assert grades(teacher) == ["20", "20", "12"]
+
+
+def test_last_week_s_mark_is_no_grade_for_those_who_lack_this_week_s_lab(week1):
+    bob = work("Bob Roe_22_assignsubmission_file/lab1/", 1, 40)
+    week1.download("week2.zip", *with_labs("Ann Lee_21", 1, 2), bob)
+    week1.grade("week2.zip", *sheet(week1, 21))
+    assert grades(week1) == ["20", "", ""]
 
 
 def test_last_week_s_lab_in_every_repository_is_no_part_of_this_week_s_grade(week1):

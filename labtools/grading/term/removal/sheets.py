@@ -71,6 +71,8 @@ def cut_copy(path: Path, census: Census, labs: Container[LabId]) -> str | None:
 
 def named_in(path: Path, labs: Container[LabId]) -> set[str]:
     """Return the submissions that a map or a file of overrides names."""
+    if _class_list(path):  # With an id such as 1 in its second column, it looks like a map.
+        return set()
     return {row["submission"] for row in _rows_with_header(path) or _rows_of_map(path, labs)}
 
 
