@@ -41,6 +41,7 @@ from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster
 from labtools.grading.submissions.rubrics import ignored_fields, labs_left_out, lost_caps
 from labtools.grading.term import (
+    code_pages,
     decisions,
     intake,
     migration,
@@ -74,6 +75,7 @@ def _attempt(
 ) -> int:
     """Do the run without the options of these guesses; raise WouldGuess for a further one."""
     with Term(request.out) as term:
+        code_pages.convert_copies(term)
         missing = MissingStudents(term)
         resolver = Resolver(request, term, survey, copies, missing, guesses)
         settings = resolver.resolve()

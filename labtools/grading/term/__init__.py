@@ -13,6 +13,7 @@ inheritance  lets an appeal or late work follow the options of the class's downl
 guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show
 migration    takes the results of earlier releases into the record; recovered_rows, their overrides
+code_pages   converts the copies of rosters that earlier releases stored in a code page
 restoring    restores intact records that an older grader has set aside as damaged
 upgrades     keeps the marks of unchanged work after an upgrade
 notices      tells the teacher if the marks of one lab were not all given by the same rules

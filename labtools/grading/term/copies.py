@@ -13,6 +13,7 @@ from labtools.grading.term.record import FOLDER
 from labtools.grading.term.saved_settings import SavedFile
 
 COPIES = Path(FOLDER, "copies")
+ALL_COPIES = f"{COPIES.as_posix()}/*/*"
 
 
 class Copies:

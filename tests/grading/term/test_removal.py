@@ -128,6 +128,20 @@ def test_copies_that_stand_in_keep_only_the_other_students(teacher, header):
     assert copy_of("map.csv") == "submission,lab,path\nann,1,.\n"
 
 
+@pytest.mark.parametrize("name, code_page", [("José Müller", "cp1252"), ("Ян Ли", "cp1251")])
+def test_a_copy_that_format_12_has_in_a_code_page_stands_in_and_is_cut(teacher, name, code_page):
+    remaining = CLASS.replace("Bob Roe", name)
+    teacher.write("class.csv", remaining + ZED)
+    teacher.run(WEEK1)
+    [copy] = Path("out/record/copies").glob("*/class.csv")
+    copy.write_bytes((remaining + ZED).encode(code_page))
+    remove(teacher)
+    Path("class.csv").unlink()
+    teacher.run(WEEK2)
+    assert traces() == [] and copy_of("class.csv") == remaining
+    assert teacher.marks().keys() == {"ann", name}
+
+
 def test_the_heading_of_a_class_list_is_no_removed_student(teacher):
     teacher.write("class.csv", "Name,ID,Email\nann,1,ann@example.org\nzed,2,zed@example.org\n")
     teacher.run(WEEK1)

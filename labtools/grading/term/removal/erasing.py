@@ -5,10 +5,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.grading.term import cache, similarity
+from labtools.grading.term.copies import ALL_COPIES
 from labtools.grading.term.record import Term
 from labtools.grading.term.removal import pages, sheets
 from labtools.grading.term.removal.census import Census
-from labtools.grading.term.removal.files import ALL_COPIES, MATCHES, Files, owner
+from labtools.grading.term.removal.files import MATCHES, Files, owner
 from labtools.grading.term.removal.mentions import Mentions
 from labtools.grading.term.removal.pairs import Pairs
 

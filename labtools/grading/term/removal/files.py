@@ -7,14 +7,13 @@ from pathlib import Path
 from labtools.catalog import slug
 from labtools.grading.loader import known
 from labtools.grading.term import similarity
-from labtools.grading.term.copies import COPIES
+from labtools.grading.term.copies import ALL_COPIES
 from labtools.grading.term.journal import Version
 from labtools.grading.term.record import Term
 from labtools.grading.term.removal import sheets
 from labtools.grading.term.removal.census import REMOVED, Census
 from labtools.grading.term.removal.mentions import classmate_in
 
-ALL_COPIES = f"{COPIES.as_posix()}/*/*"
 MATCHES = f"{similarity.FOLDER}/*.json"
 
 
