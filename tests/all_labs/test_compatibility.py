@@ -117,8 +117,8 @@ def test_the_page_gives_each_release_its_number():
 
 
 @pytest.mark.slow
-# Earlier releases had no labtools.
-@pytest.mark.parametrize("release", first_and_last_in_ci(since("1.1.0")))
+# Of earlier releases, the surface has the internal names too.
+@pytest.mark.parametrize("release", first_and_last_in_ci(since("1.3.0")))
 def test_labtools_keeps_its_commands_flags_modules_and_names(release):
     lost = lost_since(release, "labtools")
     assert not lost, "\n".join(lost)
