@@ -49,14 +49,17 @@ def _by_download(unmet: list[Account], hand_ins: list[HandIn]) -> Iterator[tuple
     """Yield each account whose submission has come again under a name, with the named account."""
     by_number = {}
     for account in unmet:
+        if account.student.email:
+            continue
         for work in account.works:
-            if not account.student.email:
-                by_number[_number(work.receipt)] = account, work
+            if number := _number(work.receipt):
+                by_number[number] = account, work
     for hand_in in hand_ins:
         account, receipt = hand_in.members[0]
-        if receipt.group or not _number(receipt) or _number(receipt) not in by_number:
+        number = _number(receipt)
+        if receipt.group or number not in by_number:
             continue
-        nameless, work = by_number[_number(receipt)]
+        nameless, work = by_number[number]
         # A group can have a participant's number, so that alone is not enough.
         is_anonymous = nameless.student.name in _PSEUDONYMS and work.lab in hand_in.labs
         if is_anonymous or (receipt.lms == MOODLE and work.upload == hand_in.upload):

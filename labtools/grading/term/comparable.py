@@ -12,15 +12,17 @@ Sources = dict[str, str]  # by the name of the file
 _BEFORE_ANNOTATION = re.compile(rb"(?::|->)\s*\Z")
 
 
-def source_files(
-    folder: Path, suffixes: Collection[str], other_labs: Collection[Path] = ()
-) -> list[Path]:
+def source_files(folder: Path, suffixes: Collection[str]) -> list[Path]:
     """Return the sources that an author has written in a lab's folder, at any depth."""
-    paths = own_files(folder, other_labs)
+    return sources_among(own_files(folder), suffixes)
+
+
+def sources_among(paths: list[Path], suffixes: Collection[str]) -> list[Path]:
+    """Return the files with one of these suffixes, without protoc's stubs."""
     return [path for path in paths if path.suffix in suffixes and "_pb2" not in path.name]
 
 
-def own_files(folder: Path, other_labs: Collection[Path]) -> list[Path]:
+def own_files(folder: Path, other_labs: Collection[Path] = ()) -> list[Path]:
     """Return the files of a lab's folder, without hidden ones and those of installed packages."""
     paths = work_files(folder)
     foreign = {path.parent for path in paths if path.name == "pyvenv.cfg"}.union(other_labs)

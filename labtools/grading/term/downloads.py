@@ -21,7 +21,7 @@ from labtools.grading.reports.packages import installable
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.grading.term import basis, programs, starters, upgrades, violations
-from labtools.grading.term.comparable import source_files
+from labtools.grading.term.comparable import own_files, sources_among
 from labtools.grading.term.decisions import absent
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
@@ -331,8 +331,8 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
             # A file manager writes these when the teacher only looks into a folder.
             if path.name not in LITTER and not path.name.startswith((".DS_Store", "._")):
                 digest.update(entry)
-    other_labs = set(lab_folders) - _homes(found)
-    sources = _sources(found, other_labs)
+    own_paths = own_files(found.folder, set(lab_folders) - _homes(found))
+    sources = _sources(found, own_paths)
     libraries = _of_libraries(found)
     return Files(
         content=STARTER if starters.is_starter(found, sources) else PROGRAMS,
@@ -342,7 +342,7 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
         has_rival=bool(found.others),
         littered=littered.hexdigest(),
         is_begun=starters.has_only_copied_lab_6(sources),
-        programs=programs.digest(found, other_labs) + libraries,
+        programs=programs.digest(found, own_paths) + libraries,
     )
 
 
@@ -363,10 +363,10 @@ def _of_libraries(found: Found) -> str:
     return "+" + basis.hashed(digests)
 
 
-def _sources(found: Found, other_labs: set[Path]) -> dict[str, str]:
+def _sources(found: Found, own_paths: list[Path]) -> dict[str, str]:
     """Return a lab's sources by name. Of too many, those beside its programs come first."""
     homes = _homes(found)
-    paths = source_files(found.folder, known.get(found.lab).suffixes, other_labs)
+    paths = sources_among(own_paths, known.get(found.lab).suffixes)
     paths = [path for path in paths if path.stat().st_size <= MAX_SOURCE]
     paths.sort(key=lambda path: path.parent not in homes)
     return {

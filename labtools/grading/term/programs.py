@@ -17,13 +17,11 @@ from labtools.grading.loader import known, languages
 from labtools.grading.submissions import Found
 from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.grading.term.basis import hashed
-from labtools.grading.term.comparable import own_files
 
 
-def digest(found: Found, other_labs: set[Path]) -> str:
-    """Return a hash of a lab's code, a slash, and a hash of its extras."""
+def digest(found: Found, paths: list[Path]) -> str:
+    """Return a hash of the code among a lab's own files, a slash, and a hash of its extras."""
     lab = known.get(found.lab)
-    paths = own_files(found.folder, other_labs)
     protos = {path for path in paths if path.suffix == ".proto"}
     if protos:
         paths = [path for path in paths if "_pb2" not in path.name]
@@ -34,7 +32,10 @@ def digest(found: Found, other_labs: set[Path]) -> str:
         code = _imported_by({found.folder / name for name in found.scripts.values()}, sources)
     quoted = {name for path in code for name in re.split(r"""["'/\\]""", _text(path))}
     data = {path for path in paths if path.name in quoted and _is_input(path)}
-    return f"{_hash(code | protos, found.folder)}/{_hash(sources | data, found.folder)}"
+    entries = {path: _entry(path, found.folder) for path in code | protos | sources | data}
+    of_code = hashed(sorted(entries[path] for path in code | protos))
+    of_extras = hashed(sorted(entries[path] for path in sources | data))
+    return f"{of_code}/{of_extras}"
 
 
 def have_same_code(one: str, other: str) -> bool:
@@ -66,6 +67,6 @@ def _text(path: Path) -> str:
     return languages.head(path, MAX_SOURCE).decode(errors="replace")
 
 
-def _hash(paths: set[Path], folder: Path) -> str:
-    names = sorted(path.relative_to(folder).as_posix() for path in paths)
-    return hashed([(name, submissions.digest(folder / name)) for name in names])
+def _entry(path: Path, folder: Path) -> tuple[str, str]:
+    """Return a file's name in its lab, and a hash of its content."""
+    return path.relative_to(folder).as_posix(), submissions.digest(path)

@@ -473,7 +473,7 @@ def _words(line: Line) -> set[str]:
 def _is_named(line: Line, name: str) -> bool:
     """Tell whether a name in Moodle's download is that of a row in its worksheet."""
     listed = line.student.name
-    # Excel's plain "CSV" has "?" for a letter outside its code page, which we can only guess.
+    # Excel's plain "CSV" has "?" for a letter outside its code page. Saving as UTF-8 keeps it.
     shapes = {re.sub(r"[^ -~]", "?", spelling) for spelling in (listed, name)}
     is_garbled = len(shapes) == 1 and bool(re.search(r"[?A-Za-z]", listed))
     return is_garbled or (letters(listed) != "" and letters(listed) in letters(name))
