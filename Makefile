@@ -10,7 +10,7 @@ ADD = $(RUN) make_venv.py $(VENV)$(if $(COMPILE), --compile) --add
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: venv demo ring cluster watch browser wine test test-ci test-release test-slow test-install test-all test-short test-bare test-lossy test-mac test-mac-all test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean help
+.PHONY: venv demo ring cluster watch browser wine test test-ci test-release test-slow test-install test-all test-short test-bare test-lossy test-mac test-mac-all test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers zoo pictures clean help
 
 # In a terminal, `. .venv/bin/activate` then gives the packages and `labs`.
 ## Install all packages into .venv; plain `make` does this
@@ -101,10 +101,11 @@ MAC_TESTS ?= tests/commands tests/grading/test_scene.py \
 	tests/all_labs/test_addresses.py tests/all_labs/test_stubs.py
 MAC_LABS ?= 2
 ON_A_MAC := $(RUN) -m tests.mac
+PRINT_PLAIN_FOLDER := $(RUN) -c 'import sys, labtools.catalog; print(labtools.catalog.plain_folder(sys.argv[1]))'
 ## A short suite and lab 2's checks on an imitated Mac (Linux)
 test-mac: $(VENV)/ready
 	$(ON_A_MAC) -m pytest -q -m "not slow" -p no:cacheprovider $(MAC_TESTS)
-	for lab in $(MAC_LABS); do $(ON_A_MAC) -m labtools check $$lab labtools/course/plain/lab$$lab || exit; done
+	for lab in $(MAC_LABS); do $(ON_A_MAC) -m labtools check $$lab "$$($(PRINT_PLAIN_FOLDER) $$lab)" || exit; done
 
 ## The same with all but the slow tests, and every lab's checks
 test-mac-all:
@@ -175,11 +176,6 @@ wine:
 	$(call apt_install,wine wine64)
 
 JOBS ?=
-LABS ?=
-## Grade a class: SUBS=submissions OUT=grades JOBS=4 LABS=1,2
-grade: $(VENV)/ready
-	$(RUN) -m labtools grade $(if $(SUBS),"$(SUBS)") $(if $(OUT),"$(OUT)")$(if $(JOBS), --jobs $(JOBS))$(if $(LABS), --labs $(LABS))
-
 ## Test the grader with right and wrong programs: ZOO="1 6"
 zoo: $(VENV)/ready
 	$(RUN) -m tests.grading.zoo $(ZOO)$(if $(JOBS), --jobs $(JOBS))

@@ -1,8 +1,6 @@
 """`labs grade`: marks, going on with an earlier run, and mistakes in the command line."""
 
 import platform
-import shlex
-import subprocess
 import sys
 from functools import partial
 
@@ -15,7 +13,6 @@ from labtools.grading.commands import grade_class as grading
 from labtools.grading.common.jobs import Outcome
 from tests.grading.samples import contents
 from tests.grading.scripted import HANGS, lab1, python, running, scores
-from tests.support.machine import needs_programs
 
 
 @pytest.fixture
@@ -137,14 +134,6 @@ def test_a_path_without_a_lab_is_an_error(machine, tmp_path, out, capsys, place,
     (tmp_path / "subs/ann").mkdir(parents=True)
     assert grading.main([str(tmp_path / place), str(out)]) == 2
     assert complaint in capsys.readouterr().err
-
-
-@needs_programs("make")
-def test_make_takes_paths_with_blanks(tmp_path):
-    paths = f"{tmp_path}/my subs", f"{tmp_path}/my grades"
-    command = ["make", "--no-print-directory", "-n", "grade", f"SUBS={paths[0]}", f"OUT={paths[1]}"]
-    plan = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    assert {*paths} < {*shlex.split(plan.splitlines()[-1])}
 
 
 @pytest.mark.slow
