@@ -2,11 +2,7 @@
 
 import sys
 
-__version__ = "1.15.0"  # pyproject.toml reads it here; docs/upgrading.md lists the releases
+__version__ = "1.15.0"  # pyproject.toml reads it here
 
 if sys.version_info < (3, 10):  # noqa: UP036  (a checkout runs without pip's check)
     sys.exit(f"labs: needs Python 3.10 or later, this is {sys.version.split()[0]}")
-
-from labtools.compat import redirects  # noqa: E402  (an older Python cannot read it)
-
-redirects.install()

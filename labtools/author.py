@@ -5,8 +5,6 @@ HOST is "127.0.0.1". A lane is a column of the sequence diagram in a report, and
 grader's own lane. `can_be_ordered` explains FOREVER and IMPOSSIBLE.
 """
 
-import typing as _typing
-
 from labtools.common.waiting import pass_time
 from labtools.grading.common.files import sources
 from labtools.grading.harness.calls import Caller
@@ -38,7 +36,9 @@ from labtools.grading.harness.verdicts import (
     expect,
     require,
 )
-from labtools.grading.harness.waits import failure, wait, wait_for
+from labtools.grading.harness.waits import failure, wait
+from labtools.grading.harness.walks.models import Case, Rule, Wording, Wrong
+from labtools.grading.harness.walks.walk import Walk
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
@@ -120,17 +120,4 @@ __all__ = [
     "FOREVER",
     "IMPOSSIBLE",
     "can_be_ordered",
-    # Only for checks that were written for version 1.2.0
-    "wait_for",
 ]
-
-# None of our checks needs these classes, so they are imported on first use, by this module's row in
-# compat/redirects.py.
-if _typing.TYPE_CHECKING:
-    from labtools.compat.walks.models import Case, Rule, Wording, Wrong
-    from labtools.compat.walks.walk import Walk
-
-
-def __dir__() -> list[str]:
-    """List the classes of the walks too, so that pydoc shows them."""
-    return list({*globals(), *__all__})

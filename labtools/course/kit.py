@@ -32,7 +32,6 @@ from labtools.grading.submissions.rubrics import (
 GRADER = (
     "*.py",
     "common/*.py",
-    "compat/**/*.py",
     "course/__init__.py",
     "demo/__init__.py",
     "grading/**/*.py",

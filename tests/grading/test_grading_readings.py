@@ -6,10 +6,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from labtools.compat.udp.played_server import RawServer
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import FIXED_PORT
-from labtools.grading.checks.lab01.protocol import DATA, START
+from labtools.grading.checks.lab01.protocol import DATA
 from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import Dialect, results
 from labtools.grading.harness.protos import Services
@@ -20,13 +19,6 @@ from labtools.records.messages import fill, unfold
 @pytest.mark.parametrize("message", [b"d | 1 |  x", b"d|1| x"])
 def test_a_blank_at_the_start_of_the_data_is_not_taken_for_the_delimiter(message):
     assert DATA.fullmatch(message)[2] == b" x"
-
-
-def test_a_start_message_that_crosses_its_ack_is_no_mistake():
-    datagrams = [b"s | 0 | a | 1", b"d | 1 | x"]
-    server = Mock(listen=Mock(side_effect=datagrams))
-    server.program.scene.allow = lambda seconds: seconds
-    assert RawServer.follow(server, START.fullmatch(datagrams[0]))[2] == b"x"
 
 
 @pytest.mark.parametrize("words", ["is not prime", "isn’t a prime", "is non-prime", ": notprime"])

@@ -4,17 +4,15 @@ import ast
 import configparser
 import functools
 import graphlib
-import importlib
 import pydoc
 import re
 
 import pytest
 
 from labtools import author
-from labtools.catalog import LABS, PACKAGE, ROOT
+from labtools.catalog import PACKAGE, ROOT
 from labtools.grading.harness.network import Network
 from tests.support.marks import next_stage
-from tests.tools.commands import python
 
 pytestmark = pytest.mark.in_a_row
 
@@ -76,18 +74,11 @@ def test_no_modules_import_each_other():
     graphlib.TopologicalSorter(graph).prepare()
 
 
-@next_stage
-def test_our_code_uses_no_module_by_an_earlier_name():
-    in_a_wheel = {f"labtools.labs.{lab}" for lab in LABS}
-    imported = set().union(*imports().values())
-    assert imported - in_a_wheel <= imports().keys()
-
-
 def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
     whole_page = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
     _, page = whole_page.split("\n## Reference for authors\n")
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
-    assert {name for name in author.__all__ if f"`{name}`" not in page} == {"wait_for"}
+    assert not [name for name in author.__all__ if f"`{name}`" not in page]
     offered = [getattr(author, name) for name in author.__all__]
     assert all(member.__doc__ for member in offered if callable(member))
     used = set(re.findall(r"\bscene\.([a-z]\w+)", code)) - {"waives"}  # It is for our own tasks.
@@ -95,41 +86,8 @@ def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_lab
     listed = re.findall(r"`(?:scene)?\.(\w+)", section)
     helps = pydoc.plaintext.document(author.Scene) + pydoc.plaintext.document(Network)
     assert used <= set(listed) <= set(re.findall(r"(?m)(?:^ \| +|, )(\w+)(?=[(:,]|$)", helps))
-    assert "wait_for" not in code and "scene.until" not in code
 
 
 def test_the_module_for_authors_offers_what_it_lists():
     public = {name for name in dir(author) if not name.startswith("_")}
     assert sorted(public) == sorted(author.__all__)
-    assert not hasattr(author, "never_there")
-
-
-def modules_after(statement):
-    """Return the modules of a new Python that has run a statement about `known`."""
-    imports = "import sys; from pathlib import Path; from labtools.grading.loader import known"
-    done = python("-c", f"{imports}; {statement}; print(*sys.modules)")
-    assert done.returncode == 0, done.stderr
-    return done.stdout.split()
-
-
-@next_stage
-def test_our_checks_load_nothing_of_the_walks():
-    modules = modules_after("known.every()")
-    assert "labtools.author" in modules
-    assert not [name for name in modules if name.startswith("labtools.compat.walks")]
-
-
-@next_stage
-def test_a_teacher_s_lab_has_the_walks_before_a_sandbox_can_hide_their_files():
-    modules = modules_after("known.load(Path('labtools/course/examples/nim'))")
-    assert {"labtools.compat.walks.models", "labtools.compat.walks.walk"} <= set(modules)
-
-
-@pytest.mark.parametrize(
-    "module, old, new",
-    [("scene", "check", "require"), ("checks.grpc_relay", "Relay", "GrpcRelay")],
-)
-def test_an_earlier_name_is_today_s_very_object(module, old, new):
-    earlier = importlib.import_module(f"labtools.grading.{module}")
-    assert getattr(earlier, old) is getattr(author, new) and old in earlier.__all__
-    assert not hasattr(earlier, "never_there")

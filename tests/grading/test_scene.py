@@ -7,7 +7,7 @@ from socket import AF_INET, AF_INET6, SOCK_STREAM
 import psutil
 import pytest
 
-from labtools.author import Failed, Unobservable
+from labtools.author import Failed, Unobservable, wait
 from labtools.grading.common.jobs import Job
 from labtools.grading.harness import ports, program, waits
 from labtools.grading.runner import judge
@@ -59,7 +59,7 @@ def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
     server = start(scene, "server", "1 / 0")
     client = start(scene, "client", "input()")
     with pytest.raises(Failed):
-        scene.until(lambda: False, "a file", NEVER, server)
+        wait(lambda: False, server, expected="a file", timeout=NEVER)
     with pytest.raises(Failed) as failure:
         client.expect("an answer", timeout=NEVER)
     seen = scene.with_exceptions(failure.value.seen)

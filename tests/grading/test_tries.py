@@ -1,14 +1,12 @@
 """From the tries of a test to its points."""
 
-import importlib
-
 import pytest
 
 from labtools.catalog import plain_folder
 from labtools.grading import submissions
 from labtools.grading.common import results
 from labtools.grading.common.jobs import Findings, Outcome
-from labtools.grading.engine import grade, tries
+from labtools.grading.engine import grade
 from labtools.grading.reports.words import first_step
 from labtools.records import trace
 from tests.grading.scripted import ScriptedMachine, lab1
@@ -66,13 +64,6 @@ def test_a_failure_that_may_come_from_load_is_judged_again_alone(outcomes, statu
     assert (result.status, result.score, result.tries) == (status, score, len(alone))
     assert machine.alone["a"] == alone
     assert len({job.seed for job in machine.jobs["a"]}) == 1
-
-
-def test_a_program_of_1_2_0_can_still_set_the_number_of_tries(monkeypatch):
-    monkeypatch.setattr(tries, "TRIES", tries.TRIES)  # so that the value is restored afterwards
-    importlib.import_module("labtools.grading.grade").TRIES = 1
-    [result] = graded(ScriptedMachine(a=[UNDELAYED]), row("a")).results
-    assert (result.status, result.tries) == ("failed", 1)
 
 
 @pytest.mark.parametrize("certain", [False, True])

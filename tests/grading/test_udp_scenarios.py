@@ -8,7 +8,6 @@ from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, 
 from labtools.grading.checks.lab01.protocol import STALLED
 from labtools.grading.loader import known
 from tests.grading.memory_udp import World
-from tests.grading.test_lab1_invariants import WRONG_FILES
 from tests.support.marks import one_now
 
 CHECKS = known.get(1).checks
@@ -184,7 +183,18 @@ def failure_at(monkeypatch, found, older=None, is_final=True):
     return caught.value
 
 
-@pytest.mark.parametrize("found, older, is_final, is_corrupt", WRONG_FILES)
+@pytest.mark.parametrize(
+    "found, older, is_final, is_corrupt",
+    [
+        (b"abab", None, False, True),
+        (b"ab", None, True, True),
+        (b"ab", None, False, False),
+        (b"ab\0\0", None, False, False),
+        (b"wxyz", b"wxyz", True, False),
+        (b"abyz", b"wxyz", False, False),
+        (b"wxyzabcd", b"wxyz", True, True),
+    ],
+)
 def test_a_file_that_may_still_be_written_is_not_corrupt(
     monkeypatch, found, older, is_final, is_corrupt
 ):

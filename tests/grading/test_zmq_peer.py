@@ -3,10 +3,8 @@
 import textwrap
 
 import pytest
-import zmq
 
 from labtools.author import Failed, wait
-from labtools.grading.checks.lab03 import peers as lab3
 from labtools.grading.harness import waits
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
 
@@ -183,16 +181,6 @@ def test_a_weather_station_takes_five_lines(scene):
     assert wait(lambda: client.ask(b"temp?") == b"21", server, timeout=20)
 
 
-def test_the_socket_of_earlier_releases_still_works(scene):
-    from labtools.grading.checks.lab03_peers import PRIME, End
-
-    end = End(scene, zmq.SUB, "worker_outputs")
-    end.sock.subscribe("")
-    source = "s.recv(); s.send(b'7 is prime'); input()"
-    end.program = start(scene, "XPUB", "connect", end.attach(PRIME), source)
-    end.expect("7 is prime")
-
-
 @pytest.mark.slow
 def test_a_slow_subscriber_gets_every_message(scene):
     source = "s.subscribe(b''); input(); print(len({s.recv() for _ in range(10_000)}), 'came')"
@@ -201,14 +189,3 @@ def test_a_slow_subscriber_gets_every_message(scene):
     for number in range(10_000):
         peer.post(b"%2000d" % number)
     peer.program.ask("", "10000 came", "all messages", timeout=20)
-
-
-def test_a_link_of_lab_3_has_the_socket_and_the_attach_of_version_1_2(scene):
-    source = "s.send(b'hello'); print(s.recv()); input()"
-    scene.scripts["client"] = "client.py"
-    (scene.folder / "client.py").write_text("input()")
-    link = lab3.Client(scene).inputs
-    other = start(scene, "REQ", "connect", link.attach(lab3.CLIENT), source)
-    assert link.sock.poll(20_000) and link.sock.recv() == b"hello"
-    link.send("ok")
-    other.expect("b'ok'")

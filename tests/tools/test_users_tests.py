@@ -44,7 +44,7 @@ def checkout(tmp_path):
     """Return a copy of the project whose suite has one test."""
     for plugin in "hypothesis", "xdist", "pytest_timeout":
         pytest.importorskip(plugin)
-    for folder in "labtools/common", "labtools/compat", "tests/support", LAB:
+    for folder in "labtools/common", "tests/support", LAB:
         copy_to_edit(ROOT / folder, tmp_path / folder)
     modules = "labtools/__init__", "labtools/catalog", "tests/__init__", "tests/conftest"
     for file in "pyproject.toml", "conftest.py", *(f"{module}.py" for module in modules):

@@ -2,9 +2,6 @@
 
 Gradescope gives 0 points to a run that exceeds its timeout or leaves no results.json. So this run
 ends by a deadline of its own, and the file is valid from the start and after every check.
-
-In place of the zip of `labs kit --gradescope`, a zip of the whole project works too. Put the two
-scripts of tests/grading/gradescope/ at its top, and set LABS in run_autograder.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""Points from random walks. Only a teacher's lab can have them: see compat/walks/."""
+"""Points from random walks. Only a teacher's lab can have them: see harness/walks/."""
 
 from labtools.grading.common.failures import Kind
 from labtools.grading.common.jobs import Outcome

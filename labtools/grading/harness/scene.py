@@ -21,11 +21,11 @@ from labtools.grading.common.jobs import GATE, Job
 from labtools.grading.harness import commands, ports, tested
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.network import Network
-from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
+from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.protos import Services
 from labtools.grading.harness.steps import OwnStep, Steps
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, require
-from labtools.grading.harness.waits import wait, wait_for
+from labtools.grading.harness.waits import wait
 from labtools.grading.sandbox.plain import Sandbox, copy_work
 from labtools.records.history import History, Record
 from labtools.records.trace import GRADER, Trace
@@ -445,17 +445,6 @@ class Scene(contextlib.ExitStack):
     def _keeps_waiting(self) -> bool:
         """Tell whether a `wait` continues after its timeout, as it may with --attach."""
         return False
-
-    def until(
-        self,
-        fact: Callable[[], _T | None],
-        expected: str,
-        timeout: float = ANSWER_TIME,
-        *show: Program,
-        every: float = 0.02,
-    ) -> _T:
-        """An older form of `wait`, for checks that were written for version 1.2.0."""
-        return wait_for(fact, expected, *show, timeout=timeout, every=every)
 
     def wait_for_port(
         self,

@@ -92,17 +92,6 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
     return value
 
 
-def wait_for(
-    fact: Callable[[], T | None],
-    expected: str,
-    *programs: Program,
-    idle: float = IDLE_TIME,
-    **limits: Any,
-) -> T:
-    """Do `wait` with `expected`. It is kept for checks that were written for version 1.2.0."""
-    return wait(fact, *programs, expected=expected or "the fact", idle=idle, **limits)
-
-
 def _time_left(programs: tuple[Program, ...], needs_all: bool) -> float:
     """Return the seconds that a wait may still take, given which programs have ended."""
     if needs_all:

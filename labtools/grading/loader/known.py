@@ -273,8 +273,6 @@ def _ours() -> dict[LabId, str]:
 
 def _import_folder(folder: Path) -> ModuleType:
     """Import a folder's checks.py as a package, so that it can import its neighbours with a dot."""
-    # A check may first ask for `author.Walk` in a sandbox, where it cannot read our files any more.
-    importlib.import_module("labtools.compat.walks.walk")
     # The name is the same in every process, since a gate's findings pass between them as a pickle.
     name = f"_lab_{zlib.crc32(bytes(folder)):x}"
     stale_names = [loaded for loaded in sys.modules if loaded.partition(".")[0] == name]

@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.compat.walks.models import Case, Driver, Model, Rule, Wording, World, Wrong
-from labtools.compat.walks.shrinking import shrink
 from labtools.grading.common.failures import GAP
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
+from labtools.grading.harness.walks.models import Case, Driver, Model, Rule, Wording, World, Wrong
+from labtools.grading.harness.walks.shrinking import shrink
 from labtools.records.trace import GRADER
 
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
@@ -55,8 +55,9 @@ class Walk:
 
     The model says which `Case` a step tries, and which answers the task allows. The driver starts
     the program, and takes a step with it. The world holds the model's state, and each of the plays
-    is a function of the world that yields steps. `help("labtools.compat.walks.models")` describes
-    these parts. For the counter of docs/teachers/authoring.md, add this to checks.py:
+    is a function of the world that yields steps. For a description of these parts, see
+    `help("labtools.grading.harness.walks.models")`. For the counter of docs/teachers/authoring.md,
+    add this to checks.py:
 
         from labtools.author import Case, Rule, Walk, Wording, Wrong, check
 

@@ -1,1 +1,0 @@
-"""The scripts and invariants that the model of lab 5 has replaced."""
