@@ -21,7 +21,8 @@ GIVEN_ROOT = Path(__file__).parent
 FURTHER = "all_labs", "designs", "grading", "simulation", "tools", "tutorial"
 OURS = (  # in TESTS; every other test is a user's
     *(lab[:5] for lab in LABS),
-    *("commands", "windows", "own_labs.py"),
+    "commands",
+    "windows",
     *FURTHER,
 )
 STRICT = "tests.support.strict"
@@ -34,11 +35,6 @@ ASSIGNMENT_ON_WINDOWS = "tests/windows/test_labs.py::test_the_assignment_holds"
 NOTES = pytest.StashKey[list[str]]()  # lines to print before the first test
 
 
-def pytest_addoption(parser):
-    text = "grade the folders lab01_udp to lab06_raft in DIR, instead of testing this project"
-    parser.addoption("--labs", metavar="DIR", type=os.path.expanduser, help=text)
-
-
 @pytest.hookimpl(tryfirst=True)  # before xdist reads its options; each worker calls this too
 def pytest_cmdline_main(config):
     option = config.option
@@ -49,7 +45,7 @@ def pytest_cmdline_main(config):
     arguments = []
     for argument in config.args:
         arguments += tests_for(config, argument)
-    config.args = own_labs(option.labs, arguments) if option.labs else arguments
+    config.args = arguments
     paths = {(here / argument).resolve() for argument in config.args}
     if not any(map(has_our_tests, paths)):
         return
@@ -75,8 +71,7 @@ def choose_workers(config, paths: set[Path], by_name: bool) -> None:
     option = config.option
     files = sum(map(os.path.isfile, paths))
     is_large = any(map(os.path.isdir, paths)) or files >= MANY_FILES
-    grades_several_labs = option.labs and len(paths) > 1
-    if may_add_workers(config) and not by_name and (is_large or grades_several_labs):
+    if may_add_workers(config) and not by_name and is_large:
         option.numprocesses = WORKERS
     if config.getoption("numprocesses", None) and option.dist == "no":
         option.dist = "worksteal"
@@ -160,19 +155,6 @@ def require_packages(paths: set[Path]) -> None:
             f"{sys.executable} lacks {', '.join(lacking)}: activate .venv, "
             "or run `python -m pip install -r requirements.txt` in a virtual environment"
         )
-
-
-def own_labs(folder: str, paths: list[str]) -> list[str]:
-    """Return the tests that grade a user's labs; `--labs=DIR tests/lab03` means lab 3 alone."""
-    if not any(Path(folder, lab).is_dir() for lab in LABS):
-        raise pytest.UsageError(f"--labs: {folder} has none of {', '.join(LABS)}")
-
-    def is_named(lab: str) -> bool:
-        return any(lab[:5] in path for path in paths)
-
-    chosen = [lab for lab in LABS if is_named(lab)] or LABS
-    test = f"{GIVEN_ROOT}/tests/own_labs.py::test_the_lab_gets_all_points"
-    return [f"{test}[{lab}]" for lab in chosen]
 
 
 def may_add_workers(config) -> bool:

@@ -7,8 +7,6 @@ from pathlib import Path
 PACKAGE = Path(__file__).resolve().parent
 # The folder with the six lab folders: a wheel has them in the package, a checkout beside it.
 ROOT = PACKAGE / "labs" if (PACKAGE / "labs").is_dir() else PACKAGE.parent
-# Only for older programs: links to each `plain_folder`, or copies of them in a wheel.
-PLAIN = PACKAGE / "course" / "plain"
 TASKS = PACKAGE / "course" / "tasks"
 LABS = [
     "lab01_udp",

@@ -27,7 +27,7 @@ def arguments(subs, out, rubric):
 
 @pytest.mark.slow
 def test_a_right_submission_has_all_points_and_a_wrong_one_gets_reasons(arguments, out):
-    result = python("tests.grading", *arguments, "--jobs", 3)
+    result = python("labtools", "grade", *arguments, "--jobs", 3)
     assert result.returncode == 2, result.stderr  # the teacher has to decide on bob's package
     assert scores(out) == {"ann": 25, "bob": 20}
     assert "No module named 'yaml'" in (out / "bob/report.md").read_text()
@@ -140,7 +140,8 @@ def test_a_path_without_a_lab_is_an_error(machine, tmp_path, out, capsys, place,
 def test_ctrl_c_ends_the_grader_and_its_programs(spawn, arguments, subs, out):
     for name in ("ann", "bob"):
         lab1(subs / name / "week 1", HANGS)
-    grader = spawn(sys.executable, "-m", "tests.grading", *arguments, interpreter=(), cwd=ROOT)
+    command = sys.executable, "-m", "labtools", "grade"
+    grader = spawn(*command, *arguments, interpreter=(), cwd=ROOT)
     family = partial(psutil.Process(grader.pid).children, recursive=True)
     wait_until(lambda: set(family()) & set(running("server.py")), "a test runs", 60)
     children = family()

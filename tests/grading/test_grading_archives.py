@@ -49,7 +49,7 @@ def test_what_cannot_be_read_is_named_and_not_judged(tmp_path):
     whole = shutil.make_archive(str(tmp_path / "whole"), "gztar", plain_folder("6c"))
     put(subs, {"gil.tar.gz": Path(whole).read_bytes()[:4000]})
     put(subs, dict.fromkeys(["dora.rar", "mia_server.py", ".hidden"], "Rar!"))
-    result = python("tests.grading", subs, out, "--labs", "1")
+    result = python("labtools", "grade", subs, out, "--labs", "1")
     assert result.returncode == 2
     assert "not graded, no folder or archive: mia_server.py\n" in result.stderr
     assert "not judged, see the reports: dora, gil\n" in result.stderr

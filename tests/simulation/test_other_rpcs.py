@@ -6,7 +6,6 @@ from labtools.simulation.commands.preparing import prepare
 from tests.simulation.planted import edited, options_in, simulate, story
 from tests.simulation.stepped import function_in
 from tests.support.marks import next_stage, one_row_now, some_in_ci
-from tests.support.releases import LATEST, unpacked
 
 MESSAGES = """
 message Key { string key = 1; }
@@ -80,15 +79,6 @@ def test_a_log_that_nothing_has_written_to_gets_no_all_clear(tmp_path):
     assert done.stderr.endswith("no writes or reads.\n")
     assert "of lab 6b. RPCs that were never called: Apply and GetVal." in printed
     assert "Only elections were tested" in printed and "SetVal(string key" in printed
-
-
-@next_stage
-@pytest.mark.parametrize("names", [{"SetVal": "Put"}, {"GetVal": "Lookup"}])
-def test_a_released_seed_still_knows_rpcs_only_by_their_names(tmp_path, names):
-    arguments = renamed(tmp_path, **names), "--seed", 5, "--faults", "all", "--verbose"
-    released = simulate(*arguments, cwd=unpacked(LATEST))
-    assert "RequestVote" in released.stdout
-    assert simulate(*arguments).stdout == released.stdout
 
 
 @pytest.mark.slow

@@ -16,7 +16,6 @@ from tests.simulation.planted import edited, options_in, searching, simulate, st
 from tests.simulation.slowed import slow_down
 from tests.simulation.stepped import function_in
 from tests.support.marks import next_stage, one_row_now, some_in_ci
-from tests.support.releases import LATEST, unpacked
 from tests.tools.commands import python
 
 START = "    raft.draw_timeout()\n"
@@ -114,14 +113,6 @@ def test_a_first_election_after_more_than_30_s_is_no_standstill(tmp_path):
     with searching(folder, tmp_path / "spare") as search:
         assert fixed_search.find(search, 1, 6) is None
         assert search.tally.coverage.commits
-
-
-@next_stage
-def test_a_released_seed_of_a_slow_program_has_the_same_run(tmp_path):
-    arguments = slow_6b(tmp_path), "--seed", 5, "--faults", "all", "--verbose"
-    released = simulate(*arguments, cwd=unpacked(LATEST))
-    assert "SetVal" in released.stdout
-    assert simulate(*arguments).stdout == released.stdout
 
 
 @next_stage

@@ -1,4 +1,4 @@
-"""The `labs` command: its help and errors, `labs run`, and `pytest --labs`."""
+"""The `labs` command: its help and errors, and `labs run`."""
 
 import re
 
@@ -6,10 +6,7 @@ import pytest
 
 from labtools.__main__ import COMMANDS, main
 from labtools.catalog import PACKAGE, ROOT
-from labtools.course.files import write_missing
-from labtools.course.starter import starter
 from labtools.launcher import cli as launcher
-from tests.tools.commands import python
 
 
 def status(*arguments):
@@ -89,14 +86,6 @@ def test_a_mistake_is_one_line_and_changes_no_file(tmp_path, monkeypatch, capsys
 def test_the_tools_import_nothing_from_the_tests():
     pattern = re.compile(r"^\s*(from|import) tests\b", re.M)
     assert not [path for path in PACKAGE.rglob("*.py") if pattern.search(path.read_text())]
-
-
-@pytest.mark.slow
-def test_pytest_with_labs_grades_the_folders_that_are_there(tmp_path):
-    write_missing(starter(4, 9), tmp_path / "lab04_grpc")
-    write_missing({"server.py": "1 / 0", "client.py": "1 / 0"}, tmp_path / "lab01_udp")
-    done = python("-m", "pytest", f"--labs={tmp_path}", "-n", 2, "-p", "no:cacheprovider")
-    assert "1 failed, 1 passed, 4 skipped" in done.stdout and "ZeroDivisionError" in done.stdout
 
 
 def test_the_version_is_the_one_that_the_docs_give_this_tree(capsys):

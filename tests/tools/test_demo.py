@@ -16,10 +16,16 @@ from labtools.common.system import STOP_SIGNALS
 from labtools.common.waiting import wait_until
 from tests.support.marks import one_now
 
+DEMO = sys.executable, "-m", "labtools", "demo"
+
+
+def start_demo(spawn, *labs, **options):
+    return spawn(*DEMO, *labs, interpreter=(), cwd=ROOT, **options)
+
 
 @pytest.mark.slow
 def test_the_demo_ends_with_a_line_for_each_lab_as_the_docs_show(spawn):
-    demo = spawn(ROOT / "demo.py")
+    demo = start_demo(spawn)
     assert demo.wait(120) == 0, demo.transcript()
     page = (ROOT / "docs/labs/running.md").read_text("utf-8")
     shown = re.findall("^    (lab .: ok: .*)", page, re.MULTILINE)
@@ -31,14 +37,14 @@ def test_the_demo_ends_with_a_line_for_each_lab_as_the_docs_show(spawn):
 
 @pytest.mark.slow
 def test_the_demo_can_run_some_labs_only(spawn):
-    demo = spawn(ROOT / "demo.py", 4, 2)
+    demo = start_demo(spawn, 4, 2)
     assert demo.wait(60) == 0
     assert [line[:9] for line in demo.lines[-2:]] == ["lab 4: ok", "lab 2: ok"]
     assert "lab01_udp$" not in demo.out
 
 
 def test_an_unknown_lab_is_one_line_and_exit_2(spawn):
-    demo = spawn(ROOT / "demo.py", 9)
+    demo = start_demo(spawn, 9)
     assert demo.wait() == 2
     assert demo.err.count("\n") == 1
 
@@ -46,7 +52,7 @@ def test_an_unknown_lab_is_one_line_and_exit_2(spawn):
 @pytest.mark.parametrize("signum", one_now(*sorted(STOP_SIGNALS)))
 def test_a_signal_ends_the_demo_and_all_its_processes(spawn, signum):
     before = set(leftovers())
-    demo = spawn(ROOT / "demo.py", 1)
+    demo = start_demo(spawn, 1)
     demo.expect("Listening")
     demo.signal(signum)  # while it starts the client
     assert demo.wait(10) == 130
@@ -72,12 +78,12 @@ def test_a_signal_that_comes_while_a_process_starts_leaves_none_behind(monkeypat
 
 
 def test_the_demo_ends_when_the_reader_of_its_output_has_gone():
-    demo = shlex.join([sys.executable, str(ROOT / "demo.py")])
+    demo = shlex.join(DEMO)
     command = f"{demo} 2 1 | head -n 1"
     name, value = MARK.split("=")
     environment = {**os.environ, name: value}
     done = subprocess.run(
-        command, shell=True, capture_output=True, text=True, timeout=60, env=environment
+        command, shell=True, capture_output=True, text=True, timeout=60, env=environment, cwd=ROOT
     )
     assert done.stdout.count("\n") == 1 and done.stderr == ""
     assert not leftovers()
@@ -87,7 +93,7 @@ def test_the_demo_ends_when_the_reader_of_its_output_has_gone():
 def test_a_script_that_cannot_start_fails_its_lab_at_once(spawn, patched):
     environment = patched("import sys; sys.modules['grpc'] = None")
     begun = time.monotonic()
-    demo = spawn(ROOT / "demo.py", 4, 6, env=environment)
+    demo = start_demo(spawn, 4, 6, env=environment)
     assert demo.wait(60) == 1
     assert time.monotonic() - begun < 15  # less than the 20 s for an output that does not come
     assert "package grpcio is missing" in demo.out

@@ -44,7 +44,6 @@ DECISIONS = {  # the folder and the arguments: workers, marks and paths
     "lab04_grpc server.py": "0 '' server.py",
     "lab04_grpc": "6 '' lab04",
     "lab04_grpc/cli -s": "0 '' lab04",
-    ". --labs=. lab03_zmq": "0 '' own_labs.py::test_the_lab_gets_all_points[lab03_zmq]",
 }
 
 
@@ -102,9 +101,9 @@ def test_another_installed_package_named_tests_does_not_hide_ours(tmp_path):
 
 def test_ours_does_not_hide_the_tests_folder_of_a_user_s_own_project(tmp_path):
     (tmp_path / "tests").mkdir()
-    (tmp_path / "tests/start.py").write_text("print('mine')")
+    (tmp_path / "tests/copies.py").write_text("print('mine')")
     done = python(
-        "-c", "import tests.start", cwd=tmp_path, env=os.environ | {"PYTHONPATH": str(ROOT)}
+        "-c", "import tests.copies", cwd=tmp_path, env=os.environ | {"PYTHONPATH": str(ROOT)}
     )
     assert done.stdout == "mine\n", done.stderr
 

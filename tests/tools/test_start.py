@@ -27,6 +27,10 @@ from tests.support.marks import one_row_now
 from tests.support.plain import compiled
 
 
+def spawn_labs(spawn, *arguments, **options):
+    return spawn(sys.executable, "-m", "labtools", *arguments, interpreter=(), cwd=ROOT, **options)
+
+
 @pytest.fixture
 def start(spawn):
     """Start a ring or a cluster on free ports; the first port is `start.port`."""
@@ -34,7 +38,7 @@ def start(spawn):
     def start(what, count, *options, **files):
         start.port = free_port(count=count + 6)
         arguments = [what, "-n", count, "--port", start.port, *options]
-        process = spawn(ROOT / "tests/start.py", *arguments, **files)
+        process = spawn_labs(spawn, *arguments, **files)
         started.append(process)
         return process
 
@@ -156,7 +160,7 @@ def test_ctrl_c_also_ends_a_child_that_was_stopped(start, what, stopped, ready):
 )
 def test_no_child_outlives_a_launcher_that_is_killed(spawn, tmp_path, command, ready, signum):
     words = command.format(port=free_port(count=3), folder=compiled(5, tmp_path)).split()
-    process = spawn(sys.executable, "-m", "labtools", *words, interpreter=(), cwd=ROOT)
+    process = spawn_labs(spawn, *words)
     process.expect(ready)
     family = psutil.Process(process.pid).children(recursive=True)
     resource.prlimit(process.pid, resource.RLIMIT_CORE, (0, 0))
@@ -197,7 +201,7 @@ def test_a_taken_port_ends_everything_with_exit_1(spawn, what, taken, name):
     with socket.socket() as holder:
         holder.bind(("127.0.0.1", port + taken))
         holder.listen()
-        process = spawn(ROOT / "tests/start.py", what, "-n", 3, "--port", port)
+        process = spawn_labs(spawn, what, "-n", 3, "--port", port)
         assert process.wait() == 1
     assert f"{name} | ended with exit status 1" in process.out
     assert f"cannot listen on 127.0.0.1:{port + taken}" in process.out
@@ -214,7 +218,7 @@ def test_a_closed_terminal_ends_everything(start):
 @pytest.mark.parametrize(
     "arguments, reason",
     one_row_now(
-        (["rings"], "invalid choice"),
+        (["rings"], "no command 'rings'"),
         (["watch", "lab5"], "need the full solutions"),
         (["ring", "-n", "0"], "-n"),
         (["ring", "-n", "9", "-m", "3"], "too many"),
@@ -224,7 +228,7 @@ def test_a_closed_terminal_ends_everything(start):
     ),
 )
 def test_a_wrong_command_line_is_one_line_and_exit_2(spawn, arguments, reason):
-    process = spawn(ROOT / "tests/start.py", *arguments)
+    process = spawn_labs(spawn, *arguments)
     assert process.wait() == 2
     assert process.err.count("\n") == 1 and reason in process.err
 
