@@ -25,7 +25,6 @@ from typing import ParamSpec, TypeVar
 from google.protobuf.descriptor import MethodDescriptor
 from grpc import StatusCode
 
-from labtools.launcher.live import faults as network
 from labtools.records.batch import CLIENT
 from labtools.records.methods import path_of
 from labtools.rules.requests import number_of
@@ -42,6 +41,7 @@ from labtools.simulation.scripting.values import (
 )
 from labtools.simulation.stepping.choices import PRE_VOTE, REPLY, Choice, id_of
 from labtools.simulation.stepping.frames import Action, Impossible
+from labtools.watching.disturbances import Disturbance, disturbance
 
 __all__ = ["Cluster"]
 __tracebackhide__ = True  # pytest then points at the user's line.
@@ -118,7 +118,7 @@ class Cluster:
         self._last: Snapshot | None = None
         self._servers: dict[str, Server] = {}  # by lane
         self._calls: list[tuple[Call, MethodDescriptor]] = []
-        self._disturbances: list[network.Disturbance] = []
+        self._disturbances: list[Disturbance] = []
         self._has_missed_a_message = False  # A step with one was skipped.
         self._has_met_a_message = False
         self._earlier_failure = _last_failure()
@@ -383,7 +383,7 @@ class Cluster:
 
     def _disturb(self, kind: str, servers: tuple[int, ...], amount: float = 0) -> None:
         names = {lane: lane for lane in self._snapshot.logs}
-        fault = network.disturbance(kind, list(map(self._lane, servers)), amount, names)
+        fault = disturbance(kind, list(map(self._lane, servers)), amount, names)
         if fault not in self._disturbances:
             self._do("disturb", fault)
             self._disturbances.append(fault)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from labtools.catalog import LABS, ROOT
 
-FOLDERS = dict(enumerate(LABS, 1)) | {"live": "labtools/launcher/live"}  # A kit has no labs.
+FOLDERS = dict(enumerate(LABS, 1)) | {"watching": "labtools/watching"}  # A kit has no labs.
 FOLDERS["library"] = "lab06_raft/raft_client"  # It imports nothing from outside its package.
 SHARED = {
     "cli/*.py": (5, 1, 2, 3, 4, 6),
@@ -28,7 +28,7 @@ SHARED = {
     "_names.py": (5, 6),
     "pipeline.py": (5, 6),
     "web.py": (5, 6),
-    "web_server.py": (5, 6, "live"),
+    "web_server.py": (5, 6, "watching"),
     "page/connection.js": (5, 6),
     "page/elements.js": (5, 6),
     "primes.py": (4, 2, 3),

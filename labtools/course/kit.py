@@ -38,12 +38,13 @@ GRADER = (
     "grading/checks/*/about.txt",
     "grading/reports/templates/[a-z]*",
     "launcher/**/*.py",
-    "launcher/live/page/[a-z]*",
     "records/*.py",
     "rules/**/*.py",
     "scenarios/*.py",
     "simulation/**/*.py",
     "slicing/*.py",
+    "watching/*.py",
+    "watching/page/[a-z]*",
 )
 NEED_THE_LABS = {"launcher/one_script.py"}
 

@@ -24,11 +24,11 @@ from labtools.catalog import HAS_SOLUTIONS, ROOT
 from labtools.common import system
 from labtools.common.arguments import Parser
 from labtools.launcher.children import Child, Command, StudentChild, Work, show
+from labtools.watching.ports import PAGES
 
 SIGNAL_INTERVAL = 0.1  # s between two chances for a signal handler to run
 LARGEST_M = 32  # bits of an id in the ring
 DEFAULT_PORTS = {"ring": 5000, "cluster": 50000, "watch": 5000}
-PAGES = 8005  # the port of the ring's page; the cluster's has the next one
 WATCHED_SERVERS = 3
 _SAME_REQUEST = 0.5  # s within which two signals are one request, as when a wrapper passes one on
 
@@ -148,7 +148,8 @@ def commands(args: argparse.Namespace, folder: Path) -> list[Command]:
 
 def _run_folder(args: argparse.Namespace, spare: Path) -> int:
     """Run a student's scripts, or watch any; `spare` takes the copies of their folder."""
-    from labtools.launcher import lab_folder, rehearsal  # Only a folder needs the grader.
+    from labtools import lab_folder  # Only a folder needs the grader.
+    from labtools.launcher import rehearsal
 
     port = args.port or DEFAULT_PORTS[args.what]
     try:

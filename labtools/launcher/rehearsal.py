@@ -9,6 +9,7 @@ import signal
 from pathlib import Path
 from typing import NamedTuple
 
+from labtools import lab_folder
 from labtools.author import HOST, Failed, Program, Scene, await_server, require
 from labtools.common import system
 from labtools.grading.checks.habits import CommandLines, Role, changed_copy
@@ -18,7 +19,7 @@ from labtools.grading.checks.lab06.programs.server import configure
 from labtools.grading.common.files import sources
 from labtools.grading.runner import stray_imports
 from labtools.grading.submissions import Found
-from labtools.launcher import _hosts, lab_folder
+from labtools.launcher import _hosts
 from labtools.launcher.children import Command, Work, show
 
 _TRIAL_M = 5  # bits of an id, so that the ring has room for the nodes of failed trials

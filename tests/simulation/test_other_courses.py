@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.launcher.lab_folder import NotRunnable
+from labtools.lab_folder import NotRunnable
 from labtools.simulation.commands import scope
 from labtools.simulation.commands.locating import find_server
 from labtools.simulation.commands.preparing import prepare

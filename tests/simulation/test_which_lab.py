@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from labtools.catalog import plain_folder
-from labtools.launcher.lab_folder import NotRunnable
+from labtools.lab_folder import NotRunnable
 from labtools.simulation.commands.preparing import prepare
 from tests.simulation.planted import UNTIL_FOUND, edited, options_in, searching, simulate
 from tests.support.marks import next_stage, one_row_now

@@ -8,7 +8,7 @@ import pytest
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.grading.loader import gaps
-from labtools.launcher.lab_folder import server_ports
+from labtools.lab_folder import server_ports
 from tests.support.patches import EDITOR_S_CONSOLE
 from tests.support.plain import compiled
 

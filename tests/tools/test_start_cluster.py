@@ -7,10 +7,11 @@ from unittest import mock
 import psutil
 import pytest
 
+from labtools import lab_folder
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
-from labtools.launcher import cli, lab_folder, rehearsal
+from labtools.launcher import cli, rehearsal
 from tests.support.machine import needs_ipv6, needs_second_loopback
 from tests.support.marks import next_stage, one_now
 from tests.tools.watched import plain

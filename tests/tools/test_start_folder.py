@@ -7,12 +7,13 @@ import socket
 import psutil
 import pytest
 
+from labtools import lab_folder
 from labtools.__main__ import main
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.launcher import cli, lab_folder
+from labtools.launcher import cli
 from tests.support.marks import one_now
 from tests.support.releases import plain_of
 

@@ -139,7 +139,7 @@ def test_a_write_with_an_old_sequence_may_get_success_and_change_nothing(watch, 
     [
         "rules.raft_store:Store.judge_writes",
         "rules.raft_order:Order.notes",
-        "launcher.live.raft_state:Servers.logs",
+        "watching.raft_state:Servers.logs",
         "launcher.live.timeline:Timeline.add",
         "launcher.live.chord_state:Ring._follow",
     ],

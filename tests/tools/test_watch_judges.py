@@ -10,7 +10,6 @@ from labtools.author import Call
 from labtools.catalog import plain_folder
 from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.harness.protos import Services
-from labtools.launcher.live.ballots import Ballots
 from labtools.launcher.live.chord_keys import Keys
 from labtools.records.batch import Batch
 from labtools.rules.coverage import Coverage
@@ -21,6 +20,7 @@ from labtools.rules.raft_order import Order
 from labtools.rules.raft_sessions import Sessions
 from labtools.rules.raft_store import Store
 from labtools.rules.requests import sent
+from labtools.watching.ballots import Ballots
 
 pytestmark = pytest.mark.in_a_row
 

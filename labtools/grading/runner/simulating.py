@@ -25,7 +25,7 @@ from labtools.grading.sandbox.plain import Sandbox, family
 
 _PROGRAM = "labtools.simulation.commands.for_grader"
 # The folders of labtools that it imports from. None has a solution.
-_FOLDERS = "common", "grading", "launcher", "records", "rules", "simulation", "slicing"
+_FOLDERS = "common", "grading", "records", "rules", "simulation", "slicing", "watching"
 _PACKAGES = "greenlet", "psutil"  # that it needs beside those of the labs
 _PROCESSOR_TIME = 240.0  # s; load does not use this up, as it would a timeout
 _POLL = 0.5  # s

@@ -1,7 +1,7 @@
 """The page of `labs ring --watch` and `labs cluster --watch`: see docs/students/watching.md.
 
-labtools/simulation/page/ shows a simulated cluster on a similar page. The two share page/,
-drawing.py, which fills its templates, and views.py, the data that these draw.
+labtools/simulation/page/ shows a simulated cluster on a similar page. What the two share, such as
+the templates, is in labtools/watching/.
 
 The programs run in a copy of their folder, and their calls pass through relays. The page judges
 those calls as they come. The numbers are the requirements of each lab's task.

@@ -12,10 +12,10 @@ from labtools.common.ports import listens
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.harness.scene import START_TIME
 from labtools.launcher.live.chord_state import Ring
-from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.rehearsal import Trial
 from labtools.records.batch import Batch
+from labtools.watching.edits import Edits
 
 _REQUESTS = "^save", "^find", "^get$", "^remove", "^get.*finger", "chord_?info"
 

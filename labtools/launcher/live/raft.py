@@ -4,52 +4,22 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from google.protobuf.descriptor import MethodDescriptor
-
 from labtools.author import Cluster, Program, Unsafe, sources
 from labtools.grading.checks.lab06.programs.habits import SERVER
 from labtools.grading.checks.lab06.programs.invariants import as_unsafe
 from labtools.grading.checks.lab06.programs.server import configure
-from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
-from labtools.launcher.live.raft_state import Servers
-from labtools.launcher.live.views import LogsView, ServerView
 from labtools.launcher.rehearsal import Trial
 from labtools.records.batch import Batch
 from labtools.rules.raft import Judge
-from labtools.rules.task import APPEND, VOTE, Task, task_of
+from labtools.rules.task import task_of
+from labtools.watching.edits import Edits
+from labtools.watching.raft_labs import judged_in, requests_of
+from labtools.watching.raft_state import Servers
+from labtools.watching.views import LogsView, ServerView
 
 _SHOWN = 6  # the last entries of a log
 _LAST_CALLS = 0.2  # s after a restart in which a relay may still record calls of the old process
-_JUDGED = ["stale and higher terms", "one vote in a term", "majorities", "one leader in a term"]
-_JUDGED_LOG = [
-    *("votes for older logs", "what a server says of its log"),
-    *("commits", "True from SetVal", "reads"),
-]
-_JUDGED_DISK = [
-    *("terms, votes and logs after a restart", "the majority for a confirmed read"),
-    "the order of writes and confirmed reads",
-]
-
-
-def judged_in(lab: str) -> list[str]:
-    """Return what the page can find wrong in a cluster."""
-    judged = list(_JUDGED)
-    if lab != "6":
-        judged += _JUDGED_LOG
-    if lab == "6c":
-        judged += _JUDGED_DISK
-    return judged
-
-
-def requests_of(task: Task, methods: list[MethodDescriptor]) -> list[MethodDescriptor]:
-    """Return the RPCs that a client calls, those of the store first."""
-    requests = [rpc for rpc, name in task.names.items() if name not in (VOTE, APPEND)]
-    requests.sort(key=lambda rpc: not task.names[rpc].endswith("Val"))
-    if task.lab == "6c":
-        swap = next(method for method in methods if method.name == "CompareAndSet")
-        requests.insert(2, swap)
-    return requests
 
 
 class Raft:

@@ -27,16 +27,16 @@ from labtools.grading.harness.protos import Services
 from labtools.grading.reports.diagram import Row
 from labtools.grading.runner.stubs import compile_protos
 from labtools.launcher.children import show
-from labtools.launcher.live import web_server
-from labtools.launcher.live.drawing import PARTS, Page, served
 from labtools.launcher.live.faults import Faults
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.recording import Recording
-from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.timeline import Timeline
-from labtools.launcher.live.views import ProgramView, ViolationView
 from labtools.launcher.rehearsal import Trial
 from labtools.records.batch import Batch
+from labtools.watching import web_server
+from labtools.watching.drawing import PARTS, Page, served
+from labtools.watching.request_form import RequestForm
+from labtools.watching.views import ProgramView, ViolationView
 
 _INTERVAL = 0.125  # s between two readings of the run
 _SWITCH_INTERVAL = 0.001  # s that a relay waits at most while the page is drawn; Python's is 0.005

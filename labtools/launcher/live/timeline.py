@@ -10,17 +10,17 @@ import itertools
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
-from typing import Any
 from weakref import WeakSet
 
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message_factory import GetMessageClass
 
-from labtools.author import Call, Failed, show, unfold
+from labtools.author import Call, Failed, show
 from labtools.grading.harness.output import TRACEBACK
 from labtools.grading.reports.diagram import Row, Tally, shape_of
 from labtools.records.batch import CLIENT
 from labtools.records.trace import Event
+from labtools.watching.call_fields import fields_of
 
 MAX_ROWS = 5000  # that are kept, with those in folds
 PAGE_ROWS = 1000  # of those, that the page holds; each costs a browser tens of kB
@@ -28,7 +28,6 @@ _MAX_FOLDED = 16  # rows that a fold shows when it is opened
 _MAX_ALIKE = 3  # rows that differ only in numbers
 _MAX_RATE = 24  # rows of a lane in a second
 _MAX_LINES = 30  # lines that are printed at once
-_MAX_FIELDS = 1500  # characters of a message
 _AT_ONCE = 0.01  # s within which printed lines are one row
 _FRACTION = re.compile(r"\d+\.\d+(e-\d+)?|\de-\d+")  # such as a time, which is never the same
 _RECENT = 12.0  # s; some nodes poll every 10 s
@@ -239,18 +238,6 @@ class Timeline:
             item.version = self.version
 
 
-def fields_of(call: Call) -> str:
-    """Return what a click on a call shows."""
-    lines = [f"{call.method.name}: {call.sender} calls {call.receiver}"]
-    for title, messages in (("request", call.requests[-8:]), ("reply", call.replies[-8:])):
-        lines += [title + _spelled(message) for message in messages]
-    if call.error:
-        lines.append(f"failed: {call.error} {call.details}")
-    if call.returned:
-        lines.append(f"took {(call.returned - call.began) * 1000:.1f} ms")
-    return "\n".join(lines)[: 2 * _MAX_FIELDS]
-
-
 def _moved(row: Row, columns: list[int]) -> Row:
     """Return a row in other columns: `columns` has the new number of each old one."""
     if row.kind == "fold":
@@ -287,10 +274,3 @@ def _joined(events: list[tuple[Event, Call | None]]) -> list[tuple[Event, Call |
                 lines[_MAX_LINES // 2 : _MAX_LINES // 2 + 2] = ["..."]
             before.text = "\n".join(lines)
     return kept
-
-
-def _spelled(message: Any) -> str:
-    """Return a message with a line for each field, also for one that has its default value."""
-    fields = sorted(message.DESCRIPTOR.fields, key=lambda field: field.number)
-    pairs = zip(fields, unfold(message), strict=True)
-    return "".join(f"\n  {field.name}: {value!r}" for field, value in pairs)[:_MAX_FIELDS]

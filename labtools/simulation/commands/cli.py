@@ -18,7 +18,7 @@ from labtools.catalog import plain_folder
 from labtools.common import system, temporary
 from labtools.common.processors import cores
 from labtools.common.words import counted, listed, plain, typed
-from labtools.launcher.lab_folder import NotRunnable
+from labtools.lab_folder import NotRunnable
 from labtools.simulation.cluster.lab import USUAL_SIZE, Lab
 from labtools.simulation.commands import scope
 from labtools.simulation.commands.options import (

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TextIO
 
 from labtools.grading.common.simulations import Simulation
-from labtools.launcher.lab_folder import NotRunnable
+from labtools.lab_folder import NotRunnable
 from labtools.simulation.commands import scope
 from labtools.simulation.commands.options import faults_as_text
 from labtools.simulation.commands.preparing import prepare

@@ -14,7 +14,7 @@ from typing import Any
 
 from labtools.common import temporary
 from labtools.common.words import no_folder
-from labtools.launcher.lab_folder import NotRunnable
+from labtools.lab_folder import NotRunnable
 from labtools.simulation.cluster.lab import SIZES, USUAL_SIZE
 from labtools.simulation.commands import options
 from labtools.simulation.commands.preparing import prepare

@@ -4,10 +4,10 @@ import contextlib
 import re
 from pathlib import Path
 
+from labtools import lab_folder
 from labtools.common.words import listed, no_folder
 from labtools.grading.common.files import work_files
 from labtools.grading.submissions import Found
-from labtools.launcher import lab_folder
 from labtools.rules.start_advice import Start
 
 _SCRIPT = "server.py"

@@ -9,11 +9,11 @@ from pathlib import Path
 from labtools.catalog import HAS_SOLUTIONS
 from labtools.common.arguments import Parser
 from labtools.common.words import typed
-from labtools.launcher.cli import PAGES
 from labtools.simulation.cluster.lab import SIZES, USUAL_SIZE
 from labtools.simulation.judging import ignoring
 from labtools.simulation.judging.run import Plan
 from labtools.simulation.world.chance import NAME_LENGTH, Seed
+from labtools.watching.ports import PAGES
 
 LABS = "6", "6b", "6c"
 SECONDS = 20  # of a search, by default

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from google.protobuf.descriptor import MethodDescriptor
 
+from labtools import lab_folder
 from labtools.catalog import parse_lab
 from labtools.common.named_options import named_form, options_in
 from labtools.common.words import listed
@@ -18,7 +19,6 @@ from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.output import LIBRARY_LOG
 from labtools.grading.runner import stray_imports
 from labtools.grading.runner.stubs import compile_protos
-from labtools.launcher import lab_folder
 from labtools.rules import startup
 from labtools.rules.start_advice import with_details
 from labtools.rules.task import APPEND, SIGNATURES, VOTE, Task, lack_of_6c, task_of

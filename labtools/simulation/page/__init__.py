@@ -1,4 +1,4 @@
-"""The server of the page of `labs simulate --watch`. Its templates are in launcher/live/page/.
+"""The server of the page of `labs simulate --watch`. Its templates are in watching/page/.
 
 A worker holds the run, and describes each step as a frame. This server keeps the frames, so going
 back only shows an earlier one. An action there first has the worker replay the run to that frame,

@@ -7,12 +7,12 @@ from typing import Any, NamedTuple
 
 from labtools.common.words import plain
 from labtools.grading.reports.diagram import Row
-from labtools.launcher.live.drawing import STEPPED_PARTS, Page
-from labtools.launcher.live.request_form import RequestForm
-from labtools.launcher.live.views import LogsView, ProgramView, ServerView
 from labtools.records.batch import CLIENT
 from labtools.simulation.page.circle import Circle
 from labtools.simulation.stepping.frames import ChangeView, Frame
+from labtools.watching.drawing import STEPPED_PARTS, Page
+from labtools.watching.request_form import RequestForm
+from labtools.watching.views import LogsView, ProgramView, ServerView
 
 _BUTTONS = {"not started": [], "runs": ["time out", "kill"], "ended": ["restart"]}
 _PAGE_STEPS = 120  # of the latest steps that are not idle, the live page has the rows

@@ -9,12 +9,6 @@ import time
 from pathlib import Path
 from typing import Any
 
-from labtools.launcher.live import web_server
-from labtools.launcher.live.drawing import served
-from labtools.launcher.live.edits import Edits
-from labtools.launcher.live.faults import disturbance
-from labtools.launcher.live.raft import judged_in, requests_of
-from labtools.launcher.live.request_form import RequestForm
 from labtools.records.methods import path_of
 from labtools.simulation.cluster.lab import Lab
 from labtools.simulation.page import pages
@@ -23,6 +17,12 @@ from labtools.simulation.scripting import source
 from labtools.simulation.search.workers import JobFailed, WorkerEnded
 from labtools.simulation.stepping.choices import Choice
 from labtools.simulation.stepping.frames import Action, Impossible
+from labtools.watching import web_server
+from labtools.watching.disturbances import disturbance
+from labtools.watching.drawing import served
+from labtools.watching.edits import Edits
+from labtools.watching.raft_labs import judged_in, requests_of
+from labtools.watching.request_form import RequestForm
 
 _LONGEST_PLAY = 1.0  # virtual s for one request
 

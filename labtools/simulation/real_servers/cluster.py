@@ -15,13 +15,13 @@ from pathlib import Path
 
 import grpc
 
+from labtools import lab_folder
 from labtools.common.words import listed
 from labtools.grading.harness.calls import Caller
 from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.protos import Services
 from labtools.grading.harness.tracebacks import Traceback
-from labtools.launcher import lab_folder
 from labtools.records.calls import Call
 from labtools.records.messages import fill
 from labtools.rules import startup

@@ -3,9 +3,9 @@
 from typing import NamedTuple
 
 from labtools.common.words import plain
-from labtools.launcher.live.views import ServerView
 from labtools.simulation.stepping.frames import Log, MessageView
 from labtools.simulation.world.network import Outcome
+from labtools.watching.views import ServerView
 
 _ENTRIES = 5  # the last of a log, that are listed
 _MESSAGES = 12  # the oldest in flight, that are listed

@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from google.protobuf import message_factory
 from google.protobuf.descriptor import MethodDescriptor
 
-from labtools.launcher.live.faults import Disturbance
 from labtools.records.methods import path_of
 from labtools.rules.requests import number_of
 from labtools.simulation.scripting.player import Script
@@ -16,6 +15,7 @@ from labtools.simulation.scripting.playing import RUN
 from labtools.simulation.scripting.snapshots import Snapshot
 from labtools.simulation.stepping.choices import Choice, id_of
 from labtools.simulation.stepping.frames import Action
+from labtools.watching.disturbances import Disturbance
 
 _WIDTH = 100
 _INDENT = " " * 8

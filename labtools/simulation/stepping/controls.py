@@ -8,8 +8,6 @@ from functools import partial
 from pathlib import Path
 
 from labtools.common.words import counted
-from labtools.launcher.live.faults import Disturbance, healing
-from labtools.launcher.live.request_form import TIMEOUT
 from labtools.records.batch import CLIENT
 from labtools.rules.task import APPEND, VOTE
 from labtools.simulation.cluster.calls import brief
@@ -21,6 +19,8 @@ from labtools.simulation.stepping.run import SteppedRun
 from labtools.simulation.stepping.states import SUSPENDED
 from labtools.simulation.world.network import Rpc
 from labtools.simulation.world.process import Process
+from labtools.watching.disturbances import Disturbance, healing
+from labtools.watching.request_form import TIMEOUT
 
 _LONGEST_TIMER = 10.0  # s that "Time out" waits; some programs sleep for seconds at their start
 _OF_A_TIMER = PRE_VOTE, VOTE, APPEND  # the requests that a server sends by itself

@@ -1,6 +1,5 @@
 """Describe the step that a run has just made, and the state after it, as a frame."""
 
-from labtools.launcher.live.views import ServerView
 from labtools.rules.messages import items, stated_result
 from labtools.rules.task import APPEND
 from labtools.simulation.stepping.controls import Controls
@@ -9,6 +8,7 @@ from labtools.simulation.stepping.frames import ChangeView, Frame, MessageView, 
 from labtools.simulation.stepping.run import SteppedRun
 from labtools.simulation.stepping.story import fields_text, message_text
 from labtools.simulation.world.process import Process
+from labtools.watching.views import ServerView
 
 
 class Framer:

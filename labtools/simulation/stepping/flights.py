@@ -5,13 +5,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
 
-from labtools.launcher.live.faults import Disturbance
 from labtools.records.batch import CLIENT
 from labtools.simulation.cluster.calls import Call
 from labtools.simulation.stepping.choices import kind_of
 from labtools.simulation.world.chance import Chance
 from labtools.simulation.world.network import Network, Packet, Rpc
 from labtools.simulation.world.scheduler import Alarm, Scheduler
+from labtools.watching.disturbances import Disturbance
 
 _LATENCY = 0.005  # s that is added in a run without a seed, so that a message can be seen
 _SHARE_OF_TIMEOUT = 0.1  # that it may take at most

@@ -4,8 +4,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from labtools.grading.reports.diagram import Row
-from labtools.launcher.live.views import LogsView, ServerView, ViolationView
 from labtools.simulation.explaining.peer_indexes import PeerView
+from labtools.watching.views import LogsView, ServerView, ViolationView
 
 
 class Impossible(ValueError):

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from labtools.launcher.live.raft_state import Servers
 from labtools.records.batch import CLIENT
 from labtools.rules import task as lab_task
 from labtools.rules.raft_entries import Append
@@ -28,6 +27,7 @@ from labtools.simulation.world.network import Network, Packet
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.program import Place, Program
 from labtools.simulation.world.scheduler import LATENCY, Task
+from labtools.watching.raft_state import Servers
 
 LONGEST_START = 10.0  # s until all servers listen
 _AT_ONCE = 1.5 * LATENCY  # s; a thread that goes on sooner than this has not waited for a timer

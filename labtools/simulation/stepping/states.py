@@ -10,8 +10,6 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from labtools.launcher.live.raft_state import Servers
-from labtools.launcher.live.views import LogsView, LogView, ServerView, entry_box, side_by_side
 from labtools.simulation.explaining import timers
 from labtools.simulation.explaining.peer_indexes import InferredIndexes, PeerVariable, PeerView
 from labtools.simulation.explaining.raft_variables import (
@@ -26,6 +24,8 @@ from labtools.simulation.stepping.frames import IndexesView, Log
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.variables import Variables
 from labtools.slicing.usage import attributes_of
+from labtools.watching.raft_state import Servers
+from labtools.watching.views import LogsView, LogView, ServerView, entry_box, side_by_side
 
 SUSPENDED = "suspended"
 _SHOWN = 8  # the last entries of a log

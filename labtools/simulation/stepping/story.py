@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 from labtools.common.words import listed
 from labtools.grading.reports.diagram import Row
-from labtools.launcher.live.timeline import fields_of
 from labtools.records.batch import CLIENT
 from labtools.rules.messages import items, numbers, stated_result, stated_term
 from labtools.rules.task import APPEND
 from labtools.simulation.cluster.calls import Call, brief, display_name
 from labtools.simulation.world.network import Packet
 from labtools.simulation.world.scheduler import Scheduler
+from labtools.watching.call_fields import fields_of
 
 SENT = "sent"
 ARRIVED = "arrived"

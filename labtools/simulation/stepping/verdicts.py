@@ -4,13 +4,13 @@ import math
 from typing import NamedTuple
 
 from labtools.common.words import capitalized
-from labtools.launcher.live.views import ViolationView
 from labtools.simulation.cluster.clients import REQUEST
 from labtools.simulation.explaining.steps import AT_ONCE
 from labtools.simulation.judging.findings import Finding
 from labtools.simulation.stepping.story import Story
 from labtools.simulation.world.chance import Faults
 from labtools.simulation.world.scheduler import Scheduler
+from labtools.watching.views import ViolationView
 
 
 class _Pause(NamedTuple):

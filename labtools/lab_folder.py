@@ -1,4 +1,4 @@
-"""What the launcher needs of a student's lab folder: scripts, stubs and the servers' ports.
+"""What the launcher and the simulation need of a student's lab folder: scripts, stubs and ports.
 
 The grader's own code finds the scripts and makes the stubs, so both accept the same folders.
 """

@@ -4,12 +4,12 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 
-from labtools.launcher.live.ballots import Ballots
-from labtools.launcher.live.views import LogsView, LogView, ServerView, entry_box, side_by_side
 from labtools.rules.messages import stated_term
 from labtools.rules.raft_entries import Append, Entry
 from labtools.rules.requests import Sent
 from labtools.rules.task import APPEND
+from labtools.watching.ballots import Ballots
+from labtools.watching.views import LogsView, LogView, ServerView, entry_box, side_by_side
 
 _CAPTION = (
     "The entries that each server has sent or accepted. Solid: it knows that they are committed."

@@ -15,9 +15,9 @@ from labtools.common.words import plain
 from labtools.grading.harness.pictures import as_json
 from labtools.grading.reports import pages
 from labtools.grading.reports.diagram import Row
-from labtools.launcher.live import web_server
-from labtools.launcher.live.faults import disturbance
-from labtools.launcher.live.views import ProgramView
+from labtools.watching import web_server
+from labtools.watching.disturbances import disturbance
+from labtools.watching.views import ProgramView
 
 PARTS = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
 STEPPED_PARTS = (

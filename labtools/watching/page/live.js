@@ -1,4 +1,4 @@
-// Follows the run, and sends what the buttons ask for. session.py draws everything; its templates
+// Follows the run, and sends what the buttons ask for. drawing.py draws everything; its templates
 // escape what the programs print and send. URLs are relative, for a tunnel with a path prefix.
 
 import { enableMenus } from "./menus.js";
