@@ -107,10 +107,10 @@ def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
     failed = failures(changed(old, new), OF_KEYS + OF_TABLES, read)
     own = failed.pop(check)
     assert isinstance(own, Unsafe) == is_harmful
-    assert own.certain and not own._labtools_notes.set_up_by
+    assert own.certain and not own.notes.set_up_by
     assert len(own.steps) <= 9
     for other, failure in failed.items():
-        assert check.__name__ in failure._labtools_notes.set_up_by, (other.__name__, failure.steps)
+        assert check.__name__ in failure.notes.set_up_by, (other.__name__, failure.steps)
 
 
 @next_stage
@@ -145,7 +145,7 @@ def test_a_ring_may_lack_what_its_task_lacks(old, new, dropped):
 )
 def test_the_step_that_went_wrong_is_marked_and_not_the_one_that_shows_it(old, new, check, marked):
     failed = failures(changed(old, new), [check])[check]
-    notes = failed._labtools_notes
+    notes = failed.notes
     number = notes.wrong_step or len(failed.steps)
     assert failed.steps[number - 1].startswith(marked)
     assert notes.has_a_reply
@@ -159,12 +159,12 @@ def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():
 def test_a_lookup_that_fails_for_far_keys_costs_save_find_and_remove():
     ring = changed("return route", "return route * 2 if len(route) > 2 else route")
     failed = failures(ring, [SAVES, FINDS, REMOVES])
-    assert [failure._labtools_notes.set_up_by for failure in failed.values()] == [None] * 3
+    assert [failure.notes.set_up_by for failure in failed.values()] == [None] * 3
 
 
 def test_a_ring_that_saves_nothing_earns_nothing_for_keys_and_fails_the_example():
     failed = failures(changed("if key in texts:", "if True:"), OF_KEYS + OF_SEVERAL_RULES)
-    charged = [check for check, failure in failed.items() if not failure._labtools_notes.set_up_by]
+    charged = [check for check, failure in failed.items() if not failure.notes.set_up_by]
     assert charged == OF_KEYS + OF_SEVERAL_RULES
     assert [failure.harm for failure in failed.values() if failure.harm] == [model.EXAMPLE_FAILS]
 

@@ -125,20 +125,3 @@ def test_a_data_folder_outlives_a_kill_and_waits_for_no_sync(scene):
     nodes.start(0)
     nodes[0].expect("start 2 sync 0")
     assert (nodes.data(0) / "db").is_file()
-
-
-def test_a_subclass_keeps_its_own_members_under_names_that_came_later(scene):
-    class Nodes(Cluster):
-        def __init__(self):
-            self.alive = "mine"
-            self.data = "mine"
-            self._data = "mine"
-            self.kill_at = "mine"
-            super().__init__(scene, "tcp", 1, "tcp")
-
-        def operations(self):
-            return "mine"
-
-    nodes = Nodes()
-    assert {nodes.alive, nodes.data, nodes._data, nodes.kill_at, nodes.operations()} == {"mine"}
-    assert super(Nodes, nodes).alive == [0]

@@ -73,7 +73,7 @@ def test_an_attempt_without_an_answer_may_count_once_but_not_twice(scene):
         "The right answer comes from the state 11, left by: other calls Add(n=1) at node 0 -> n=11"
     )
     assert [call.reply.n for call in unsafe.value.evidence] == [22]
-    assert unsafe.value._labtools_notes.wrong_step == 3
+    assert unsafe.value.notes.wrong_step == 3
 
 
 @pytest.mark.parametrize(

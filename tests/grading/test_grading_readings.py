@@ -9,8 +9,8 @@ import pytest
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import FIXED_PORT
 from labtools.grading.checks.lab01.protocol import DATA
-from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import Dialect, results
+from labtools.grading.checks.lab02.used_names import names_used_by
 from labtools.grading.harness.protos import Services
 from labtools.grading.runner.judge import without_folders
 from labtools.records.messages import fill, unfold
@@ -68,7 +68,8 @@ def test_a_fixed_port_is_told_from_a_buffer_size(line):
 def test_an_import_counts_if_it_is_used_even_beside_a_broken_draft(tmp_path, source, is_used):
     (tmp_path / "draft.py").write_text("print 'hello'")
     (tmp_path / "server.py").write_text(source)
-    assert ("multiprocessing.Queue" in used_names(tmp_path)) == is_used
+    names = names_used_by(tmp_path, tmp_path / "server.py")
+    assert ("multiprocessing.Queue" in names) == is_used
 
 
 def test_a_reply_may_have_its_result_before_the_term(tmp_path):

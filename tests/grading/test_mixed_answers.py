@@ -137,7 +137,7 @@ def test_a_server_that_mixes_only_open_streams_has_no_excuse(check_with):
 
     with pytest.raises(Failed) as failed:
         check_with(answer)
-    assert failed.value._labtools_notes.set_up_by is None
+    assert failed.value.notes.set_up_by is None
 
 
 @pytest.mark.parametrize(
@@ -153,4 +153,4 @@ def test_another_order_has_an_excuse_only_if_answers_name_their_numbers(check_wi
 
     with pytest.raises(Failed) as failed:
         check_with(answer)
-    assert failed.value._labtools_notes.set_up_by == excuses
+    assert failed.value.notes.set_up_by == excuses

@@ -221,7 +221,7 @@ def test_a_role_that_never_ends_can_be_excused_in_every_check_of_the_log(old, ro
     found = dict(failures(REPLICATION, core((old, new))))
     assert found.pop(ELECTIONS) and found
     for failed in found.values():
-        excuses = failed._labtools_notes.set_up_by or ()
+        excuses = failed.notes.set_up_by or ()
         assert ELECTIONS in excuses, summary(found.items())
 
 
@@ -230,9 +230,9 @@ def test_a_wrong_refusal_is_left_to_the_check_of_r7_if_going_back_repairs_the_lo
     wrong = "prev > self.log.last_index or prev and self.log.last_term != prev_term:"
     found = dict(failures(REPLICATION, core((right, wrong))))
     compares = "follower_compares_the_previous_term"
-    assert not found.pop(compares)._labtools_notes.set_up_by
+    assert not found.pop(compares).notes.set_up_by
     assert found.keys() == {"conflicting_entries_are_replaced", "repeated_request_deletes_nothing"}
-    assert all(failed._labtools_notes.set_up_by == [compares] for failed in found.values())
+    assert all(failed.notes.set_up_by == [compares] for failed in found.values())
 
 
 @next_stage
@@ -255,7 +255,7 @@ def test_a_server_that_gives_no_vote_is_not_told_to_name_one():
     kind = core(("granted = self._may_vote(request) and", "granted = False and"))
     failed = failure_of(known.get(6).checks["getleader_during_an_election"].function, kind)
     assert "RequestVote returns True" in failed.expected
-    assert "one_vote_in_a_term" in failed._labtools_notes.set_up_by
+    assert "one_vote_in_a_term" in failed.notes.set_up_by
 
 
 @next_stage
@@ -280,8 +280,8 @@ def test_two_refusals_must_not_take_the_next_index_below_1(least, is_right):
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
     found = dict(failures(6, core(("len(self.votes) < self.quorum", "True"))))
     for name in "five_servers_need_three", "late_votes_do_not_count":
-        assert not found[name]._labtools_notes.set_up_by
-    assert found["one_vote_in_a_term"]._labtools_notes.set_up_by == ["five_servers_need_three"]
+        assert not found[name].notes.set_up_by
+    assert found["one_vote_in_a_term"].notes.set_up_by == ["five_servers_need_three"]
 
 
 def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():

@@ -128,7 +128,7 @@ def test_a_set_up_does_no_harm_and_the_innermost_names_its_excuses():
     with pytest.raises(Failed) as raised, setting_up("outer"), setting_up("inner"):
         raise Unsafe("a vote", "none", harm="two leaders")
     failed = raised.value
-    assert (type(failed), failed.harm, failed._labtools_notes.set_up_by) == (Failed, "", ["inner"])
+    assert (type(failed), failed.harm, failed.notes.set_up_by) == (Failed, "", ["inner"])
     assert failed.expected == "to set this check up, a vote" and failed.certain
 
 

@@ -127,7 +127,7 @@ def test_the_right_programs_of_a_task_pass(monkeypatch, dropped):
 )
 def test_a_bug_costs_the_check_of_its_rule(monkeypatch, name, edit, is_harmful):
     failed = failure_of(monkeypatch, name, edit)
-    assert (isinstance(failed, Unsafe), failed._labtools_notes.set_up_by) == (is_harmful, None)
+    assert (isinstance(failed, Unsafe), failed.notes.set_up_by) == (is_harmful, None)
 
 
 @pytest.mark.parametrize("stalls", [False, True])
@@ -153,8 +153,8 @@ def test_ignored_duplicates_excuse_only_a_server_that_keeps_sessions(monkeypatch
     lifetime = "FINISHED = 1.0", f"FINISHED = {kept_for}"
     edits = [IGNORES_DUPLICATES, lifetime, *edits]
     failed = failure_of(monkeypatch, "finished_session_is_kept", *edits)
-    failures = failed, *failed._labtools_notes.others
-    excuses = [failure._labtools_notes.set_up_by or [] for failure in failures]
+    failures = failed, *failed.notes.others
+    excuses = [failure.notes.set_up_by or [] for failure in failures]
     is_excused = all("duplicate_data_is_acked_once_saved" in names for names in excuses)
     assert is_excused == (kept_for == 1.0)
 

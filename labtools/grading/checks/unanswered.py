@@ -17,7 +17,7 @@ def reaction(program: Program, printed: str) -> str:
 
 def note_if_ready(failed: Failed, client: Program) -> Failed:
     """Keep a report from calling it a timeout if the client waits for its next command."""
-    failed._labtools_notes.has_a_reply = client.awaits_input()
+    failed.notes.has_a_reply = client.awaits_input()
     return failed
 
 

@@ -375,21 +375,13 @@ class Grader:
             return True
         return tally.is_excused(test, outcome)
 
-    def attempt(
-        self,
-        job: Job,
-        name: str,
-        place: int,
-        milestone: int = 0,
-        is_moot: Callable[[Outcome], bool] = lambda failure: False,
-    ) -> Outcome:
-        """Run a check until its tries decide it; return what they add up to.
-
-        Args:
-            is_moot: as `Tries.is_retry_pointless`. Programs written against 1.2.0 use this name.
-        """
+    def attempt(self, job: Job, name: str, place: int) -> Outcome:
+        """Run a check until its tries decide it; return what they add up to."""
         ended: list[Outcome] = []
-        self._retries.run(job, {job.test: Tries(name, milestone, is_moot, ended.append)}, place)
+        tries = Tries(
+            name, milestone=0, is_retry_pointless=lambda outcome: False, on_concluded=ended.append
+        )
+        self._retries.run(job, {job.test: tries}, place)
         return ended[0]
 
     def _each(self, function: Callable[[T], R], items: list[T]) -> list[R]:

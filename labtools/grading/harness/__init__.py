@@ -9,7 +9,6 @@ steps       the steps of a check, with their times and the lines printed during 
 waits       waits for a condition, as long as the programs can still make it true
 tested      counts the steps, waits, comparisons and passed rows of the checks
 walks       judges a program against a model, by random steps; only a teacher's lab uses it
-subclasses  adds a property to a released class without breaking a teacher's subclass
 
 The programs under test:
 

@@ -12,16 +12,13 @@ from labtools.records.history import Record
 
 def steps_of(scene: Scene, failed: Failed) -> tuple[list[str], dict[int, Span]]:
     """Return the steps of a failure, and their spans by their numbers."""
-    steps = failed.steps or failed._labtools_notes.tried or list(scene.tried)
-    # A teacher's subclass may be older than `spans`, and mean something else by it.
-    given = failed.spans.items() if isinstance(failed.spans, dict) else ()
-    spans = {number: span for number, span in given if isinstance(span, Span)}
-    return steps, spans or scene.steps.spans(steps)
+    steps = failed.steps or failed.notes.tried or list(scene.tried)
+    return steps, failed.spans or scene.steps.spans(steps)
 
 
 def wrong_step(scene: Scene, failed: Failed) -> int:
     """Return `Failure.wrong_step`: a step's number, 0 for the last step, or NO_STEP."""
-    notes = failed._labtools_notes
+    notes = failed.notes
     steps, spans = steps_of(scene, failed)
     if notes.wrong_step or not steps:
         return notes.wrong_step

@@ -22,7 +22,6 @@ from labtools.grading.harness.network import Fault
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import OwnStep
-from labtools.grading.harness.subclasses import replaceable
 from labtools.grading.harness.udp import UdpLink
 from labtools.grading.harness.verdicts import require
 from labtools.grading.harness.wire import Recorder
@@ -83,9 +82,8 @@ class Cluster:
         self._start = start or Cluster._run
         self._programs: dict[int, Program] = {}
         self._folders: dict[int, Path] = {}
-        # A teacher's subclass may be older than these two, and have its own `_data`.
-        self.__data: dict[int, Path] = {}
-        self.__operations: list[Any] = []
+        self._data: dict[int, Path] = {}
+        self._operations: list[Any] = []
         self._aliases: dict[tuple[str, int], int] = {}  # by the sender's lane and the receiver's id
         self._ids: dict[int, int] = {}  # by port, real or alias
         self._relays: dict[int, Any] = {}  # by alias; each starts when its port is first given out
@@ -109,12 +107,12 @@ class Cluster:
     def __iter__(self) -> Iterator[Program]:
         return iter(self._programs.values())
 
-    @replaceable
+    @property
     def operations(self) -> list[Any]:
         """A property: the operations of all its clients; see ClusterClient."""
-        return self.__operations
+        return self._operations
 
-    @replaceable
+    @property
     def alive(self) -> list[int]:
         """A property: the ids of the programs that the check has started, and has not killed."""
         return sorted(number for number, program in self._programs.items() if not program.stopped)
@@ -173,11 +171,11 @@ class Cluster:
         and SQLite's syncs return at once in Python programs that have DATA. In other languages,
         syncs are that fast only in the sandbox with namespaces, which keeps all files in memory.
         """
-        if number not in self.__data:
-            self.__data[number] = self._scene.new_folder() / f"data-{number}"
-            self.__data[number].mkdir()
-            self._scene.sandbox.give(self.__data[number])
-        return self.__data[number]
+        if number not in self._data:
+            self._data[number] = self._scene.new_folder() / f"data-{number}"
+            self._data[number].mkdir()
+            self._scene.sandbox.give(self._data[number])
+        return self._data[number]
 
     def ports_for(self, number: int) -> list[int]:
         """Return the port at which this node reaches each node, including itself."""

@@ -123,7 +123,7 @@ class ClusterClient:
             calls = [operation.last_try for operation in wrong if operation.last_try]
             last = wrong[-1]
             unsafe = Unsafe(expected, seen, last.receiver, evidence=calls, steps=steps, harm=harm)
-            unsafe._labtools_notes.wrong_step = _step_of(last, self._scene)
+            unsafe.notes.wrong_step = _step_of(last, self._scene)
             raise unsafe
 
     def _perform(

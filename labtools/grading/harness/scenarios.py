@@ -50,7 +50,7 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
         with tested.uncounted():
             yield
     except Failed as cause:
-        if cause._labtools_notes.set_up_by is not None:
+        if cause.notes.set_up_by is not None:
             raise
         # The checks of a batch can share one failure, so this one is a copy.
         kind = Spoiled if isinstance(cause, Spoiled) else Failed
@@ -58,7 +58,7 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
         vars(failed).update(vars(cause), harm="")
         failed.expected = f"to set this check up, {cause.expected}"
         failed.certain |= isinstance(cause, Unsafe)
-        failed._labtools_notes = replace(cause._labtools_notes, set_up_by=names)
+        failed.notes = replace(cause.notes, set_up_by=names)
         raise failed from cause
 
 
@@ -79,7 +79,7 @@ def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[N
         yield
     except Failed as failed:
         if names:
-            notes = failed._labtools_notes
+            notes = failed.notes
             notes.relies = True
             notes.set_up_by = [*names, *(notes.set_up_by or ())]
         raise
@@ -145,7 +145,7 @@ def _take_rows(
             count["failed"] += 1
             _note_case(failed, row)
             failures.append(_freeze_report(scene, failed))
-            failures += failed._labtools_notes.others  # Tables may nest.
+            failures += failed.notes.others  # Tables may nest.
             if _ends_the_table(failures, most_failures) or scene.is_attached:
                 break
         scene.tried[:] = before
@@ -157,7 +157,7 @@ def _take_rows(
 
 def _note_case(failed: Failed, row: object) -> None:
     """Name a failure's test case if its row is a function. Of nested rows, the inner one counts."""
-    notes = failed._labtools_notes
+    notes = failed.notes
     if inspect.isfunction(row) and not notes.case:
         notes.case = row.__name__
 
@@ -165,7 +165,7 @@ def _note_case(failed: Failed, row: object) -> None:
 def _worst(failures: list[Failed]) -> Failed:
     """Return the most serious failure. If it can be excused, it carries the others with it."""
     worst, *others = sorted(failures, key=_severity, reverse=True)
-    notes = worst._labtools_notes
+    notes = worst.notes
     notes.others = others if notes.set_up_by else []
     return worst
 
@@ -181,14 +181,14 @@ def _ends_the_table(failures: list[Failed], most_failures: int) -> bool:
 
 def _is_own(failed: Failed) -> bool:
     """Tell whether a failure has come outside `relying_on`."""
-    return not failed._labtools_notes.relies
+    return not failed.notes.relies
 
 
 def _freeze_report(scene: Scene, failed: Failed) -> Failed:
     """Store the steps, the output and the diagram in a failure before the next row changes them."""
     failed.trace = trace_of(scene, failed)
     failed.seen = scene.with_exceptions(failed.seen)
-    failed._labtools_notes.wrong_step = wrong_step(scene, failed)
+    failed.notes.wrong_step = wrong_step(scene, failed)
     failed.steps, failed.spans = steps_of(scene, failed)
     scene._on_row_failure(failed)
     return failed
@@ -205,4 +205,4 @@ def trace_of(scene: Scene, failed: Failed) -> list[Event]:
 
 def _severity(failed: Failed) -> tuple[bool, bool, bool]:
     """Return a key that sorts the most serious failure last."""
-    return isinstance(failed, Unsafe), not failed._labtools_notes.set_up_by, failed.certain
+    return isinstance(failed, Unsafe), not failed.notes.set_up_by, failed.certain

@@ -359,7 +359,7 @@ class Scene(contextlib.ExitStack):
                 expected += f": {name}"
             failed = Failed(expected, "there is none in the folder", certain=True)
             # The other programs are not the cause, so the report is to show none of their code.
-            failed._labtools_notes.examined = Failure()
+            failed.notes.examined = Failure()
             raise failed
         script = folder / self.scripts[role]
         return script.parent, [script.name], words

@@ -1,7 +1,5 @@
 """The ways in which a check ends without passing."""
 
-import functools
-import math
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -18,13 +16,13 @@ from labtools.records.trace import Event
 class Notes:
     """What the grader itself notes about a Failed."""
 
+    time: float  # of `time.perf_counter`, at which the check has found the failure
     set_up_by: list[str] | None = None  # see setting_up and relying_on; otherwise None
     relies: bool = False  # it was raised inside `relying_on`
     others: list["Failed"] = field(default_factory=list)  # as in an Outcome
     examined: Failure | None = None  # taken while its programs still ran; see runner/leads.py
     tried: list[str] | None = None  # the scene's steps at that time
     wrong_step: int = 0  # as in a Failure
-    time: float = math.inf  # of `time.perf_counter`, at which the check has found the failure
     hung: str = ""  # as in a Failure
     case: str = ""  # as in an Outcome, if a table has that function as a row
     has_a_reply: bool = False  # A reply came, and the check waited for a better one: no hang.
@@ -54,7 +52,6 @@ class Failed(Exception):
     may_be_late = True  # a busy machine could be the cause
     trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
     spans: dict[int, Span] | None = None  # of its steps by their numbers, if the check has them
-    __made = math.inf  # A subclass need not call __init__.
 
     def __init__(
         self,
@@ -77,12 +74,7 @@ class Failed(Exception):
         self.picture = picture
         self.steps = list(steps)
         self.harm = harm
-        self.__made = time.perf_counter()
-
-    @functools.cached_property
-    def _labtools_notes(self) -> Notes:
-        """The grader's own state, under one name that no teacher's subclass is likely to have."""
-        return Notes(time=self.__made)
+        self.notes = Notes(time=time.perf_counter())
 
 
 class Unsafe(Failed):

@@ -366,7 +366,7 @@ def _has_survived_ctrl_c(scene: Scene) -> bool:
 def _outcome_with_others(scene: Scene, failure: Failed, leads: Leads | None) -> Outcome:
     """Return the outcome of a failure, with those of the check's other failures."""
     outcome = _outcome_of(scene, failure, leads)
-    others = [_outcome_of(scene, other, leads) for other in failure._labtools_notes.others]
+    others = [_outcome_of(scene, other, leads) for other in failure.notes.others]
     if outcome.status == "unsafe":
         # A violation is never retried, so drop the other failures that load may have caused.
         others = [other for other in others if other.certain]
@@ -379,7 +379,7 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
     trace = trace_of(scene, failure)
     for event in trace:
         event.text = without_folders(scene, event.text)
-    notes = failure._labtools_notes
+    notes = failure.notes
     # The checks of a batch may share a failure, whose programs are gone for the later ones.
     if not notes.hung:
         unanswered = stacks.unanswered(scene)

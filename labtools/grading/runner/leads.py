@@ -30,7 +30,7 @@ class Found(BaseException):
 def with_leads(outcome: Outcome, failure: Failed, scene: Scene) -> Outcome:
     """Add to an outcome what the examination of its failure has found."""
     own = outcome.failure
-    found = failure._labtools_notes.examined or Failure()
+    found = failure.notes.examined or Failure()
     if own.kind in (Kind.WRONG, Kind.GAP):  # Otherwise the judge knows the cause already.
         own.error = found.error
         own.stacks = found.stacks
@@ -97,7 +97,7 @@ class Leads:
             with_leads(outcome, failure, self._scene)
 
     def _go_on_after(self, failure: Failed) -> None:
-        notes = failure._labtools_notes
+        notes = failure.notes
         notes.tried = notes.tried or list(self._scene.tried)
         found = self._examine(failure)
         if self._log and outline(failure.expected) == self._job.sought:
@@ -111,7 +111,7 @@ class Leads:
     def _examine(self, failure: Failed) -> Failure:
         """Look at the programs, unless that was done at the time of the failure."""
         scene = self._scene
-        notes = failure._labtools_notes
+        notes = failure.notes
         if notes.examined or scene.is_attached:
             return notes.examined or Failure()
         found = Failure(Kind.WRONG)

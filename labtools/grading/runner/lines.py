@@ -239,7 +239,7 @@ def _of_messages(failure: Failed, span: Span, scene: Scene, log: LineLog) -> lis
     ended = max((scene.trace._begun + event.time for event in events), default=span.ended)
     roles = {program.lane: program.role for program in scene.programs if not program.stopped}
     _own_words, output = split_off_output(failure.seen)
-    culprit = failure._labtools_notes.culprit
+    culprit = failure.notes.culprit
     lanes = [culprit] if culprit else list(roles or log.runs)
     starts = list[Step]()
     for lane in lanes:

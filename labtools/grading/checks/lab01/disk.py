@@ -77,7 +77,7 @@ class Target:
             if self.out_of_order_step and again >= 0 and len(found) > same + _MATCH_LENGTH:
                 seen += f"; then those from {again} on come again: a duplicate was stored"
             corrupt = wrong(self._server, self._expected(), seen, harm=CORRUPT)
-            corrupt._labtools_notes.wrong_step = self.out_of_order_step
+            corrupt.notes.wrong_step = self.out_of_order_step
             raise corrupt
 
     def expect_nothing_left(self) -> None:

@@ -279,7 +279,7 @@ class FakeClient:
         if harm:
             seen += "; 5 retries get no such ack either"
         failed = self._server.wrong(expected, seen, certain or not self._habits.acks_a_file, harm)
-        failed._labtools_notes.has_a_reply = bool(self.reply)
+        failed.notes.has_a_reply = bool(self.reply)
         if number:  # It may have taken the file for complete, and saved it.
             self.file.expect_no_damage(is_due=False)
         raise failed

@@ -202,7 +202,7 @@ class FakeServer:
             if self.pieces and self._leaves_the_piece_out():
                 seen += "; it has ended without sending the lost piece again"
                 unsafe = self.wrong(expected, seen, harm=protocol.INCOMPLETE)
-                unsafe._labtools_notes.wrong_step = len(failed.steps)
+                unsafe.notes.wrong_step = len(failed.steps)
                 raise unsafe
             raise failed
 

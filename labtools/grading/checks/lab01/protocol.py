@@ -58,7 +58,6 @@ class Habits:
     has_one_session: bool = False  # or none: it acknowledges the data of any address
     client_steps: tuple[int, int] = 1, 1  # those of a Dialect
     client_sends_a_file: bool = False
-    client_binds: bool = False  # unused, and kept for checks of version 1.2.0
     takes_pictures: bool = False  # The client sends nothing but pictures.
     own_file: str = ""  # which the client opens, whatever it is given
     first_acks: tuple[bytes, ...] = ()  # to `s | 0` and to `d | 1`

@@ -2,7 +2,6 @@
 
 import re
 from dataclasses import replace
-from pathlib import Path
 
 from labtools.author import Failed, Scene, require
 from labtools.grading.checks import primes
@@ -18,7 +17,6 @@ from labtools.grading.checks.lab02.peers import (
     Server,
     client_connects,
 )
-from labtools.grading.checks.lab02.used_names import names_used_by
 
 
 def gate(scene: Scene) -> None:
@@ -88,8 +86,3 @@ def learn_dialect(scene: Scene) -> None:
         failed = attempt(scene, probe)
         if not failed or failed.certain:
             break
-
-
-def used_names(folder: Path) -> set[str]:
-    """Return the names that any file uses, for checks that were written for version 1.2.0."""
-    return names_used_by(folder, script=folder)

@@ -8,9 +8,7 @@ import re
 import time
 from dataclasses import dataclass, field
 
-import zmq
-
-from labtools.author import HOST, Failed, Program, Scene, ZmqPeer, listening_ports, wait
+from labtools.author import Failed, Program, Scene, ZmqPeer, listening_ports, wait
 from labtools.grading.checks.habits import Role
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
@@ -77,21 +75,6 @@ class _Link:
         self.is_reversed = self.name == self.scene.known(Habits).reverses.get(role.name)
         return (role is SERVER) == self.is_reversed
 
-    @property
-    def sock(self) -> zmq.Socket[bytes]:
-        """Its socket, for checks that were written for version 1.2.0."""
-        return self.peer.sock
-
-    def attach(self, role: Role, port: int = 0) -> int:
-        """Bind or connect to one more port, and return it; also for such checks."""
-        port = port or self.scene.new_port()
-        address = f"tcp://{HOST}:{port}"
-        if self._binds_for(role):
-            self.sock.bind(address)
-        else:
-            self.sock.connect(address)
-        return port
-
     def talk_to(self, program: Program) -> None:
         """Name the program at the other end."""
         self.program = program
@@ -156,7 +139,7 @@ class Worker:
     def blame(self, failed: Failed) -> None:
         """Make a failure show only this worker's code, since no other program sends to it."""
         failed.lane = self.program.lane
-        failed._labtools_notes.culprit = self.program.lane
+        failed.notes.culprit = self.program.lane
 
     def tell(self, line: str, seconds: float = _RESULT_TIME) -> list[str]:
         """Send a line; return what is left of earlier ones, and what comes within this time."""

@@ -27,7 +27,7 @@ def _wrong_result(
 ) -> Failed:
     """Return the failure for a result, which came straight from `worker` if one is given."""
     failed = Failed(expected, seen, certain=True, steps=steps)
-    failed._labtools_notes.has_a_reply = True  # A later wait for the other worker may time out.
+    failed.notes.has_a_reply = True  # A later wait for the other worker may time out.
     if worker:
         worker.blame(failed)
     return failed

@@ -61,15 +61,6 @@ class Client:
         is_running = self._terminal and self._terminal.program.running
         return self.program if is_running else None
 
-    def connect(self, port: int) -> str:
-        """Connect by a port alone, for checks that were written for version 1.2.0."""
-        program = self.program
-        address = f"{HOST}{self.separator}{port}"
-        if address == self._address:
-            return ""
-        self._address = address
-        return program.answer(f"connect {address}", ANSWER_TIME)
-
     def connect_to(
         self, relay: GrpcRelay, is_right: Callable[[str], object] = lambda printed: True
     ) -> str:

@@ -210,7 +210,7 @@ class Cluster:
         return failed
 
     def _mark_registration(self, failed: Failed, port: int) -> None:
-        notes = failed._labtools_notes
+        notes = failed.notes
         notes.wrong_step = self._register_steps.get(port, 0)
         notes.has_a_reply = bool(self._registrations[port].replies)
         if port not in self._register_steps:  # A node has made the call, during some step.

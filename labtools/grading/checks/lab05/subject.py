@@ -103,7 +103,7 @@ class Ring:
         failed.steps = [step.words for step in shown]
         failed.spans = {number: step.span for number, step in enumerate(shown, 1) if step.span}
         failed.picture = wording.picture(self.topology, answer) if answer else None
-        notes = failed._labtools_notes
+        notes = failed.notes
         if answer:
             notes.has_a_reply = answer.success is not None or not answer.has_timed_out
         elif origin:

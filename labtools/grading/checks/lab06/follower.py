@@ -45,7 +45,7 @@ def a_winner_keeps_its_own_vote(scene: Scene) -> None:
         if leads:
             seen = "it returns True, and leads by the same vote"
             failed = server.wrong(expected, seen, TWO_LEADERS)
-            failed._labtools_notes.wrong_step = answer.step  # The later step shows its harm.
+            failed.notes.wrong_step = answer.step  # The later step shows its harm.
             raise failed
         raise server.about(answer, server.wrong(expected, "it returns True", certain=False))
     if not leads:
@@ -98,8 +98,8 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     try:
         server.program.expect(line, f"the line `The server starts at {address}`", 1)
     except Failed as failed:
-        failed._labtools_notes.has_a_reply = True  # Nothing hangs, so show no stack trace.
-        failed._labtools_notes.wrong_step = 1  # The line is due at the start.
+        failed.notes.has_a_reply = True  # Nothing hangs, so show no stack trace.
+        failed.notes.wrong_step = 1  # The line is due at the start.
         if reply is None:  # Otherwise the report would take the call's exception for this failure.
             failed.seen = f"no such line\n{failed.seen}"
         raise

@@ -56,7 +56,7 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
             server.is_spent = True
             if not isinstance(failed, Spoiled):
                 repeats += 1
-            is_deciding = failed._labtools_notes.set_up_by is None
+            is_deciding = failed.notes.set_up_by is None
             is_proof = isinstance(failed, Unsafe) or (failed.certain and is_deciding)
             if is_proof or not passed or repeats > _MOST_REPEATS:
                 raise

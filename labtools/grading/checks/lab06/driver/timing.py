@@ -100,7 +100,7 @@ def judge_no_reset(server: Subject, request: Request, what: str) -> None:
     if server.link.now() - ended < seconds / 2:  # Otherwise its timer is just slow.
         seen = f"no election in {seconds:.1f} s of such requests, but one soon after the last"
         failed = server.missed(f"{what} does not reset the timer", seen)
-        failed._labtools_notes.wrong_step = step
+        failed.notes.wrong_step = step
         raise failed
 
 

@@ -101,7 +101,7 @@ def failure_of(
     lines += [attempt.program.tail() for attempt in suspects]
     shown = suspects[-1]
     failed = Failed(expected, "\n".join(lines), shown.program.lane)
-    failed._labtools_notes.wrong_step = shown.step - shown.has_ended_at_connect
+    failed.notes.wrong_step = shown.step - shown.has_ended_at_connect
     return note_if_ready(failed, shown.program)
 
 

@@ -321,7 +321,7 @@ class Store(Servers):
             seen = f"the retry was applied again, as the answer in step {len(steps)} shows"
         calls = [operation.last_try for operation in shown if operation.last_try]
         unsafe = Unsafe(expected, seen, wrong.receiver, evidence=calls, steps=steps, harm=harm)
-        unsafe._labtools_notes.wrong_step = step
+        unsafe.notes.wrong_step = step
         raise unsafe
 
     def require_kept(self, values: Mapping[str, str | None], expected: str) -> None:
