@@ -8,7 +8,7 @@ relayed; they are judged by the states that they print.
 import itertools
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import TypeVar
 
 from labtools import author
@@ -99,15 +99,6 @@ class Cluster:
 
     # Faults
 
-    def cut(self, sender: int, receivers: Iterable[int]) -> None:
-        """Lose the calls that a server makes to these others."""
-        self._need_relays()
-        others = list(receivers)
-        self.scene.network.lose(
-            lambda call: number_of(call.sender) == sender and number_of(call.receiver) in others,
-            f"the calls of server {sender} to the servers {others} are lost",
-        )
-
     def isolate(self, i: int) -> None:
         self._need_relays()
         self.scene.network.isolate(f"server {i}")
@@ -123,11 +114,6 @@ class Cluster:
         self._filter = self.scene.network.lose(is_barred, what)
         if earlier:
             earlier.lift()
-
-    def allow_all(self) -> None:
-        """Lift the filter that `allow` has set, and no other fault."""
-        if self._filter:
-            self._filter.lift()
 
     def heal(self) -> None:
         self.scene.network.heal()

@@ -191,9 +191,3 @@ class Server:
             return None
         found = set(map(int, re.findall(r"\d+", rest)))
         return next((i for i, port in enumerate(self.ports) if {i, port} <= found), None)
-
-    def check_names(self, other: int, why: str) -> None:
-        """Raise Failed unless GetLeader names this other server."""
-        reply = self.call("GetLeader")
-        expected = f"GetLeader at {self.lane} returns {other} and {HOST}:{self.ports[other]}, {why}"
-        require(self.named(reply) == other, expected, show(reply) or "an empty reply")
