@@ -55,6 +55,27 @@ def test_a_broken_basic_job_comes_before_a_corner_of_an_earlier_milestone(failur
     assert [result.test.test for result in results] == order
 
 
+ARGUMENTS = "command_lines_are_as_assigned"
+REGISTERS = "registry_lists_all_nodes"
+
+
+def seen_in_lab_5(name, seen):
+    test = next(test for test in known.get(5).rubric() if test.test == name)
+    return Result(test, 0, "failed", seen=seen, failure=Failure("wrong"))
+
+
+@pytest.mark.parametrize("seen, first", [("a crash", REGISTERS), ("no node", ARGUMENTS)])
+def test_a_check_gives_way_only_if_another_one_has_seen_the_same(seen, first):
+    results = [seen_in_lab_5(ARGUMENTS, "a crash"), seen_in_lab_5(REGISTERS, seen)]
+    assert simplest_first(results)[0].test.test == first
+
+
+def test_the_results_of_a_lab_that_is_not_loaded_keep_their_order():
+    results = [seen_in_lab_5(ARGUMENTS, "a crash"), seen_in_lab_5(REGISTERS, "a crash")]
+    results = [replace(result, test=replace(result.test, lab="absent")) for result in results]
+    assert simplest_first(results) == results
+
+
 def test_each_lab_has_a_basic_job_and_its_parts_are_checks_of_that_lab():
     jobs = []
     for lab in *REQUIRED, *OPTIONAL:

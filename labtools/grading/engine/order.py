@@ -7,10 +7,8 @@ import math
 import re
 
 from labtools.grading.common.failures import Kind
-from labtools.grading.common.results import LOST, Result, capping
-from labtools.grading.loader import basic_jobs
-
-_COMMAND_LINES = "command_lines_are_as_assigned"  # of lab 5; in other labs it would be excused
+from labtools.grading.common.results import LOST, Result, Test, capping
+from labtools.grading.loader import basic_jobs, known
 
 
 def simplest_first(results: list[Result]) -> list[Result]:
@@ -21,23 +19,28 @@ def simplest_first(results: list[Result]) -> list[Result]:
         *sorted(results, key=_rank),
     ]
     each_once = {id(result): result for result in ordered}
-    return _without_blaming_arguments(list(each_once.values()))
+    return _with_another_lead(list(each_once.values()))
 
 
-def _without_blaming_arguments(ordered: list[Result]) -> list[Result]:
-    """Let the check of the command lines lead only if no other check has seen the same failure.
-
-    The others take any arguments that work, so a failure that they share has another cause.
-    """
-    if not ordered or ordered[0].test.test != _COMMAND_LINES or ordered[0].status not in LOST:
+def _with_another_lead(ordered: list[Result]) -> list[Result]:
+    """Let a check with `gives_way` lead only if no other check has seen the same failure."""
+    if not ordered or ordered[0].status not in LOST:
         return ordered
     first, *others = ordered
     lost = [other for other in others if other.status in LOST]
     due = [other for other in lost if other.test.milestone == first.test.milestone]
-    if not any(other.seen == first.seen for other in due):
+    is_shared = any(other.seen == first.seen for other in due)
+    if not is_shared or not _gives_way(first.test):
         return ordered
     leading = min(due, key=_requirement)
     return [leading, *(result for result in ordered if result is not leading)]
+
+
+def _gives_way(test: Test) -> bool:
+    if test.lab not in known.ids():  # OUT may hold a teacher's lab that this run has not loaded.
+        return False
+    check = known.get(test.lab).checks.get(test.test)
+    return bool(check and check.gives_way)
 
 
 def _requirement(result: Result) -> int:

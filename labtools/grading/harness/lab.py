@@ -164,6 +164,7 @@ class Check:
     batch: str = ""
     scenarios: list[Scenario] = field(default_factory=list, compare=False)
     starts_early: bool = False
+    gives_way: bool = False
 
     def steps(self, scenario: int) -> _Steps:
         """Return the function of a scenario. That of the check itself has the number 0."""
@@ -187,6 +188,7 @@ def check(
     outcome: str = "",
     batch: str = "",
     starts_early: bool = False,
+    gives_way: bool = False,
 ) -> Callable[[_Function], _Function]:
     """Declare a check: a function that takes a `Scene`, and passes if it returns None.
 
@@ -206,6 +208,9 @@ def check(
             programs or a `Walk` through `Scene.once`.
         starts_early: start it with the first checks, so that its failure shows soon. This suits the
             basic check of a later milestone.
+        gives_way: if another check of its milestone fails in the same way, a report does not begin
+            with this one. This suits a check of what the others do not demand, such as the order
+            of the arguments: a failure that they share has another cause.
     """
     if bare:
         raise TypeError("write its arguments with their names, as in @check(points=10)")
@@ -230,6 +235,7 @@ def check(
             outcome=outcome,
             batch=batch,
             starts_early=starts_early,
+            gives_way=gives_way,
         )
         return function
 

@@ -49,6 +49,7 @@ def _require(fact: object, expected: str, client: Client, result: Result) -> Non
     requirement="R1",
     milestone=1,
     name="Registry and node take their addresses as arguments",
+    gives_way=True,  # The other checks take any arguments that work.
 )
 def command_lines_are_as_assigned(scene: Scene) -> None:
     """The registry gets its address and m; a node gets the registry's address, then its own."""
