@@ -1,6 +1,5 @@
 """The report on a terminal: one failure on one screen, or all of them in full."""
 
-import itertools
 import math
 import re
 import shutil
@@ -193,19 +192,31 @@ def _one_screen(
     """Explain an example and failures briefly, and leave out what does not fit above `closing`."""
     shown = [_beside(examples, result) for result in shown]
     earlier = [_explanation(result, brief=True) for result in shown[:-1]]
-    leads = list(example_texts.longest_first(examples))
-    explanations = list(_longest_first(shown[-1])) if shown else [""]
-    choices = list(itertools.product(leads, explanations))
-    for result in shown[-1:]:  # These are the last resorts, for a small screen.
-        verdict = _explanation(_with(_without_steps(result), code=[], stacks=[]), brief=True)
-        choices += itertools.product(leads, [verdict])
-        if examples:
-            choices += itertools.product(leads, [_heading(result)])
-    for lead, explanation in choices:
+    for lead, explanation in _cuts(examples, shown[-1] if shown else None):
         text = _joined(lead, *earlier, explanation)
         if _fits(_joined(text, closing), rows_below):
             break
     return text
+
+
+def _cuts(examples: Sequence[FailedExample], result: Result | None) -> Iterator[tuple[str, str]]:
+    """Yield the texts of an example and a failure, each time with one more thing left out.
+
+    The failure loses its lines and steps, and then the example is cut. The last resorts, for a
+    small screen, are the failure's stack trace and then all but its heading.
+    """
+    leads = list(example_texts.longest_first(examples))
+    explanations = list(_longest_first(result)) if result else [""]
+    for explanation in explanations:
+        yield leads[0], explanation
+    for lead in leads[1:]:
+        yield lead, explanations[-1]
+    if not result:
+        return
+    only_verdict = _with(_without_steps(result), code=[], stacks=[])
+    yield leads[-1], _explanation(only_verdict, brief=True)
+    if examples:
+        yield leads[-1], _heading(result)
 
 
 def _longest_first(result: Result) -> Iterator[str]:
