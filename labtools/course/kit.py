@@ -4,6 +4,7 @@ Both have their own copy of the grader, and neither has a solution.
 """
 
 import argparse
+import json
 import re
 import sys
 from collections.abc import Sequence
@@ -19,6 +20,7 @@ from labtools.grading.commands import cli
 from labtools.grading.common.results import Test
 from labtools.grading.common.simulations import RUNS
 from labtools.grading.loader import known
+from labtools.grading.runner import given_lines
 from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.rubrics import (
     DEFAULT_RUBRIC,
@@ -59,6 +61,8 @@ def grader(tests: list[Test]) -> Files:
     for lab in {test.lab for test in tests}:
         bundle = known.get(lab).bundle()
         copy |= {f"{known.BUNDLED}/{lab}/{name}": text for name, text in bundle.items()}
+        starter_lines = sorted(given_lines.starter_lines(known.get(lab)))
+        copy[given_lines.IN_KIT.format(lab=lab)] = json.dumps(starter_lines)
     files = {f"labtools/{name}": text for name, text in copy.items()}
     lab_packages = {f"{line}\n" for test in tests for line in known.get(test.lab).packages}
     requirements = (PACKAGE / "requirements.txt").read_text("utf-8")

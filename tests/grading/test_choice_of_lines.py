@@ -11,7 +11,7 @@ from labtools.catalog import ROOT
 from labtools.course.starter import starter
 from labtools.grading.loader import known
 from labtools.grading.runner import source
-from labtools.grading.runner.given_lines import given_lines
+from labtools.grading.runner.given_lines import given_lines, starter_lines
 from labtools.grading.runner.line_log import LineLog
 from tests.grading.failing import THREADS, planted
 from tests.grading.samples import put
@@ -282,7 +282,7 @@ NO_GAP = "def f():\n    x = 1\n    return x\n"
 @pytest.mark.parametrize(
     "solution, given",
     [(GAP, {("f", "x=1")}), (NO_GAP, set()), (GAP.replace("# End.", ""), set()), (None, set())],
-    ids=["with a gap", "without gaps", "with a wrong mark", "in a kit"],
+    ids=["with a gap", "without gaps", "with a wrong mark", "without a solution"],
 )
 def test_only_a_teacher_s_solution_with_gaps_gives_lines(tmp_path, solution, given):
     put(tmp_path, {"work/server.py": NO_GAP})
@@ -290,6 +290,13 @@ def test_only_a_teacher_s_solution_with_gaps_gives_lines(tmp_path, solution, giv
         put(tmp_path, {"lab/solution/server.py": solution})
     lab = replace(known.get(1), folder=tmp_path / "lab")
     assert given_lines(lab, source.Sources(tmp_path / "work")) == given
+
+
+def test_a_solution_s_file_that_given_replaces_is_no_part_of_the_starter(tmp_path):
+    secret = "def oracle():\n    return 42\n"
+    put(tmp_path, {"solution/server.py": GAP, "solution/oracle.py": secret, "given/oracle.py": ""})
+    lines = starter_lines(replace(known.get(1), folder=tmp_path))
+    assert {function for function, _ in lines} == {"f"}
 
 
 @pytest.mark.slow

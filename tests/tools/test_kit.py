@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -12,9 +13,12 @@ import pytest
 import yaml
 
 from labtools.__main__ import main
-from labtools.catalog import OPTIONAL, REQUIRED, ROOT
+from labtools.catalog import OPTIONAL, REQUIRED, ROOT, slug
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
+from labtools.grading.loader import known
+from labtools.grading.runner import given_lines
+from labtools.grading.runner.source import Sources
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 from tests.grading.scripted import write_rubric
 from tests.simulation.planted import CASES, planted
@@ -85,6 +89,17 @@ def test_a_kit_has_no_passage_of_a_solution(tmp_path):
     assert not secret & passages(texts(tmp_path))
 
 
+def test_a_kit_lists_only_lines_that_its_starters_have(tmp_path):
+    main(["kit", str(tmp_path), "--labs", "1,2,3,4,5,6,6b,6c"])
+    for lab in (*REQUIRED, *OPTIONAL):
+        listing = tmp_path / "labtools" / given_lines.IN_KIT.format(lab=lab)
+        listed = {tuple(row) for row in json.loads(listing.read_text())}
+        handed_out = Sources(tmp_path / slug(lab))
+        further = listed - given_lines.given_lines(known.get(lab), handed_out)
+        # The files that a student copies from an earlier lab get other numbers for their gaps.
+        assert listed and all("NotImplementedError" in text for _, text in further)
+
+
 @pytest.mark.slow
 def test_a_kit_has_no_hidden_row(kit):
     assert not [text for text in texts(kit) if "Secret" in text]
@@ -102,6 +117,34 @@ def test_a_kit_checks_a_solution_from_its_own_folder(kit):
     write_missing(starter(4, 1), kit / "mine")
     done = labs("check", 4, "mine", "--milestone", 1, cwd=kit)
     assert (done.returncode, score(done)) == (0, (7, 7)), done.stdout
+
+
+# `labs check`, whose traced run gets all the time that it needs.
+UNHURRIED = """import sys
+from labtools.grading.commands import check_lab
+check_lab._LAST_TIME = 600.0
+sys.exit(check_lab.main(sys.argv[1:]))
+"""
+
+
+@pytest.mark.slow
+def test_a_kit_shows_the_same_lines_of_a_student_as_the_project(tmp_path):
+    main(["kit", str(tmp_path / "kit"), "--labs", "5"])
+    right = "a < k <= b if a < b else k > a or k <= b"
+    wrong = "a < k < b if a < b else k > a or k < b"
+    files = starter(5, 9)
+    # Without the examples, which would be shown in place of the lines.
+    files["Node.py"] = files["Node.py"].replace(right, wrong).replace(">>>", "   ")
+    write_missing(files, tmp_path / "work")
+    arguments = 5, tmp_path / "work", "--only", "save_goes_to_the_owner", "--seed", 1
+    environment = os.environ | {"COLUMNS": "300", "LINES": "40"}
+    shown = []
+    for project in ROOT, tmp_path / "kit":
+        done = python("-c", UNHURRIED, *arguments, cwd=project, env=environment)
+        brief = done.stdout.rpartition("What Node.py ran")[2]
+        assert wrong in brief.partition("calls stub()")[0], done.stdout
+        shown.append(re.findall(r"(?m)^ +(\d+)  ", brief))
+    assert shown[0] == shown[1]
 
 
 @pytest.mark.slow
