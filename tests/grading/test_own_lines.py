@@ -14,6 +14,7 @@ from labtools.grading.common.results import as_json, from_json
 from labtools.grading.engine import grade
 from labtools.grading.harness.steps import Steps
 from labtools.grading.loader import known
+from labtools.grading.term.migrations.results import upgrade
 from tests.grading.failing import ASYNCIO, CHECKS, THREADS, failed
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python
@@ -129,6 +130,8 @@ def test_results_open_with_their_lines_also_from_format_6(graded):
     origin = {"file": "a.py", "number": 7}
     row["lines"] = {"ran": [ran], "origins": [origin], "functions": [function]}
     row.update(steps=["Put"], printed=[["said"]], stacks=["a frame"], harm="a loss")
+    stored["labs"][0]["version"] = 6
+    upgrade(stored["labs"][0])
     (older,) = from_json(stored)
     kept = "1. Put", "| said", "a frame", "8  two = 2", "7  one = 1"
     assert all(text in reports.markdown("ann", [older]) for text in kept)

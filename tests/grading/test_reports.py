@@ -9,6 +9,7 @@ import pytest
 from labtools.grading import reports
 from labtools.grading.common.results import BUSY, as_json, from_json
 from labtools.grading.submissions import Student, Submission
+from labtools.grading.term.migrations.results import upgrade
 from labtools.records.trace import Event
 from tests.grading.samples import a_class, lab, result, write_reports
 
@@ -58,7 +59,10 @@ def test_nothing_of_a_hidden_test_reaches_the_student(tmp_path, visibility):
 @pytest.mark.parametrize("busy", [BUSY, BUSY_OF_OLDER_RELEASES])
 def test_a_failure_on_a_busy_machine_needs_review(tmp_path, busy):
     stored = as_json([lab(result("acks", "failed", seen=f"none\n{busy}"), result("b", "passed"))])
-    del stored["labs"][0]["results"][0]["failure"]  # as in format 6
+    [of_format_6] = stored["labs"]
+    of_format_6["version"] = 6
+    del of_format_6["results"][0]["failure"]
+    upgrade(of_format_6)
     assert "on a busy machine" in review_list(write_reports(tmp_path, {"ann": from_json(stored)}))
 
 

@@ -10,7 +10,7 @@ earlier_runs   the options that a download keeps or inherits; survey tells which
 private_paths  the files of earlier runs, which the sandbox hides too
 guessing       asks, or warns, where a remembered option would be a guess
 removing       asks before a run erases missing students; asking puts both questions
-due_labs       which labs a download is for; older_out, which options an older release had
+due_labs       which labs a download is for
 undo           `labs grade --undo`
 regrading      the command lines that regrade a lab with today's checks
 aligning       those that give all marks of a lab one rubric

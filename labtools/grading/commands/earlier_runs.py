@@ -9,33 +9,26 @@ from dataclasses import replace
 from typing import Any
 
 from labtools.catalog import PACKAGE, LabId
-from labtools.grading.commands import older_out
 from labtools.grading.commands.request import as_typed
 from labtools.grading.commands.survey import Survey
 from labtools.grading.loader import known
 from labtools.grading.submissions import Unusable, rubrics
-from labtools.grading.term import inheritance, saved_settings
+from labtools.grading.term import inheritance, unsaved_options
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Term
-from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile
+from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile, SavedSettings
 
 
 class EarlierRuns:
     """The saved settings, as one download sees them."""
 
-    def __init__(self, term: Term, survey: Survey, copies: Copies) -> None:
+    def __init__(self, term: Term, saved: SavedSettings, survey: Survey, copies: Copies) -> None:
         self.term = term
+        self.saved = saved
         self._survey = survey
         self._copies = copies
-        stored = saved_settings.read(term.out)
-        self.has_saved_settings = bool(stored)
-        self.saved = stored or older_out.first_settings(term)
-        if self.saved.format == saved_settings.FIRST_FORMAT:
-            older_out.complete_downloads(self.saved, term)
-        if self.saved.format < saved_settings.FORMAT_WITH_FOLLOWING:
-            older_out.link_downloads(self.saved, term)
         self._known_as = survey.digest  # or else the digest of the download that it has grown from
         self.is_repeat = bool(self.download)  # with the very same files
         self._not_followed: set[str] = set()
@@ -75,7 +68,7 @@ class EarlierRuns:
         download = self.download
         if not download or lab not in download.of_labs:
             options = saved.of_labs.get(lab)
-            options = options or older_out.options_of(self.term, lab, saved.of_new_labs)
+            options = options or unsaved_options.options_of(self.term, lab, saved.of_new_labs)
         elif name in self._not_followed:
             options = download.of_labs[lab]
         else:

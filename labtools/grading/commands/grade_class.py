@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from labtools.catalog import LabId, label
+from labtools.catalog import label
 from labtools.common.arguments import Parser
 from labtools.common.words import counted
 from labtools.grading import reports
@@ -28,31 +28,27 @@ from labtools.grading.commands import (
 )
 from labtools.grading.commands.batch import say
 from labtools.grading.commands.cli import parse_path
-from labtools.grading.commands.request import DEFAULT_LABS, REMEMBERED, Request
+from labtools.grading.commands.request import REMEMBERED, Request
 from labtools.grading.commands.settings import Resolver, Settings
 from labtools.grading.commands.survey import Survey
 from labtools.grading.commands.undo import undo
-from labtools.grading.common.results import LabResult
 from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages
-from labtools.grading.submissions import Overrides, Roster
 from labtools.grading.submissions.rubrics import ignored_fields, labs_left_out, lost_caps
 from labtools.grading.term import (
-    code_pages,
     decisions,
     intake,
-    migration,
     publishing,
-    restoring,
     rubric_versions,
     settings_lines,
 )
 from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.guesses import WouldGuess
+from labtools.grading.term.migrations.migration import Migration
 from labtools.grading.term.record import Run, Term
 from labtools.grading.term.removal import MissingStudents
 from labtools.grading.term.saved_settings import SavedSettings
@@ -75,13 +71,12 @@ def _attempt(
 ) -> int:
     """Do the run without the options of these guesses; raise WouldGuess for a further one."""
     with Term(request.out) as term:
-        code_pages.convert_copies(term)
+        migration = Migration(term)
         missing = MissingStudents(term)
-        resolver = Resolver(request, term, survey, copies, missing, guesses)
+        resolver = Resolver(request, term, migration.settings, survey, copies, missing, guesses)
         settings = resolver.resolve()
         run = _new_run(request, settings, resolver.earlier.saved)
-        restoring.take_back(term, run)
-        kept = migration.adopt(term)
+        migration.complete_record(run)
         hand_ins = intake.take_in(term, run, settings.subs, scratch, settings.options, settings.map)
         resolver.require_no_guess(settings, hand_ins, run.due)
         resolver.keep_checks_hidden(settings.rubric, hand_ins, run.due)
@@ -96,11 +91,9 @@ def _attempt(
         may_erase = removing.confirm(missing, term.out)
         resolver.try_new_packages()
         term.claim()  # Up to here, nothing of this run was written.
-        if kept:
-            place = migration.keep_older(term.out, kept)
-            count = reports.submissions(len(kept))
-            say(f"an older grader's results of {count} are kept in {place}")
+        migration.keep_reports(say)
         resolver.save(settings, hand_ins, run.due)
+        migration.remove_unused_files()
         run.named_labs = resolver.earlier.saved.named_labs
         term.save()
         student_reports = StudentReports(term)
@@ -185,50 +178,39 @@ def _publish(
     run.facts += decisions.unread_files(term, settings.overrides)
     overview = publishing.publish(term, run)
     student_reports.remember(most)
-    roster = term.roster()
-    roster.strays = run.strays
     overview.notices = [notice for notice in overview.notices if notice not in run.warnings]
-    status = conclude(settings, roster, term.graded(), term.overrides(), overview, run.due)
+    status = _conclude(settings, term, run, overview)
     sys.stdout.flush()  # The warnings come last also in a log of both streams.
     for warning in run.warnings:
         say(warning)
     return status
 
 
-def conclude(
-    args: Settings,  # Older programs pass their command line, which has the same fields.
-    roster: Roster,
-    graded: dict[str, list[LabResult]],
-    overrides: Overrides,
-    overview: Overview | None = None,
-    labs: list[LabId] | None = None,
-) -> int:
-    """Say where the results are, what has changed and what they lack; return the exit status.
-
-    Args:
-        labs: those of this run, if `graded` also has the labs of earlier runs.
-    """
-    overview = overview or Overview()
+def _conclude(settings: Settings, term: Term, run: Run, overview: Overview) -> int:
+    """Say where the results are, what has changed and what they lack; return the exit status."""
+    roster = term.roster()
+    graded = term.graded()
+    overrides = term.overrides()
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
-    if roster.strays:
-        say(f"not graded, no folder or archive: {', '.join(roster.strays)}")
+    if run.strays:
+        say(f"not graded, no folder or archive: {', '.join(run.strays)}")
     changes = [f"{name}: {new.describe()}" for name, new in overview.changes() if not new.listed]
     for line in (*reversed(changes), *overview.facts, *overview.notices):
         say(line)
     for lab, summary in simulations.of_class(sheets).items():
-        if labs is None or lab in labs:
+        if lab in run.due:
             say(f"the simulation of lab {label(lab)} has found {summary.describe()}")
-    of_this_run = sheets if labs is None else [sheet.only(labs) for sheet in sheets]
-    print(f"{reports.describe_class(of_this_run)}: {args.out / 'index.html'}")
+    of_this_run = [sheet.only(run.due) for sheet in sheets]
+    print(f"{reports.describe_class(of_this_run)}: {settings.out / 'index.html'}")
     if missing := list(undecided_packages(sheets)):
-        names = " ".join([*args.packages, *missing])
+        names = " ".join([*settings.packages, *missing])
         say(f"submissions miss packages; if you know and allow them, add: --with {names}")
     if doubtful := overview.to_review(sheets):
         say(f'{counted(len(doubtful), "student")} under "Needs review" on that page')
     unjudged = [sheet.submission.name for sheet in sheets if not sheet.judged]
     if unjudged:
         say(f"not judged, see the reports: {', '.join(unjudged)}")
-    return 2 if roster.strays or unjudged or not overview.is_complete else 0
+    return 2 if run.strays or unjudged or not overview.is_complete else 0
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -237,7 +219,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("subs", nargs="?", type=parse_path, help="a folder of submissions, or a platform's export")
     add("out", nargs="?", type=parse_path, help="where the reports go")
     labs = "such as 1,3,6b, or your own lab's folder (default: the download's last, or 1 to 6)"
-    add("--labs", type=parse_labs, default=DEFAULT_LABS, help=labs)
+    add("--labs", type=parse_labs, help=labs)
     listed = "the list of your class, such as an export of Moodle or Canvas, to fill the marks into"
     add("--roster", type=parse_path, metavar="FILE", help=listed)
     named = "the roster's column for a lab, by its title or Canvas's number; may be repeated"
@@ -249,6 +231,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--new-marks", action="store_true", help="regrade unchanged work with today's checks")
     cli.add_simulate(parser)
     cli.add_options(parser)
+    parser.set_defaults(rubric=None)  # Without the option, OUT decides.
     trusted = "where no sandbox works, run the programs with your rights; only if you trust them"
     add("--no-sandbox", action="store_true", help=trusted)
     add("--scheduler", metavar="tls://HOST:PORT", help="grade on the machines of a Dask cluster")
@@ -267,8 +250,6 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
             parser.error("expected only --undo OUT, and perhaps --step N")
     else:
         _check_arguments(parser, args)
-    if args.out and not args.overrides and (args.out / "overrides.csv").exists():
-        args.overrides = args.out / "overrides.csv"
     return args
 
 
@@ -294,7 +275,8 @@ def main(argv: list[str] | None = None) -> int:
         return cli.run("labs grade", lambda: undo(args.undo, args.step), interrupted)
     if args.lab:
         own = check_lab.parse_args(args.lab.split("=", 1))
-        vars(own).update(vars(args), lab=own.lab, verbose=True)
+        rubric = args.rubric or own.rubric
+        vars(own).update(vars(args), lab=own.lab, rubric=rubric, verbose=True)
         return cli.run("labs grade", lambda: check_lab.check(own))
     with tempfile.TemporaryDirectory(prefix="export-") as scratch:
         return cli.run("labs grade", lambda: grade_class(args, Path(scratch)), interrupted)

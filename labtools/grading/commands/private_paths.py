@@ -27,7 +27,7 @@ def _in_settings(saved: SavedSettings) -> Iterator[Path]:
 
 
 def _in_record(term: Term) -> Iterator[Path]:
-    """The record also knows what the settings have replaced, or an older release has not saved."""
+    """The record also knows what the settings have replaced, or have never had."""
     works = [work for account in term for work in account.works]
     for work in works:
         yield from (term.out.resolve() / name for name in work.rows_by_file if name)

@@ -2,7 +2,7 @@
 
 This happens before anything is written. Where "as before" would be a guess, WouldGuess begins the
 run again, and the option is then dropped. In a script, a new download loses all remembered options
-with it, so that a script for a release that remembered none gets the same marks.
+with it, and so is graded by its command line alone.
 """
 
 import shutil
@@ -17,7 +17,7 @@ from labtools.grading.commands import (
     asking,
     cli,
     due_labs,
-    older_out,
+    lab_folders,
     private_paths,
     remembered_rubric,
 )
@@ -26,12 +26,13 @@ from labtools.grading.commands.earlier_runs import EarlierRuns, as_choice
 from labtools.grading.commands.request import REMEMBERED, Request, as_typed
 from labtools.grading.commands.survey import Survey
 from labtools.grading.common.editions import LATER_RULES
+from labtools.grading.common.results import Test
 from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.engine.options import Options
 from labtools.grading.reports.review import some
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable
 from labtools.grading.submissions.rubrics import Rubric, load_rubric
-from labtools.grading.term import columns, saved_settings
+from labtools.grading.term import columns, saved_settings, unsaved_options
 from labtools.grading.term.basis import hashed
 from labtools.grading.term.class_lists import ClassList, read_class_list
 from labtools.grading.term.copies import Copies
@@ -39,7 +40,7 @@ from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.guesses import WouldGuess, reading
 from labtools.grading.term.record import Term
 from labtools.grading.term.removal import MissingStudents
-from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile
+from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile, SavedSettings
 
 
 @dataclass(frozen=True)
@@ -72,6 +73,7 @@ class Resolver:
         self,
         request: Request,
         term: Term,
+        saved: SavedSettings,
         survey: Survey,
         copies: Copies,
         missing: MissingStudents,
@@ -84,7 +86,8 @@ class Resolver:
         self._copies = copies
         self._missing = missing
         self._raised = guesses
-        self.earlier = EarlierRuns(term, survey, copies)
+        self.earlier = EarlierRuns(term, saved, survey, copies)
+        self._has_saved_settings = (term.out / saved_settings.FILE).exists()
         self.guesses = list(guesses)  # with those that drop no option
         self.dropped = [guess.option for guess in guesses]
         self.lines: list[str] = []  # that say what is in force
@@ -135,7 +138,7 @@ class Resolver:
         options = cli.options_of(wanted, rubric, own.task_edition, private)
         options.seed = own.seed
         options.hurried = bool(request.deadline)
-        if not self.earlier.has_saved_settings:
+        if not self._has_saved_settings:
             self.lines.append(_why_nothing_is_remembered(request.out))
         return Settings(
             subs=request.subs,
@@ -161,11 +164,15 @@ class Resolver:
         self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]
     ) -> None:
         """Raise WouldGuess if the submissions or the record show that an option is missing."""
+
+        def rubric_of(lab: LabId) -> list[Test]:
+            return settings.options.tests(lab) or lab_folders.default_rubric(lab)
+
         saved = self.earlier.saved
         if self._is_open("rubric"):
-            older_out.require_rubric(self._term, saved, settings.options, hand_ins, due)
+            unsaved_options.require_rubric(self._term, saved, rubric_of, hand_ins, due)
         if self._is_open("map"):
-            older_out.require_map(hand_ins, [lab for lab in due if lab not in saved.of_labs])
+            unsaved_options.require_map(hand_ins, [lab for lab in due if lab not in saved.of_labs])
             if not self.earlier.is_repeat:
                 _require_map_for_new_folders(settings.map, hand_ins)
             if any(hand_in.mapped for hand_in in hand_ins):
@@ -205,7 +212,6 @@ class Resolver:
         for file in filter(None, [own.rubric, *self._tables]):
             self._copies.save(file, journal)
         journal.store(settings.out / saved_settings.FILE, saved.as_text(settings.out))
-        journal.remove(settings.out / older_out.COLUMNS)
 
     def _as_download(self, settings: Settings, due: list[LabId]) -> Download:
         before = self.earlier.download
@@ -385,8 +391,8 @@ class Resolver:
 
     def _class_list(self) -> ClassList | None:
         is_open = self._is_open("roster")
-        if is_open and not self.earlier.has_saved_settings:
-            older_out.require_roster(self._term)
+        if is_open and not self._has_saved_settings:
+            unsaved_options.require_roster(self._term)
         value = self.earlier.roster() if is_open else self._given.get("roster")
         self._roster, path = self._table("roster", value)
         path = path and self._without_missing(path)
@@ -462,7 +468,7 @@ def _require_list_of_these_students(remembered: ClassList, hand_ins: list[HandIn
     unlisted = sorted(names - listed)
     if len(unlisted) > len(names) / 2:
         reason = f"{remembered.path} lacks most students of the download."
-        # Release 1.11.0 has graded this by the other remembered options, and its marks must stay.
+        # Only the students differ, so the other remembered options still fit.
         raise WouldGuess(
             "roster", reason, "FILE", None, details=f"({some(unlisted)})", drops_all=False
         )
@@ -479,7 +485,7 @@ def _can_affect(name: str, lab: LabId) -> bool:
 def _why_nothing_is_remembered(out: Path) -> str:
     if not any(out.glob("*")):
         return f"{out} is a new folder, so no earlier option applies"
-    examples = "such as --task-edition or --with"  # An older record does not always show them.
+    examples = "such as --task-edition or --with"  # The record does not always show them.
     return f"{out} has saved no options, so give any that is missing above, {examples}"
 
 

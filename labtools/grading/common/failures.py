@@ -68,8 +68,6 @@ class Failure:
     @classmethod
     def from_json(cls, fields: dict[str, Any]) -> "Failure":
         failure = cls(**fields)
-        if "is_intermittent" not in fields:  # It was stored in format 7.
-            failure.is_intermittent = failure.untraced == "not repeated"
         failure.code = [Excerpt(**excerpt) for excerpt in fields["code"]]
         return failure
 

@@ -5,12 +5,11 @@ from typing import Any
 
 from labtools import __version__
 from labtools.catalog import LabId
-from labtools.grading.common.failures import Excerpt, Failure
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 
-VERSION = 13  # the format of OUT; the results of version 1 name none
-UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
+VERSION = 13  # the format of OUT
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
 BUSY = "The machine was busy, which may have cost points: check again when it is idle."
@@ -77,7 +76,7 @@ class Result:
     lost_cases: dict[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        if self.status in LOST and not self.failure.kind:  # It comes from an earlier release.
+        if self.status in LOST and not self.failure.kind:  # The reports sort failures by kind.
             self.failure = self.failure.with_gaps(self.seen)
 
 
@@ -161,51 +160,26 @@ def as_json(results: list[LabResult]) -> dict[str, Any]:
 
 
 def from_json(data: dict[str, Any]) -> list[LabResult]:
-    """Return the results that `as_json` of this or an older version has turned into plain data."""
-    labs = [LabResult(**{"version": 1, **_with_events(lab)}) for lab in data["labs"]]
-    for lab, stored in zip(labs, data["labs"], strict=True):
-        lab.release = stored.get("release") or UNNAMED_RELEASES[lab.version]
-        lab.results = list(map(_result, stored["results"]))
-        lab.finding = _result(stored["finding"]) if lab.finding else None
-        lab.gate = _result(stored["gate"]) if lab.gate else None
-        lab.simulation = _simulation(stored["simulation"]) if lab.simulation else None
-        lab.unrepeated = list(map(_result, stored.get("unrepeated", [])))
-    return labs
+    """Return the results that `as_json` has turned into plain data."""
+    return list(map(_lab_result, data["labs"]))
 
 
-def _simulation(fields: dict[str, Any]) -> Simulation:
-    of_format_8: dict[str, Any] = {"release": "1.9.0"}
-    return Simulation(**of_format_8 | fields)
+def _lab_result(stored: dict[str, Any]) -> LabResult:
+    lab = LabResult(**_with_events(stored))
+    lab.results = list(map(_result, stored["results"]))
+    lab.finding = _result(stored["finding"]) if lab.finding else None
+    lab.gate = _result(stored["gate"]) if lab.gate else None
+    lab.simulation = Simulation(**stored["simulation"]) if lab.simulation else None
+    lab.unrepeated = list(map(_result, stored["unrepeated"]))
+    return lab
 
 
-def _result(row: dict[str, Any]) -> Result:
-    row = _with_events(row) | {"test": Test(**row["test"])}
-    if "failure" in row:
-        row["failure"] = Failure.from_json(row["failure"])
-    else:
-        row["failure"] = _older_failure(row)
-    return Result(**row)
+def _result(stored: dict[str, Any]) -> Result:
+    fields = _with_events(stored)
+    fields["test"] = Test(**stored["test"])
+    fields["failure"] = Failure.from_json(stored["failure"])
+    return Result(**fields)
 
 
-def _older_failure(row: dict[str, Any]) -> Failure:
-    """Take out of a row what formats up to 6 have stored beside its other fields."""
-    own = {key: row.pop(key) for key in ("harm", "steps", "printed", "stacks") if key in row}
-    row["seen"], busy, _ = row.get("seen", "").partition("\nThe machine was busy")
-    failure = Failure(was_busy=bool(busy), **own)
-    lines = row.pop("lines", {})
-    if not lines:
-        return failure
-    for why, key in ("", "ran"), ("Earlier lines", "origins"):
-        for function in lines["functions"]:
-            file = function["file"]
-            first = function["first"]
-            text = function["text"]
-            ran = [line["number"] for line in lines[key] if line["file"] == file]
-            numbers = [number for number in range(first, first + len(text)) if number in ran]
-            if numbers:
-                failure.code.append(Excerpt(file, first, text, why, lines=numbers, few=numbers))
-    return failure
-
-
-def _with_events(fields: dict[str, Any]) -> dict[str, Any]:
-    return fields | {"trace": [Event(**event) for event in fields.get("trace", [])]}
+def _with_events(stored: dict[str, Any]) -> dict[str, Any]:
+    return stored | {"trace": [Event(**event) for event in stored["trace"]]}

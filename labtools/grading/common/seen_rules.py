@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from labtools.common.words import has_words
 from labtools.grading.common.failures import Failure
-from labtools.grading.common.results import LOST, LabResult, Result
+from labtools.grading.common.results import LOST, LabResult
 
 _STALE_TERM = "stale term"
 _HIGHER_TERM = "takes a higher term"
@@ -127,8 +127,7 @@ def is_seen(lab: LabResult, rule: str) -> bool:
 def _seen_by(lab: LabResult) -> list[str]:
     names = []
     for result in lab.results:
-        cases = result.lost_cases if lab.version >= 9 else _older_cases(result)
-        for case, status in cases.items():
+        for case, status in result.lost_cases.items():
             names += IF_FAILED.get(case, [])
             if status == "unsafe":
                 names += IF_UNSAFE.get(case) or IF_UNSAFE.get(result.test.test, [])
@@ -138,15 +137,6 @@ def _seen_by(lab: LabResult) -> list[str]:
         if result.status in LOST:
             names += _exceptions_in(result.failure)
     return list(dict.fromkeys(names))
-
-
-def _older_cases(result: Result) -> dict[str, str]:
-    """Formats before 9 do not name the test case, so the check stands for it."""
-    has_only_paid_with_its_part = result.status == "unsafe" and not result.trace
-    is_own = result.failure.set_up_by is None and not result.failure.gap
-    if result.status in LOST and is_own and not has_only_paid_with_its_part:
-        return {result.test.test: result.status}
-    return {}
 
 
 def _exceptions_in(failure: Failure) -> list[str]:

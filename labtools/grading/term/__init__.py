@@ -10,11 +10,10 @@ removal      erases a student whom the teacher has removed from the rest of OUT
 copies       of the teacher's files; saved_settings has the options that name them
              settings_lines describes them; rubric_versions compares a result with its rubric
 inheritance  lets an appeal or late work follow the options of the class's download
+             unsaved_options finds in the record what the settings lack
 guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show
-migration    takes the results of earlier releases into the record; recovered_rows, their overrides
-code_pages   converts the copies of rosters that earlier releases stored in a code page
-restoring    restores intact records that an older grader has set aside as damaged
+migrations   brings what OUT has in an older format up to today's
 upgrades     keeps the marks of unchanged work after an upgrade
 notices      tells the teacher if the marks of one lab were not all given by the same rules
 class_lists  reads the LMS's list of the class; students finds a submission's students
@@ -28,7 +27,7 @@ downloads    looks into the submissions; intake enters them
 statuses     reads from Moodle's worksheet which submissions are late, or drafts
 starters     tells a starter from a student's own programs
 decisions    ties the overrides to submissions; override_files joins those of several files
-             replaced_rows keeps those out of force that an older release had replaced
+             recovered_rows reads them from a report, if the record lacks them
 publishing   writes the pages, with gradebook, feedback and similarity
 own_grades   decides between the grader's grade and a tutor's
 cache        lets student_reports and similarity redo only what is new

@@ -20,8 +20,9 @@ from labtools.grading.submissions import tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
 from labtools.grading.submissions.naming import Names
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
-from labtools.grading.term import override_files, recovered_rows, replaced_rows
+from labtools.grading.term import override_files, recovered_rows
 from labtools.grading.term.class_lists import ClassList
+from labtools.grading.term.migrations import replaced_rows
 from labtools.grading.term.override_files import normalized
 from labtools.grading.term.record import NOTHING, Account, Term, Work
 from labtools.grading.term.saved_settings import from_out

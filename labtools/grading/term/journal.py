@@ -168,7 +168,7 @@ class Journal:
         return copy
 
     def seal_of(self, step: Step) -> Path | None:
-        """Return a step's seal. It has none if it was interrupted, or if 1.11.0 has made it."""
+        """Return a step's seal. It has none if it was interrupted, or if it has format 10."""
         seal = self._folder_of(step) / "seal"
         return seal if step.has_ended and seal.exists() else None
 

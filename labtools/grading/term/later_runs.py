@@ -15,7 +15,7 @@ def has_run_after(term: Term, step: Step) -> bool:
     """Tell whether a run has changed OUT since the journal's last step."""
     if seal := term.journal.seal_of(step):
         return seals.is_broken(seal, term.out)
-    # The step was interrupted, or 1.11.0 has made it.
+    # The step has no seal.
     return _has_other_marks(term, step) or _has_other_download(term, step)
 
 

@@ -9,11 +9,10 @@ import time
 from collections.abc import Callable
 
 from labtools.catalog import LabId
-from labtools.grading.common.editions import release_order
 from labtools.grading.term.class_lists import number_in
+from labtools.grading.term.migrations import exports
 from labtools.grading.term.record import Account, Exported
 
-_FIRST_TO_RECORD_EXPORTS = release_order("1.15.0")
 _FOR_MISSING_WORK = re.compile(r"[\W0]*")  # such as 0.00 or a dash
 Scale = Callable[[float, float], float]  # from points and their maximum to a grade
 
@@ -43,7 +42,7 @@ class OwnGrades:
         self._exported = account.exported.setdefault(cell_name, [])
         self._is_imported = is_imported
         if not self._exported:
-            for date, (points, possible) in _of_older_releases(account, most).items():
+            for date, (points, possible) in exports.unrecorded(account, most).items():
                 self._add(points, possible, roster=date, date=date)
 
     def export(self, points: float, cell: str) -> float:
@@ -106,17 +105,3 @@ class OwnGrades:
         if not self._exported or self._exported[-1].grade != grade:
             share = round(points / possible, 6) if possible else points
             self._exported.append(Exported(grade, share, roster, date))
-
-
-def _of_older_releases(
-    account: Account, most: dict[LabId, float]
-) -> dict[float, tuple[float, float]]:
-    """Return by date the sums of points and maxima that releases without `exported` have given."""
-    points = dict.fromkeys(most, 0.0)
-    sums = {}
-    for entry in account.history:
-        if entry.lab in most and release_order(entry.release) < _FIRST_TO_RECORD_EXPORTS:
-            points[entry.lab] = entry.points
-            most = most | {entry.lab: entry.most}
-            sums[entry.date] = sum(points.values()), sum(most.values())
-    return sums

@@ -9,13 +9,13 @@ from urllib.parse import quote
 from labtools.catalog import LabId, label, slug
 from labtools.common.words import counted
 from labtools.grading import reports
-from labtools.grading.reports.marks import Sheet, labs_in_order
+from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import Overview, Reason, remaining_cap, some
 from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.term import decisions, gradebook, similarity, students
 from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
 from labtools.grading.term.feedback import make_feedback
-from labtools.grading.term.migration import RECORDED
+from labtools.grading.term.migrations import results_files
 from labtools.grading.term.notices import of_lab
 from labtools.grading.term.record import Account, Run, Term
 from labtools.grading.term.removal import REMOVED
@@ -35,8 +35,6 @@ def publish(term: Term, run: Run) -> Overview:
     overview.settings = run.settings
     overview.is_complete = not run.doubts
     gradebook.export(term, run, overview)
-    for lab in term.labs:  # Up to format 12, Canvas got unscaled marks in these files.
-        term.journal.remove(term.out / "gradebooks" / f"{slug(lab)}.csv")
     feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
     _write_feedback(term, feedback, overview)
     overview.facts += feedback_facts
@@ -80,12 +78,7 @@ def _notices(term: Term, run: Run) -> list[str]:
     notices = [f"{counted(count, 'lab')} ran with {lacks}" for lacks, count in sandboxes.items()]
     for lab in term.labs:
         notices += of_lab(term, run, lab)
-    older = labs_in_order(work.lab for work in works if work.result.version < RECORDED)
-    if older:
-        notices.append(
-            f"Lab {', '.join(map(label, older))} has marks of an older version of the grader: "
-            "they count until you give their download again with --new-marks"
-        )
+    notices += results_files.notices(works)
     for alike in students.doubles(term, run.class_list):
         notices.append(
             f"{some(list(map(_described, alike)))} may be one student. If so, delete the older "

@@ -17,7 +17,7 @@ from labtools.catalog import LabId
 from labtools.common import system
 from labtools.common.words import typed
 from labtools.grading import reports
-from labtools.grading.common.results import UNNAMED_RELEASES, VERSION, LabResult, Test, from_json
+from labtools.grading.common.results import VERSION, LabResult, Test, from_json
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
 from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import Receipt
@@ -33,15 +33,15 @@ from labtools.grading.term.basis import (
     SCORING,
     TASK,
     Basis,
-    edition_of,
     hashed,
     waives_same_rules,
 )
 from labtools.grading.term.class_lists import ClassList
 from labtools.grading.term.journal import Journal
+from labtools.grading.term.migrations import accounts as migration
 from labtools.grading.term.packed import pack
 
-FORMAT = VERSION  # Raise it with any change of the stored fields. Formats 1 and 2 had no record.
+FORMAT = VERSION  # Raise it with any change of the stored fields; see migrations/.
 FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
 SAME_RUBRIC = "Grade its downloads with the same one"
@@ -68,7 +68,7 @@ class Work:
     checks: str = ""  # that gave the result; see basis.checks
     # Its rows as each file has them, the file that was edited last at the end.
     rows_by_file: dict[str, list[dict[str, str]]] = field(default_factory=dict)
-    # By file: the rows that an older release had replaced; see replaced_rows.py.
+    # By file: the rows that another file has replaced; see migrations/replaced_rows.py.
     replaced_rows: dict[str, list[dict[str, str]]] = field(default_factory=dict)
     download: str = ""  # the digest of the saved download whose options it has
     programs: str = ""  # their digest; see programs.py
@@ -219,6 +219,7 @@ class Term(contextlib.ExitStack):
         self.journal = Journal(out, self.folder / "undo")
         self.accounts: dict[str, Account] = {}
         self.damaged: list[Path] = []
+        self.has_older_records = False  # Some files had an older format when they were read.
         self.to_regrade: set[str] = set()  # the students whose folders the teacher has deleted
         self._dropped: dict[str, Account | None] = {}
         self._restored: list[Path] = []
@@ -365,6 +366,8 @@ class Term(contextlib.ExitStack):
         self.accounts[account.name] = account
         if _has_today_s_format(path):
             self._saved[path.stem] = _state(account)
+        else:
+            self.has_older_records = True
         if not (self.out / account.name).exists():
             self.to_regrade.add(account.name)
 
@@ -411,30 +414,11 @@ def read_account(path: Path) -> Account | None:
         format_number = stored.pop("format")
         if format_number > FORMAT:
             raise Unusable(f"{path} is from a newer grader: update, or give another folder")
-        account = _from_json(stored)
-        if format_number == 3:
-            _from_format_3(account)
+        if format_number < FORMAT:
+            migration.upgrade(stored, format_number)
+        return _from_json(stored)
     except (ValueError, LookupError, TypeError, AttributeError):
         return None
-    return account
-
-
-def _from_format_3(account: Account) -> None:
-    """Fill in which release and which checks gave each mark, as far as its basis tells."""
-    for work in account.works:
-        if work.result.version == 3:
-            work.result.release = _release_of(work.basis)
-        if RUBRIC in work.basis and KEPT not in work.basis:
-            ours = edition_of(work.basis) if isinstance(work.lab, int) else ""
-            work.checks = ours or work.basis[GRADER]
-    for entry in account.history:
-        entry.release = _release_of(entry.basis)
-
-
-def _release_of(basis: Basis) -> str:
-    if RUBRIC not in basis:  # The mark was adopted from results.json.
-        return UNNAMED_RELEASES[int(basis.get(GRADER, "3").removeprefix("version "))]
-    return "1.5.0" if edition_of(basis) and KEPT not in basis else "1.4.0 or earlier"
 
 
 def _from_json(stored: dict[str, Any]) -> Account:
@@ -442,7 +426,7 @@ def _from_json(stored: dict[str, Any]) -> Account:
     account.student = Student(**stored["student"])
     account.history = [Entry(**entry) for entry in stored["history"]]
     account.works = list(map(_work_from_json, stored["works"]))
-    for cell_name, grades in stored.get("exported", {}).items():
+    for cell_name, grades in stored["exported"].items():
         account.exported[cell_name] = [Exported(**grade) for grade in grades]
     return account
 
@@ -453,7 +437,4 @@ def _work_from_json(stored: dict[str, Any]) -> Work:
     override = Override(**stored.pop("override"))
     override.comments = [(test, text) for test, text in override.comments]
     receipt["group"] = tuple(receipt["group"])
-    work = Work(Receipt(**receipt), result, override=override, **stored)
-    if work.rows and not work.rows_by_file:  # Up to format 9, all its rows came from one file.
-        work.rows_by_file = {work.rows_file: work.rows}
-    return work
+    return Work(Receipt(**receipt), result, override=override, **stored)

@@ -14,11 +14,10 @@ from labtools.catalog import LabId, label
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable, tables
+from labtools.grading.term.migrations import settings as migration
 from labtools.grading.term.record import FORMAT
 
 FILE = "settings.json"
-FIRST_FORMAT = 10
-FORMAT_WITH_FOLLOWING = 12
 _T = TypeVar("_T")
 
 
@@ -137,6 +136,7 @@ def read(out: Path) -> SavedSettings | None:
         fields = json.loads(tables.read_text(path))
         if _checked(fields["format"], int) > FORMAT:
             raise Unusable(f"{path} is from a newer grader: update, or give another folder")
+        migration.upgrade(fields)
         return _Parser(out).settings(fields)
     except (ValueError, LookupError, TypeError, AttributeError) as error:
         raise Unusable(
@@ -152,13 +152,6 @@ class _Parser:
     out: Path
 
     def settings(self, fields: dict[str, Any]) -> SavedSettings:
-        if fields["format"] == FIRST_FORMAT:
-            self._from_first_format(fields)
-        if fields["format"] < FORMAT_WITH_FOLLOWING:  # older_out.py finds what each one follows.
-            fields["rubric_dates"] = {}
-            for download in fields["downloads"].values():
-                download |= {"follows": {}, "includes": []}
-        fields.setdefault("no_sandbox", False)  # Formats before 13 lack it.
         values = _object(
             fields,
             of_new_labs=self._options,
@@ -176,19 +169,6 @@ class _Parser:
         )
         _require_sources(values["downloads"])
         return SavedSettings(**values)
-
-    def _from_first_format(self, fields: dict[str, Any]) -> None:
-        """Give each download the options of its labs; older_out.py corrects them by the record."""
-        del fields["roster_lms"]
-        last_roster = fields["roster"]
-        for download in fields["downloads"].values():
-            own = {name: download.pop(name) for name in ("map", "packages")}
-            labs = [lab for lab in fields["of_labs"] if lab in (download["labs"] or [lab])]
-            download["of_labs"] = {lab: fields["of_labs"][lab] | own for lab in labs}
-            if path := download["roster"]:  # Only the last roster has a known copy.
-                is_last = last_roster and last_roster["path"] == path
-                download["roster"] = last_roster if is_last else {"path": path, "copy": path}
-            download |= {"overrides": None, "dropped": [], "guesses": {}}
 
     def _options(self, fields: object) -> LabOptions:
         values = _object(

@@ -50,7 +50,7 @@ class Files:
         for path in self.find(ALL_COPIES):
             sheets.note_students(path, census)
         self._note_likes(census, {match.other for match in matches})
-        for path in self.teachers_tables():  # After a removal under 1.11.0, only these are left.
+        for path in self.teachers_tables():  # A removal in format 10 has left only these.
             census.note_removed(filter(census.is_removed_word, sheets.named_in(path, self.labs)))
 
     def teachers_tables(self) -> list[Path]:
@@ -77,5 +77,5 @@ def owner(name: Path) -> str:
 
 
 def _older_graders(out: Path) -> list[Path]:
-    """Return the folders that `migration.keep_older` has made."""
+    """Return the folders that `results_files.keep_older` has made."""
     return [folder for folder in sorted(out.glob("grader-version-[0-9]")) if folder.is_dir()]

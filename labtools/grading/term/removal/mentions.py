@@ -1,7 +1,6 @@
 """Replace the names of removed students in their classmates' records and in the settings.
 
-The files are edited as plain JSON, so each keeps its format, and an older release can read it
-after --undo.
+The files are edited as plain JSON, since those in the journal may have an older format.
 """
 
 import contextlib

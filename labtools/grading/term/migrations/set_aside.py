@@ -1,7 +1,8 @@
 """Restore the records that an older grader has set aside as damaged, though they are intact.
 
-That grader has begun each student's record again. So what it has entered since is added to the
-old record, by the rules that would have applied if it had been able to read it.
+Release 1.4.0 did that with those of 1.5.0, and began each student's record again. So what it has
+entered since is added to the old record, by the rules that would have applied if it had been able
+to read it.
 """
 
 import time

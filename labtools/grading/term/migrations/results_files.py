@@ -1,4 +1,7 @@
-"""Take into the record what OUT has only as NAME/results.json, as earlier releases stored it."""
+"""Take into the record what OUT has only as NAME/results.json.
+
+Formats 1 and 2 have nothing else. In later ones, a student's record may be lost or damaged.
+"""
 
 import contextlib
 import csv
@@ -6,70 +9,50 @@ import io
 import json
 import re
 import shutil
-from collections.abc import Container
-from dataclasses import dataclass
+from collections.abc import Iterator
 from pathlib import Path
 
-from labtools.catalog import LabId, label
+from labtools.catalog import label
 from labtools.grading.common.results import NOT_FOUND, VERSION, LabResult, from_json
-from labtools.grading.reports.marks import Entry, rounded
+from labtools.grading.reports.marks import Entry, labs_in_order, rounded
 from labtools.grading.submissions import Student, Submission, Unusable, exports
 from labtools.grading.submissions.exports import GRADESCOPE, Receipt
 from labtools.grading.submissions.tables import unescape_formulas
 from labtools.grading.term import recovered_rows
 from labtools.grading.term.basis import GRADER, NEW_WORK, OVERRIDE
+from labtools.grading.term.migrations.results import upgrade
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Term, Work
 from labtools.grading.term.students import Directory
 
 SUMMARIES = "index.html", "summary.csv", "gradebook.csv", "junit.xml"
-RECORDED = 3  # the first version of the grader that had a record
+_RECORDED = 3  # the first format that has a record
 
 
-@dataclass
-class Earlier:
-    """The stored results of a submission."""
-
-    results: list[LabResult]
-    fingerprint: str
-
-    @property
-    def version(self) -> int:
-        return self.results[0].version
-
-    def holds(self, fingerprint: str) -> bool:
-        """Tell whether they are complete, and nothing has changed that they depend on."""
-        return self.fingerprint == fingerprint and all(lab.judged for lab in self.results)
-
-
-def read(
-    out: Path, labs: list[LabId] | None = None, skipped: Container[str] = ()
-) -> dict[str, Earlier]:
-    """Return the results by folder; raise Unusable for a newer grader's, or other `labs`."""
+def _read(term: Term) -> dict[str, list[LabResult]]:
+    """Return the results in each folder that has no account; raise Unusable if they are too new."""
     found = {}
-    for path in sorted(out.glob("*/results.json")):
-        if path.parent.name in skipped:
+    for path in sorted(term.out.glob("*/results.json")):
+        if path.parent.name in term.accounts:
             continue
         try:
             stored = json.loads(path.read_bytes())["extra_data"]
-            if stored["labs"][0].get("version", 1) > VERSION:
+            for lab in stored["labs"]:
+                upgrade(lab)
+            if stored["labs"][0]["version"] > VERSION:
                 raise Unusable(f"{path} is from a newer grader: update, or give another folder")
-            earlier = Earlier(from_json(stored), stored["fingerprint"])
+            found[path.parent.name] = from_json(stored)
         except (OSError, ValueError, LookupError, TypeError, AttributeError):
             continue  # damaged, so it is graded again
-        graded = [result.lab for result in earlier.results]
-        if labs and graded != labs:
-            there = ", ".join(map(label, graded))
-            wanted = ", ".join(map(label, labs))
-            raise Unusable(
-                f"{out} has results of the labs {there}: give another folder for the labs {wanted}"
-            )
-        found[path.parent.name] = earlier
     return found
 
 
-def keep_older(out: Path, older: dict[str, Earlier]) -> Path:
-    """Copy what an older grader wrote to a folder in OUT, which is returned; replace nothing."""
-    kept = out / f"grader-version-{min(earlier.version for earlier in older.values())}"
+def keep_older(out: Path, older: dict[str, int]) -> Path:
+    """Copy the files of formats 1 and 2 to a folder in OUT, which is returned; replace nothing.
+
+    Args:
+        older: the format of each student's folder.
+    """
+    kept = out / f"grader-version-{min(older.values())}"
     files = [out / name for name in (*SUMMARIES, "overrides.csv")]
     files += [file for name in older for file in (out / name).iterdir()]
     for file in files:
@@ -80,23 +63,35 @@ def keep_older(out: Path, older: dict[str, Earlier]) -> Path:
     return kept
 
 
-def adopt(term: Term) -> dict[str, Earlier]:
-    """Enter the results that the record lacks; return those of an older grader, by folder."""
-    stored = read(term.out, skipped=term.accounts)
+def adopt(term: Term) -> dict[str, int]:
+    """Enter the results that the record lacks; return those of formats 1 and 2 for `keep_older`."""
+    stored = _read(term)
+    if not stored:
+        return {}
     known = {word for account in term for word in account.aliases}
     known |= {word for account in term for work in account.works for word in work.receipt.group}
     download = _as_download(term.out, [name for name in stored if name not in known])
-    results = (result for old in stored.values() for result in old.results)
+    results = (result for of_folder in stored.values() for result in of_folder)
     labs = {result.lab for result in results if _was_found(result)}
     members = Directory(term).of_download([submission for _, submission in download], ())
     for (name, _), [(account, receipt)] in zip(download, members, strict=True):
         account.aliases.append(name)
-        for result in stored[name].results:
+        for result in stored[name]:
             if result.lab in labs and (_was_found(result) or result.lab not in account.current):
                 _enter(account, receipt, result, term.out / name / "results.json")
     for name in stored.keys() - term.accounts.keys():
         term.drop(name)
-    return {name: old for name, old in stored.items() if old.version < RECORDED}
+    formats = {name: of_folder[0].version for name, of_folder in stored.items()}
+    return {name: number for name, number in formats.items() if number < _RECORDED}
+
+
+def notices(works: list[Work]) -> Iterator[str]:
+    """Yield a line if some of the submissions that count have their marks from formats 1 or 2."""
+    if labs := labs_in_order(work.lab for work in works if work.result.version < _RECORDED):
+        yield (
+            f"Lab {', '.join(map(label, labs))} has marks of an older version of the grader: "
+            "they count until you give their download again with --new-marks"
+        )
 
 
 def _was_found(result: LabResult) -> bool:

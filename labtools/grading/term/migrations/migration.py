@@ -1,0 +1,42 @@
+"""The parts of a migration that need more than the file that they change."""
+
+from collections.abc import Callable
+
+from labtools.catalog import slug
+from labtools.grading import reports
+from labtools.grading.term import saved_settings
+from labtools.grading.term.migrations import code_pages, results_files, saved_options, set_aside
+from labtools.grading.term.record import FORMAT, Run, Term
+
+
+class Migration:
+    """Make it as soon as the term is open. `settings` then has OUT's options in today's format."""
+
+    def __init__(self, term: Term) -> None:
+        self._term = term
+        stored = saved_settings.read(term.out)
+        self.settings = saved_options.completed(stored, term)
+        self._unrecorded: dict[str, int] = {}  # the folders of formats 1 and 2
+        if not stored or stored.format < FORMAT:
+            code_pages.convert_copies(term)
+
+    def complete_record(self, run: Run) -> None:
+        """Enter the marks that OUT has outside of its record."""
+        set_aside.take_back(self._term, run)
+        self._unrecorded = results_files.adopt(self._term)
+
+    def keep_reports(self, say: Callable[[str], None]) -> None:
+        """Copy the reports of formats 1 and 2 before the run replaces them, and say where to."""
+        if self._unrecorded:
+            place = results_files.keep_older(self._term.out, self._unrecorded)
+            count = reports.submissions(len(self._unrecorded))
+            say(f"an older grader's results of {count} are kept in {place}")
+
+    def remove_unused_files(self) -> None:
+        """Remove what only older formats have. The run must have saved the settings."""
+        if not self._term.has_older_records:
+            return
+        out = self._term.out
+        self._term.journal.remove(out / saved_options.COLUMNS)
+        for lab in self._term.labs:  # These have unscaled marks, which Canvas must not get.
+            self._term.journal.remove(out / "gradebooks" / f"{slug(lab)}.csv")
