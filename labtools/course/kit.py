@@ -140,7 +140,7 @@ def for_gradescope(labs: list[LabId], tests: list[Test], simulated: Sequence[Lab
 def _rows(args: argparse.Namespace, lab: LabId, source: Rubric) -> list[Test]:
     """Return a lab's rows of the rubric, with the edition of its task."""
     rows = [test for test in source.tests if test.lab == lab]
-    task = tasks.of_class(lab, source, cli.task_edition(args))
+    task = tasks.of_class(lab, source, args.task_edition or "")
     if warning := tasks.guessed_waivers(lab, task):
         # Only a kit with our own task shows which edition the class has.
         if args.gradescope or known.get(lab).folder:

@@ -52,7 +52,7 @@ def main(argv: list[str] | None = None) -> int:
     if args.file.suffix.lower() != ".json":
         parser.error(f"expected a name that ends in .json, not {args.file}")
     tests = [test for test in read_rubric(DEFAULT_RUBRIC) if not args.labs or test.lab in args.labs]
-    tests = with_edition(tests, cli.task_edition(args))
+    tests = with_edition(tests, args.task_edition or "")
     with parser.writing(args.file):
         if not write_missing({args.file.name: as_text(tests)}, args.file.parent):
             parser.error(f"{args.file} is already there: choose another name")

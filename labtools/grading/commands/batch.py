@@ -21,7 +21,7 @@ from labtools.grading.engine.grade import Grader, Method, simulation_in
 from labtools.grading.engine.options import Options
 from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab
-from labtools.grading.submissions import Overrides, Roster
+from labtools.grading.submissions import Overrides
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import STARTER, Term
 from labtools.grading.term.student_reports import StudentReports
@@ -34,22 +34,25 @@ def say(line: str) -> None:
     print(reports.plain(line), file=sys.stderr, flush=True)
 
 
-def grade_all(
+def _grade_all(
     work: Work,
-    args: Settings,
+    settings: Settings,
     warn: Callable[[str], object] = str,
     method: Method = Grader.grade,
 ) -> Generator[Graded, None, None]:
     """Yield the results of each submission as they come; `warn` hears what the sandbox lacks."""
     if not work:
         return
-    if args.scheduler:
+    if settings.scheduler:
         from labtools.grading.commands.dask_workers import over_a_cluster  # only this needs Dask
 
-        yield from over_a_cluster(work, args.scheduler, args.deadline, method, args.no_sandbox)
+        yield from over_a_cluster(
+            work, settings.scheduler, settings.deadline, method, settings.no_sandbox
+        )
         return
-    with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
-        if not args.no_sandbox:  # A sandbox that has worked at the start of the run may fail now.
+    with cli.installed(settings.packages) as site, cli.this_machine(settings) as machine:
+        # A sandbox that has worked at the start of the run may fail now.
+        if not settings.no_sandbox:
             cli.require_sandbox(machine)
         warn(machine.warning)
 
@@ -67,7 +70,7 @@ def grade_all(
                 machine.stop("the run was interrupted")
 
 
-def show_progress(sheets: Iterable[Sheet], total: int) -> None:
+def _show_progress(sheets: Iterable[Sheet], total: int) -> None:
     """Print each submission's points."""
 
     def line(sheet: Sheet) -> str:
@@ -111,12 +114,13 @@ def bring_up_to_date(
     by_name = _by_name(hand_ins)
     planned = _plan(by_name, settings.options)
     begun = time.monotonic()
-    has_finished = _grade_outdated(settings, term, by_name, planned, student_reports)
+    is_all_judged = _grade_outdated(settings, term, by_name, planned, student_reports)
+    is_late = settings.deadline is not None and time.monotonic() >= begun + settings.deadline
     # A search keeps a processor busy, which must not delay a check. So they come last.
     labs: list[LabId] = [lab for lab in settings.labs if lab in SIMULATED_LABS]
     if settings.simulate and labs:
         _simulate_outdated(_with_time_left(settings, begun), term, by_name, planned, labs)
-    return has_finished
+    return is_all_judged or not is_late
 
 
 def _by_name(hand_ins: list[HandIn]) -> dict[str, HandIn]:
@@ -124,25 +128,16 @@ def _by_name(hand_ins: list[HandIn]) -> dict[str, HandIn]:
 
 
 def _plan(by_name: dict[str, HandIn], options: Options) -> Work:
-    roster = Roster({name: hand_in.submission for name, hand_in in by_name.items()})
-    decided = {(name, w.lab): w.override for name in by_name for _, w in by_name[name].works}
-    mapped = {(name, lab): to for name in by_name for lab, to in by_name[name].mapped.items()}
-    return with_choices(roster, Overrides(None, decided), options, mapped)
-
-
-def with_choices(
-    roster: Roster, overrides: Overrides, options: Options, mapped: dict[tuple[str, LabId], str]
-) -> Work:
     """Return the path of each submission, and the options with the teacher's choices for it."""
-    paths = [submission.path for submission in roster.submissions.values()]
+    paths = [hand_in.submission.path for hand_in in by_name.values()]
     hidden = [*options.hidden, *(str(path.resolve()) for path in paths if path.is_symlink())]
-    work = {}
-    for name, submission in roster.submissions.items():
-        folders = {lab: folder for (owner, lab), folder in mapped.items() if owner == name}
-        commands = {lab: overrides.commands(name, lab) for lab in options.labs}
-        own = replace(options, mapped=folders, commands=commands, hidden=hidden)
-        work[name] = submission.path, own
-    return work
+    planned = {}
+    for name, hand_in in by_name.items():
+        decided = Overrides(None, {(name, work.lab): work.override for _, work in hand_in.works})
+        commands = {lab: decided.commands(name, lab) for lab in options.labs}
+        own = replace(options, mapped=dict(hand_in.mapped), commands=commands, hidden=hidden)
+        planned[name] = hand_in.submission.path, own
+    return planned
 
 
 def _with_time_left(settings: Settings, begun: float) -> Settings:
@@ -170,18 +165,18 @@ def _grade_outdated(
 ) -> bool:
     """Grade the works in SUBS that have no result by today's rubric, grader and overrides.
 
-    Return False if --deadline has left a check unjudged.
+    Return whether all their checks were judged.
     """
     work = _outdated(settings, term, by_name, planned)
     if before := len(by_name) - len(work):
         say(f"{reports.submissions(before)} graded before")
     warnings: list[str] = []
-    cut_off: list[str] = []
+    unjudged: list[str] = []
 
     def record(name: str, results: list[LabResult]) -> Sheet:
         # The record would not show this for a regrade, since it keeps the earlier result.
-        if any(row.seen.startswith(cli.LATE) for result in results for row in result.results):
-            cut_off.append(name)
+        if not all(result.judged for result in results):
+            unjudged.append(name)
         hand_in = by_name[name]
         is_forced = settings.new_marks or any(
             one.name in term.to_regrade for one, _ in hand_in.works
@@ -195,9 +190,9 @@ def _grade_outdated(
         marks = {result.lab: accounts[0].mark(result.lab) for result in results}
         return Sheet(hand_in.submission, marks)
 
-    with contextlib.closing(grade_all(work, settings, warnings.append)) as outcomes:
-        show_progress((record(*outcome) for outcome in outcomes), len(work))
-    return not cut_off
+    with contextlib.closing(_grade_all(work, settings, warnings.append)) as outcomes:
+        _show_progress((record(*outcome) for outcome in outcomes), len(work))
+    return not unjudged
 
 
 def _simulate_outdated(
@@ -239,5 +234,5 @@ def _simulate_outdated(
         return f"{name}, {'; '.join(verdicts)}"
 
     say(f"{reports.submissions(len(work))} to simulate")
-    with contextlib.closing(grade_all(work, settings, method=Grader.simulate)) as outcomes:
+    with contextlib.closing(_grade_all(work, settings, method=Grader.simulate)) as outcomes:
         _count_off((record(*outcome) for outcome in outcomes), len(work))

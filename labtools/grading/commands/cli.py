@@ -46,7 +46,7 @@ class Limits(Protocol):
 
 
 def parse_path(text: str) -> Path:
-    """Return a path; expand the ~ that `make grade` has quoted."""
+    """Return a path. A shell leaves the ~ in --rubric=~/rubric.csv as it is."""
     return Path(os.path.expanduser(text))
 
 
@@ -72,11 +72,6 @@ def add_task_edition(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def task_edition(args: argparse.Namespace) -> str:
-    """Return --task-edition, or "": an older program that builds `args` by itself lacks it."""
-    return getattr(args, "task_edition", None) or ""
-
-
 def add_simulate(parser: argparse.ArgumentParser, where: str = "") -> None:
     parser.add_argument(
         "--simulate",
@@ -88,7 +83,7 @@ def add_simulate(parser: argparse.ArgumentParser, where: str = "") -> None:
 
 def labs_to_simulate(args: argparse.Namespace, labs: list[LabId]) -> list[LabId]:
     """Return those of the labs that --simulate asks for, and warn if it asks in vain."""
-    if not getattr(args, "simulate", False):  # See `task_edition`.
+    if not args.simulate:
         return []
     simulated: list[LabId] = [lab for lab in labs if lab in SIMULATED_LABS]
     if not simulated:
@@ -144,7 +139,7 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     rubric = load_rubric(args.rubric)
     if warning := ignored_fields(rubric):
         _print_to_stderr(warning)
-    options = options_of(labs, rubric, task_edition(args), hidden)
+    options = options_of(labs, rubric, args.task_edition or "", hidden)
     options.seed = args.seed
     options.hurried = bool(args.deadline)
     if not any(map(options.tests, labs)):
@@ -185,8 +180,8 @@ def command(args: argparse.Namespace, words: Iterable[object]) -> str:
     parts = list(words)
     if args.rubric != DEFAULT_RUBRIC:
         parts += ["--rubric", str(args.rubric)]
-    if edition := task_edition(args):
-        parts += ["--task-edition", edition]
+    if args.task_edition:
+        parts += ["--task-edition", args.task_edition]
     asked = {package for lab in known.every() for package in lab.packages}
     packages = [package for package in args.packages if package not in asked]
     if packages:

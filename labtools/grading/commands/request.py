@@ -7,12 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labtools.catalog import REQUIRED, LabId
 from labtools.common.words import typed
 from labtools.grading.commands import cli
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable
 
-DEFAULT_LABS: list[LabId] = list(REQUIRED)
 # The options that OUT remembers: their names in the code, and on the command line.
 REMEMBERED = {
     "labs": "labs",
@@ -43,19 +41,20 @@ class Request:
 
     @classmethod
     def of(cls, args: argparse.Namespace) -> "Request":
-        values = vars(args)  # An older program that builds `args` by itself lacks later options.
-        given = {name: values[name] for name in REMEMBERED if _was_typed(values.get(name))}
+        values = vars(args)
+        given = {name: values[name] for name in REMEMBERED if _was_typed(values[name])}
         if given.get("rubric") == DEFAULT_RUBRIC:
             given["rubric"] = None
         if given.get("overrides") == args.out / "overrides.csv":  # It is read without the option.
             del given["overrides"]
         for name, flag in REMEMBERED.items():
-            if flag in values.get("reset", ()):
+            if flag in args.reset:
                 if given.get(name) is not None:
                     raise Unusable(f"give either --{flag} or --reset {flag}")
                 given[name] = None
-        new_marks = values.get("new_marks", False)
-        return cls(args.subs, args.out, given, new_marks, args.jobs, args.deadline, args.scheduler)
+        return cls(
+            args.subs, args.out, given, args.new_marks, args.jobs, args.deadline, args.scheduler
+        )
 
     def command(self, **changes: object) -> str:
         """Return this command as a line to paste, with other values for some options."""
@@ -76,9 +75,7 @@ def as_typed(path: Path) -> Path:
 
 
 def _was_typed(value: object) -> bool:
-    # Programs rely on the parser's defaults. A typed value may equal one, but is another object.
-    is_default = any(value is default for default in (None, False, DEFAULT_LABS, DEFAULT_RUBRIC))
-    return not is_default and value != []
+    return value is not False and value not in (None, [])  # A seed of 0 equals False.
 
 
 def _as_words(name: str, value: Any) -> Iterator[object]:

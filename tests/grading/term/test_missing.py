@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.grading.commands.cli import LATE
+from labtools.common.waiting import pass_time
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.term.journal import KEPT_STEPS
 from tests.grading.samples import put
@@ -93,9 +93,14 @@ def test_a_run_that_its_deadline_has_cut_off_erases_nothing(appealed, is_regrade
     if is_regrade:
         appealed.run(WEEK2)
     remove(appealed)
-    command = f"{WEEK2} --seed 5 --deadline 60"
-    appealed.machine.outcomes["gate"] = [Outcome("unjudged", seen=LATE, certain=True)]
-    said = appealed.run(command, status=2)
+    command = f"{WEEK2} --seed 5 --deadline 1"
+
+    def outlast_the_deadline(*args, **hooks):
+        pass_time(1)
+        return Outcome("unjudged", seen="too late", certain=True)
+
+    with mock.patch.object(appealed.machine, "run", outlast_the_deadline):
+        said = appealed.run(command, status=2)
     assert "nobody is erased" in said and "To bring zed back" in said
     assert Path("out/record/undo/2/files/record/zed.json.old").exists()
     assert "erased from the rest" in appealed.run(command)
