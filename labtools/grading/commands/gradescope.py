@@ -6,7 +6,6 @@ ends by a deadline of its own, and the file is valid from the start and after ev
 
 import argparse
 import json
-import sys
 import threading
 from dataclasses import replace
 from pathlib import Path
@@ -91,7 +90,3 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     return cli.run("autograder", lambda: grade(args))
-
-
-if __name__ == "__main__":
-    sys.exit(main())
