@@ -172,7 +172,7 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     edit = {"file": "registry.py", "old": " and f not in fingers", "new": ""}
     folder = plant({"lab": 5, "edits": [edit]}, tmp_path)
     command = "labtools", "check", 5, folder, "--only", "finger_tables_are_right"
-    older = python(*command, "--rubric", "tests/grading/rubric.json")
+    older = python(*command, "--rubric", "tests/grading/rubric_of_format_1.json")
     assert "each once" in " ".join(older.stdout.split())
     today = python(*command, "--only", "fingers_are_listed_once")
     assert older.returncode == 1 and "(excused by" in today.stdout

@@ -17,14 +17,13 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 from labtools.grading.submissions.rubrics import load_rubric
 from tests.grading.samples import put
+from tests.grading.term.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
-from tests.support.marks import next_stage
-from tests.support.releases import first_and_last_in_ci, since, unpacked
 from tests.tools.commands import labs, score
 
-V1_3 = "4223893"
-V1_4 = "16cfb94"
-V1_9 = "4203d1b4"
+V1_3 = "1.3.0"
+V1_4 = "1.4.0"
+V1_9 = "1.9.0"
 KIT_RUBRIC = "labtools/grading/rubric/rubric.json"
 
 
@@ -73,9 +72,7 @@ LATE_ANSWER = Demand(
 def kit_of(tmp_path_factory):
     @functools.cache
     def written(release):
-        folder = tmp_path_factory.mktemp(release)
-        assert labs("kit", folder, cwd=unpacked(release)).returncode == 0
-        return folder
+        return unpack_handout(release, "kit", tmp_path_factory.mktemp(release))
 
     return written
 
@@ -169,7 +166,6 @@ def test_a_held_answer_is_named_and_costs_from_1_10_on(edition, points, tmp_path
     assert "only after a client had sent a further line" in " ".join(done.stdout.split())
 
 
-@next_stage
 @pytest.mark.parametrize("release", [V1_3, V1_9])
 def test_the_rubric_and_the_task_of_an_earlier_kit_let_an_answer_wait(release, kit_of):
     kit = kit_of(release)
@@ -179,10 +175,9 @@ def test_the_rubric_and_the_task_of_an_earlier_kit_let_an_answer_wait(release, k
     assert tasks.of_student(todays, kit / "lab3").lacking == [LATE_ANSWER.words]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("release", first_and_last_in_ci(since("1.1.0")))
+@pytest.mark.parametrize("release", releases_since("1.1.0"))
 def test_a_released_task_waives_the_rules_that_it_lacks_until_it_is_edited(release, tmp_path):
-    assert labs("kit", tmp_path, "--labs", "1,3,6,6b", cwd=unpacked(release)).returncode == 0
+    unpack_handout(release, "kit", tmp_path)
     for lab, rules in LATER_RULES.items():
         path = tmp_path / f"lab{label(lab)}/TASK.md"
         text = path.read_text("utf-8")

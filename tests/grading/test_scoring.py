@@ -133,7 +133,9 @@ def test_tenths_add_up():
 def test_only_a_rubric_that_names_a_cap_has_one(tmp_path):
     capping = next(test for test in read_rubric(DEFAULT_RUBRIC) if test.cap)
     assert capping.cap == 70
-    assert {test.cap for test in read_rubric(ROOT / "tests/grading/rubric.json")} == {None}
+    assert {test.cap for test in read_rubric(ROOT / "tests/grading/rubric_of_format_1.json")} == {
+        None
+    }
     for cell, cap in ("", None), ("0", 0), ("50 %", 50):
         (tmp_path / "r.csv").write_text(
             f"lab,test,points,cap\n{capping.lab},{capping.test},5,{cell}"

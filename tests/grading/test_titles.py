@@ -1,32 +1,24 @@
 """An override may name a check by the title that it has in any release."""
 
-import functools
 import json
-import subprocess
-import sys
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from labtools.grading.submissions.overrides import Override, apply_row
-from tests.support.releases import first_and_last_in_ci, since, unpacked
+from tests.grading.term.released import releases_since, unpack_handout
 
-PRINT_TITLES = """
-import json
-from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
-print(json.dumps([vars(row) for row in read_rubric(DEFAULT_RUBRIC)]))
-"""
+FORMAT_1_RUBRIC = Path(__file__).with_name("rubric_of_format_1.json")
 
 
-@functools.cache
-def titles_in(release):
-    root = unpacked(release)
-    if release in since("1.1.0"):
-        text = subprocess.check_output([sys.executable, "-c", PRINT_TITLES], cwd=root)
-    else:
-        text = (root / "tests/grading/rubric.json").read_bytes()
-    return {(row["lab"], row["test"]): row["name"] for row in json.loads(text)}
+def titles_in(release, folder):
+    if release == "1.0.1":
+        rows = json.loads(FORMAT_1_RUBRIC.read_bytes())
+        return {(row["lab"], row["test"]): row["name"] for row in rows}
+    rows = json.loads((unpack_handout(release, "rubric", folder) / "titles.json").read_bytes())
+    return {(lab, check): title for lab, check, title in rows}
 
 
 def named(title, lab, tests):
@@ -38,12 +30,12 @@ def named(title, lab, tests):
     return next(iter(override.points))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("variation", ["", "our-raft"])
-# The first release had no grader.
-@pytest.mark.parametrize("release", first_and_last_in_ci(since("1.0.1")))
-def test_old_and_new_titles_lead_to_their_check_with_an_old_or_a_new_rubric(release, variation):
-    then = titles_in(release)
+@pytest.mark.parametrize("release", releases_since("1.0.1"))
+def test_old_and_new_titles_lead_to_their_check_with_an_old_or_a_new_rubric(
+    release, variation, tmp_path
+):
+    then = titles_in(release, tmp_path)
     rubric = read_rubric(DEFAULT_RUBRIC)
     now = {(row.lab, row.test): row.name for row in rubric}
     old_rubric = [replace(row, name=then.get((row.lab, row.test), row.name)) for row in rubric]

@@ -18,7 +18,8 @@ ALL = [*REQUIRED, *OPTIONAL]
 
 
 @pytest.mark.parametrize(
-    "path, labs", [(DEFAULT_RUBRIC, ALL), (ROOT / "tests/grading/rubric.json", REQUIRED)]
+    "path, labs",
+    [(DEFAULT_RUBRIC, ALL), (ROOT / "tests/grading/rubric_of_format_1.json", REQUIRED)],
 )
 def test_each_lab_has_100_points_of_tests_that_exist(path, labs):
     rubric = read_rubric(path)

@@ -33,6 +33,7 @@ RELEASES = {
     "eb4ea1c9": "1.11.0",
     "ba208116": "1.12.0",
     "5be9efe4": "1.13.0",
+    "e153c9eb": "1.14.0",
 }
 LATEST = list(RELEASES)[-1]
 # These store the same format of rubrics and OUT folders as the release before each.

@@ -17,10 +17,10 @@ from labtools.grading.common.jobs import Outcome
 from labtools.grading.term import basis, similarity
 from tests.grading.samples import contents, put, zipped
 from tests.grading.scripted import ScriptedMachine
+from tests.grading.term.released import unpack_course
 from tests.grading.term.works import RUBRIC, canvas
-from tests.support.releases import unpacked
-from tests.tools.commands import python
 
+DAY = 86400  # seconds
 READING = """
 from tests.grading.term.conftest import *
 cli.this_machine = lambda args: contextlib.nullcontext(ReadingMachine())
@@ -60,7 +60,7 @@ class Teacher:
     def write(self, name, content):
         """Save a file, a day after the one before."""
         path = put(self.folder, {name: content}) / name
-        date = next(self._days) * 86400
+        date = next(self._days) * DAY
         os.utime(path, (date, date))
         return path
 
@@ -113,12 +113,10 @@ class Teacher:
         assert contents(self.out) == before
         return offered(said)
 
-    def grade_with(self, commit, subs, *more, status=0):
-        """Run `labs grade` of a release since 1.3.0, with its own ReadingMachine."""
-        words = self.folder / subs, self.out, "--rubric", self.folder / "rubric.csv", *more
-        done = python("-c", READING, *words, cwd=unpacked(commit))
-        assert done.returncode == status, done.stderr
-        return done.stderr
+    def resume(self, course, grader):
+        """Take over the files and the OUT of a course in released/courses.py."""
+        unpack_course(course, grader, self.folder)
+        self._days = itertools.count(20_050)  # after those on which that course has saved files
 
     def killed_at_each_write(self, subs, *more):
         """Yield after each run that has gone on from one that had ended at its next write."""

@@ -11,14 +11,12 @@ from labtools.catalog import ROOT
 from labtools.grading.commands import cli
 from tests.grading.samples import put
 from tests.grading.term.conftest import Killed, offered
-from tests.grading.term.test_settings import HIDING, V1_10, shows_hidden_check
-from tests.grading.term.works import RUBRIC, work
-from tests.support.marks import next_stage, one_row_now
+from tests.grading.term.test_settings import shows_hidden_check
+from tests.grading.term.works import HIDING, RUBRIC, work
+from tests.support.marks import one_row_now
 
 CLASS = work("ann/", 1, 0), work("bob/"), work("cy/")
 CORRECTION = "week1.zip out --rubric corrected.csv"
-V1_11 = "eb4ea1c9"
-V1_12 = "ba208116"
 
 
 @pytest.fixture
@@ -251,23 +249,16 @@ def test_a_download_that_follows_no_other_is_a_mistake_in_the_settings(appealed,
     assert "settings.json is damaged (downloads: " in appealed.run("appeal.zip out", status=2)
 
 
-@next_stage
-@pytest.mark.parametrize("release", [V1_11, V1_12])
-@pytest.mark.parametrize("has_grown", [False, True])
-def test_the_downloads_of_an_earlier_release_follow_too(teacher, release, has_grown):
-    teacher.grade_with(release, "week1.zip")
-    teacher.grade_with(release, "appeal.zip")
-    if has_grown:
-        teacher.download("week1.zip", *CLASS, work("di/"))
-        teacher.grade_with(release, "week1.zip")
-    teacher.grade_with(release, "resit.zip", "--rubric", teacher.folder / "resit.csv")
+@pytest.mark.parametrize("release", ["1.11.0", "1.12.0"])
+@pytest.mark.parametrize("download", ["same", "grown"])
+def test_the_downloads_of_an_earlier_release_follow_too(teacher, release, download):
+    teacher.resume(f"appeal_and_resit/{download}", release)
     for command in CORRECTION, "appeal.zip out", "resit.zip out":
         teacher.run(command)
     assert (marks(teacher)["ann"], marks(teacher)["eve"]) == (110, 70)
 
 
-@next_stage
 def test_the_warning_leaves_the_choice_open_if_the_class_s_rubric_was_not_saved(teacher):
-    teacher.grade_with(V1_10, "week1.zip")
+    teacher.resume("one_week/rubric", "1.10.0")
     commands = offered(teacher.run("resit.zip out --rubric resit.csv"))
     assert "week1.zip out --labs 1 --rubric FILE" in [line.rpartition("/")[2] for line in commands]

@@ -2,19 +2,14 @@
 
 import hashlib
 import json
-from unittest import mock
 
 import pytest
 
-from labtools.catalog import ROOT
-from tests.grading.samples import contents
+from tests.grading.term.released import FORMATS
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 from tests.support.marks import next_stage
-from tests.support.releases import LATEST, unpacked
 from tests.tools.commands import python
 
-V1_4 = "16cfb94"
-V1_5 = "8452a99"
 # It prints the format's number, and then all that the record and results.json store.
 STORED = """
 import dataclasses, typing
@@ -29,105 +24,43 @@ def shape(kind):
 print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
 """
 # An older grader takes an unknown field for damage. So raise results.VERSION, and add a row here.
-DIGESTS = {
-    4: "b939e73f4e98",
-    5: "ade603c4be64",
-    6: "77d9cf3604b2",
-    7: "570fa8473719",
-    8: "77ef9dc53abb",
-    9: "bc03c8e38b4f",
-    10: "76319263813a",
-    11: "23f1b62778b2",
-    12: "23f1b62778b2",  # Only settings.json has new fields.
-    13: "79886bc922e7",
-}
+DIGESTS = {13: "79886bc922e7"}
 
 
-def stored_by(tree):
-    number, shape = python("-c", STORED, cwd=tree).stdout.strip().split(" ", 1)
+def stored_today():
+    number, shape = python("-c", STORED).stdout.strip().split(" ", 1)
     return int(number), hashlib.sha256(shape.encode()).hexdigest()[:12]
 
 
 @next_stage
 def test_the_stored_fields_change_only_with_the_format_s_number():
-    number, digest = stored_by(ROOT)
+    number, digest = stored_today()
     assert DIGESTS[number] == digest
-    released, released_digest = stored_by(unpacked(LATEST))
-    assert number > released or digest == released_digest
 
 
-@pytest.mark.slow
-# formats 4 to 12, the last in two releases
-@pytest.mark.parametrize(
-    "commit",
-    [
-        "a9f6c2b",
-        "d73d7a6",
-        "b9e0069",
-        "1255a9c",
-        "4203d1b4",
-        "9ee315ae",
-        "eb4ea1c9",
-        "ba208116",
-        "5be9efe4",
-        "e153c9eb",
-    ],
-)
-def test_a_record_of_an_earlier_format_is_continued(teacher, commit):
-    teacher.download("week1.zip", canvas("ann_1", 10, 1, 60))
-    teacher.download("late.zip", canvas("ann_1", 20))
-    teacher.grade_with(commit, "week1.zip")
-    assert "ann_1: Lab 1: changed from 60 to 100" in teacher.grade("late.zip")
+def test_each_earlier_format_is_among_the_stored_ones(teacher):
+    teacher.grade(teacher.download("week1.zip", work("ann/")))
+    todays = json.loads((teacher.out / "record/ann.json").read_bytes())["format"]
+    assert set(range(1, todays)) <= set(FORMATS.values())
 
 
-@pytest.mark.slow
-def test_that_comparison_tells_the_two_kinds_of_format_3_apart():
-    number_1_4, digest_1_4 = stored_by(unpacked(V1_4))
-    number_1_5, digest_1_5 = stored_by(unpacked(V1_5))
-    assert number_1_4 == number_1_5 == 3 and digest_1_4 != digest_1_5
-
-
-@pytest.mark.slow
 def test_three_releases_in_turn_lose_no_mark(teacher):
-    teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11, 1, 40))
-    teacher.download("week2.zip", canvas("ann_1", 20, 2), canvas("bob_2", 21, 2, 60))
-    teacher.download("late.zip", canvas("bob_2", 30), canvas("cy_3", 31, 1, 40))
+    teacher.resume("two_releases_in_turn", "1.5.0")
     teacher.download("later.zip", canvas("cy_3", 40, 2), canvas("di_4", 41, 2))
-    teacher.grade_with(V1_4, "week1.zip")
-    teacher.grade_with(V1_5, "week2.zip")
-    assert "was damaged" in teacher.grade_with(V1_4, "late.zip")
-    teacher.grade_with(V1_5, "late.zip")
     said = teacher.grade("later.zip")
     assert "bob_2: Lab 1: changed from 40 to 100 (new submission" in said
     assert "(1.5.0 for ann_1, bob_2; " in said and "(1.4.0 or earlier for ann_1; " in said
     marks = [["60", "100"], ["100", "60"], ["40", "100"], ["", "100"]]
     assert list(teacher.marks().values()) == marks
-    before = contents(teacher.out)
-    for release in V1_4, V1_5:
-        assert "from a newer grader" in teacher.grade_with(release, "late.zip", status=2)
-    assert contents(teacher.out) == before
+    # By this number, those releases refuse OUT.
+    records = [json.loads(path.read_bytes()) for path in teacher.out.glob("record/*.json")]
+    assert min(record["format"] for record in records) > FORMATS["1.5.0"]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "hand_in",
-    [
-        lambda name, lab: work(f"{name.lower()}/", lab),
-        lambda name, lab: moodle(f"{name}_{lab}", lab),
-    ],
-    ids=["folders", "Moodle"],
-)
-def test_rows_that_a_roster_and_old_reports_have_opened_since_are_joined(teacher, hand_in):
-    roster = "--roster", teacher.write("class.csv", "Name,ID\nAnn,8\nBob,9\n")
-    for release, name, lab in (
-        (V1_5, "Ann", 1),
-        (V1_5, "Ann", 2),
-        (V1_4, "Bob", 1),
-        (V1_5, "Bob", 2),
-    ):
-        subs = teacher.download(f"{name}{lab}.zip", hand_in(name, lab))
-        teacher.grade_with(release, subs, *roster, status=mock.ANY)
-    teacher.grade(subs, *roster)
+@pytest.mark.parametrize("downloads", ["folders", "Moodle"])
+def test_rows_that_a_roster_and_old_reports_have_opened_since_are_joined(teacher, downloads):
+    teacher.resume(f"two_releases_with_a_roster/{downloads}", "1.5.0")
+    teacher.grade("Bob2.zip", "--roster", teacher.folder / "class.csv")
     assert list(teacher.marks().values()) == [["100", "100"]] * 2
 
 

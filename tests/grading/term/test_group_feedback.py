@@ -7,7 +7,7 @@ import pytest
 from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import anonymous, feedback, worksheet
 from tests.grading.term.works import moodle, work
-from tests.support.marks import next_stage, one_row_now
+from tests.support.marks import one_row_now
 
 TEAMS = "Red", "Red", "Blue"
 SHEET = worksheet(11, TEAMS)
@@ -166,11 +166,7 @@ def test_an_appeal_under_a_group_s_real_name_replaces_the_mark_from_its_escaped_
     assert [row[5] for row in teacher.table()[1:]] == ["20", "20", ""]
 
 
-@next_stage
 def test_the_members_get_the_mark_that_1_13_recorded_under_the_escaped_name(teacher):
-    roster = worksheet(11, ("R&D", "R&D", "Blue"))
-    teacher.download("week1.zip", moodle("Ramp;D_7", 1, 60))
-    option = "--roster", teacher.write("roster.csv", roster)
-    teacher.grade_with("5be9efe4", "week1.zip", *option, status=2)
-    grade(teacher, "week1.zip", roster)
+    teacher.resume("escaped_group_name", "1.13.0")
+    grade(teacher, "week1.zip", worksheet(11, ("R&D", "R&D", "Blue")))
     assert teacher.marks() == {"Ann Lee": ["60"], "Bob Roe": ["60"], "Cy Wu": [""]}

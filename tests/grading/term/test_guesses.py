@@ -10,8 +10,8 @@ from labtools.catalog import ROOT
 from tests.grading.samples import contents
 from tests.grading.term.conftest import READING, offered
 from tests.grading.term.test_gradebooks import worksheet
-from tests.grading.term.test_settings import HIDING, V1_10, shows_hidden_check
-from tests.grading.term.works import RUBRIC, moodle, work
+from tests.grading.term.test_settings import shows_hidden_check
+from tests.grading.term.works import HIDING, RUBRIC, moodle, work
 from tests.support.marks import next_stage
 
 SMALL = HIDING.replace("60", "6").replace("40", "4")
@@ -147,9 +147,8 @@ def test_a_pipe_is_read_once_although_the_run_begins_again(week1):
     assert week1.marks() == {"ann": ["10", "41"]}
 
 
-@next_stage
 def test_a_script_goes_on_with_an_older_out_and_shows_no_hidden_check(teacher):
-    teacher.grade_with(V1_10, "week1.zip", "--roster", teacher.write("class.csv", "Name,ID\nAnn,1"))
+    teacher.resume("small_rubric_and_roster", "1.10.0")
     teacher.download("appeal.zip", work("ann/", 1, 60))
     assert "without --rubric, --roster" in teacher.run("appeal.zip out")
     assert not shows_hidden_check(1)

@@ -163,10 +163,7 @@ def test_gradescope_s_students_may_have_one_id(teacher, sid):
     assert list(teacher.marks().values()) == [["100", "100"], ["40", "40"]]
 
 
-@pytest.mark.slow
 def test_a_placeholder_in_a_record_of_1_7_0_joins_nothing(teacher):
-    listed = teacher.write("class.csv", "Name,Login,Email\nAnn Lee,n/a,-\nDi")
-    subs = teacher.download("week1.zip", work("Ann Lee/", 1, 60))
-    teacher.grade_with("1255a9c", subs, "--roster", listed)
+    teacher.resume("placeholders", "1.7.0")
     grade(teacher, "Name,Login,Email", ["Cy Wu,n/a,-", "Di"], work("Di/", 2))
     assert marks(teacher)["Cy Wu"] == ","

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from tests.grading.term.works import work
-from tests.support.marks import next_stage, one_row_now
+from tests.support.marks import one_row_now
 
 LATE = ",,-3,Late"
 
@@ -84,9 +84,8 @@ def test_a_file_is_still_the_same_after_out_has_moved(teacher, tmp_path_factory)
     assert mark_with(teacher, "1.csv") == 100
 
 
-@next_stage
 def test_a_penalty_in_a_record_of_format_9_stays(teacher):
-    teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, "1.csv", LATE))
+    teacher.resume("one_file_of_overrides/a penalty", "1.10.0")
     assert mark_with(teacher, "2.csv", ",,,The mark stands") == 97
     assert mark_with(teacher, "1.csv") == 100
 
@@ -125,52 +124,43 @@ def test_the_copy_of_a_file_that_is_gone_has_the_row_for_late_work(teacher):
     assert mark_with(teacher, "1.csv") == 100
 
 
-@next_stage
 @pytest.mark.parametrize(
-    "first, second, mark",
+    "second_row, mark",
     [
-        (LATE, ",,-1,One day", 99),
-        (LATE, ",,-1,Late", 99),
-        (",,-3,Lat", LATE, 97),
-        (LATE, ",100,,Excused", 100),
-        (LATE, ",,,Excused", 100),
-        ("file_is_saved,10,,", LATE, 97),
+        ("another penalty", 99),
+        ("a smaller penalty", 99),
+        ("another comment", 97),
+        ("points", 100),
+        ("only a comment", 100),
+        ("after a check", 97),
     ],
 )
-def test_a_row_that_an_older_release_has_replaced_stays_replaced(teacher, first, second, mark):
-    files = ("1.csv", first), ("2.csv", second)
-    for name, row in files:
-        teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, name, row))
-    for name, row in files * 2:
-        assert mark_with(teacher, name, row) == mark
+def test_a_row_that_an_older_release_has_replaced_stays_replaced(teacher, second_row, mark):
+    teacher.resume(f"two_files_of_overrides/{second_row}", "1.10.0")
+    for name in ["1.csv", "2.csv"] * 2:
+        saved_again = teacher.write(name, (teacher.folder / name).read_bytes())
+        teacher.grade("week1.zip", "--overrides", saved_again)
+        assert teacher.marks() == {"ann": [str(mark)]}
         assert "your row in 1.csv" in teacher.section("review")
     assert mark_with(teacher, "1.csv") == mark
     assert "your row in 1.csv" not in teacher.section("review")
     assert mark_with(teacher, "3.csv", ",,-10,Style") == mark - 10
 
 
-@next_stage
-def test_a_mark_that_the_last_release_has_added_up_needs_review(teacher):
-    first = "--overrides", table(teacher, "1.csv", LATE)
-    teacher.grade_with("9ee315ae", "week1.zip", *first)
-    teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, "2.csv", ",,-1,Day"))
-    teacher.grade_with("eb4ea1c9", "week1.zip", *first)
+def test_a_mark_that_1_11_has_added_up_needs_review(teacher):
+    teacher.resume("replaced_row_added_again", "1.11.0")
     assert mark_with(teacher, "1.csv", LATE) == 96
     assert "combines your rows" in teacher.section("review")
 
 
-@next_stage
 def test_a_comment_beside_points_can_be_corrected_in_a_new_file_after_an_upgrade(teacher):
-    first = table(teacher, "1.csv", ",35,,Reson")
-    teacher.grade_with("9ee315ae", "week1.zip", "--overrides", first)
+    teacher.resume("one_file_of_overrides/a misspelt comment", "1.10.0")
     assert mark_with(teacher, "2.csv", ",35,,Reason") == 35
     assert "Reason" in (teacher.out / "ann/report.md").read_text()
 
 
-@next_stage
 def test_a_new_decision_counts_although_an_older_release_once_gave_the_same_mark(teacher):
-    for row in ",80,,", ",50,,":
-        teacher.grade_with("9ee315ae", "week1.zip", "--overrides", table(teacher, "1.csv", row))
+    teacher.resume("one_file_of_overrides/80, then 50", "1.10.0")
     appeal = table(teacher, "2.csv", ",80,,Appeal granted")
     appeal.touch()
     teacher.grade("week1.zip", "--overrides", appeal)

@@ -9,11 +9,10 @@ import pytest
 from labtools.grading.commands import cli
 from labtools.grading.reports.pages import local_time
 from tests.grading.term.conftest import offered
-from tests.grading.term.test_settings import HIDING, V1_10, shows_hidden_check
-from tests.grading.term.works import RUBRIC, work
-from tests.support.marks import next_stage, one_now
+from tests.grading.term.test_settings import shows_hidden_check
+from tests.grading.term.works import HIDING, RUBRIC, work
+from tests.support.marks import one_now
 
-V1_11 = "eb4ea1c9"
 CLASS = work("ann/", 1, 60), work("bob/")
 
 
@@ -168,12 +167,9 @@ def test_resetting_a_column_leaves_other_labs_theirs(teacher):
     assert teacher.table()[:2] == [["Name", "First", "Second", "Lab 2"], ["ann", "60", "", "60"]]
 
 
-@next_stage
 @pytest.mark.parametrize("is_moved", [False, True])
 def test_the_downloads_of_format_10_get_their_own_options_back(teacher, monkeypatch, is_moved):
-    teacher.grade_with(V1_11, "week1.zip", "--labs", 1)
-    resit = "--rubric", teacher.folder / "resit.csv", "--seed", 5, "--task-edition", "1.3"
-    teacher.grade_with(V1_11, "resit.zip", "--labs", 1, *resit)
+    teacher.resume("resit_with_own_options", "1.11.0")
     if is_moved:
         monkeypatch.chdir(shutil.copytree(".", f"{teacher.folder}-moved"))
         teacher.out = Path("out")
@@ -184,9 +180,8 @@ def test_the_downloads_of_format_10_get_their_own_options_back(teacher, monkeypa
     assert not shows_hidden_check(1)
 
 
-@next_stage
 def test_a_resit_that_is_upgraded_first_does_not_regrade_the_class(teacher):
-    teacher.grade_with(V1_10, "week1.zip")
+    teacher.resume("one_week/hidden checks", "1.10.0")
     teacher.run("resit.zip out --rubric resit.csv")
     assert "has not saved" in teacher.run("week1.zip out")
     assert teacher.marks()["ann"] == ["60"] and not shows_hidden_check(1)

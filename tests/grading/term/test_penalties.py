@@ -70,11 +70,8 @@ def test_a_changed_program_ends_the_penalty_and_the_run_says_so(week1, name):
     assert LAPSES not in week1.grade("subs")
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 def test_the_penalty_in_a_record_of_1_14_survives_such_a_file_too(teacher):
-    hand_in(teacher)
-    teacher.grade_with("e153c9eb", "subs")
+    teacher.resume("penalty_in_a_folder", "1.14.0")
     put(teacher.folder / "subs/ann/lab1", {"report.html": "", "lab_pb2.py": ""})
     teacher.grade("subs")
     assert teacher.marks() == {"ann": ["70"]}

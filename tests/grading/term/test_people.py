@@ -34,10 +34,8 @@ def test_a_change_of_groups_moves_no_mark_and_is_named(week1):
     assert "although" not in week1.grade("subs", *teams(week1, BEFORE))
 
 
-@pytest.mark.slow
 def test_the_groups_in_a_record_of_1_3_0_keep_their_marks(teacher):
-    put(teacher.folder / "subs", work("red/") | work("blue/", 1, 0))
-    teacher.grade_with("4223893", "subs", *teams(teacher, BEFORE))
+    teacher.resume("groups", "1.3.0")
     assert teacher.marks() == MARKS
     teacher.grade("subs", *teams(teacher, SWAPPED))
     assert teacher.marks() == MARKS and "new submission" not in teacher.section("marks")

@@ -17,8 +17,7 @@ from labtools.grading.term.removal import MissingStudents
 from tests.grading.samples import contents, put
 from tests.grading.term.conftest import Killed
 from tests.grading.term.test_gradebooks import worksheet
-from tests.grading.term.test_migration import FORMAT_2, grade_by_release
-from tests.grading.term.test_undo import RELEASE_1_11, kills, semester
+from tests.grading.term.test_undo import kills, semester
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 from tests.support.marks import next_stage
 
@@ -128,17 +127,14 @@ def test_copies_that_stand_in_keep_only_the_other_students(teacher, header):
     assert copy_of("map.csv") == "submission,lab,path\nann,1,.\n"
 
 
+@pytest.mark.parametrize("release", ["1.11.0", "1.12.0", "1.13.0", "1.14.0"])
 @pytest.mark.parametrize("name, code_page", [("José Müller", "cp1252"), ("Ян Ли", "cp1251")])
-def test_a_copy_that_format_12_has_in_a_code_page_stands_in_and_is_cut(teacher, name, code_page):
-    remaining = CLASS.replace("Bob Roe", name)
-    teacher.write("class.csv", remaining + ZED)
-    teacher.run(WEEK1)
-    [copy] = Path("out/record/copies").glob("*/class.csv")
-    copy.write_bytes((remaining + ZED).encode(code_page))
+def test_an_old_copy_in_a_code_page_stands_in_and_is_cut(teacher, name, code_page, release):
+    teacher.resume(f"roster_in_a_code_page/{code_page}", release)
     remove(teacher)
     Path("class.csv").unlink()
     teacher.run(WEEK2)
-    assert traces() == [] and copy_of("class.csv") == remaining
+    assert traces() == [] and copy_of("class.csv") == CLASS.replace("Bob Roe", name)
     assert teacher.marks().keys() == {"ann", name}
 
 
@@ -236,10 +232,8 @@ def test_a_group_from_gradescope_no_longer_lists_the_student(teacher):
     assert traces() == [] and teacher.marks() == {"ann": ["100", "100"]}
 
 
-@next_stage
 def test_an_older_grader_s_results_keep_only_the_other_students(teacher):
-    teacher.decide("zed,1,,-7,In hospital", columns="points,adjust,comment")
-    grade_by_release(FORMAT_2, teacher, "week1")
+    teacher.resume("zed_in_hospital", "1.1.0")
     teacher.grade("week2")
     of_ann = [path for path in traces(r"\bann\b") if "grader-version-2" in path]
     remove(teacher)
@@ -248,19 +242,17 @@ def test_an_older_grader_s_results_keep_only_the_other_students(teacher):
     assert traces() == [] and set(of_ann) <= set(traces(r"\bann\b"))
 
 
-@next_stage
 @pytest.mark.parametrize("has_journal", [True, False])
 def test_a_removal_under_an_earlier_release_is_completed(teacher, has_journal):
-    files = "--roster", teacher.folder / "class.csv", "--overrides", teacher.folder / "mine.csv"
-    teacher.grade_with(RELEASE_1_11, "week1", *files)
-    remove(teacher)
-    teacher.grade_with(RELEASE_1_11, "week2", *files)
+    teacher.resume("zed_removed", "1.11.0")
+    assert traces()
     if not has_journal:
         shutil.rmtree("out/record/undo")
     teacher.grade("week2")
     assert traces() == []
     teacher.run("--undo out")
-    teacher.grade_with(RELEASE_1_11, "week2")
+    assert traces() == []
+    teacher.grade("week2")
     assert traces() == [] and teacher.marks()["ann"] == ["95", "100"]
 
 

@@ -11,18 +11,10 @@ import pytest
 from labtools.grading.commands import cli
 from labtools.grading.submissions import rubrics
 from tests.grading.samples import put
-from tests.grading.scripted import SCRIPTED
 from tests.grading.term.test_gradebooks import worksheet
-from tests.grading.term.works import CHECKS, RUBRIC, moodle, work
+from tests.grading.term.works import CHECKS, HIDING, RUBRIC, moodle, work
 from tests.support.marks import next_stage, one_now
-from tests.support.releases import unpacked
-from tests.tools.commands import python
 
-V1_10 = "9ee315ae"
-HIDING = "lab,test,points,visibility\n" + "".join(
-    f"{lab},{first},60,visible\n{lab},{second},40,hidden\n"
-    for lab, (first, second) in CHECKS.items()
-)
 OPTIONS = {
     "rubric": "--rubric rubric.csv",
     "roster": "--roster class.csv",
@@ -315,10 +307,8 @@ def test_any_other_unknown_field_is_named(teacher):
     assert "have no effect: 'notes'" in teacher.grade("week1.zip")
 
 
-@next_stage
 def test_an_older_out_asks_once_for_what_its_record_shows(teacher):
-    files = "--roster", teacher.folder / "class.csv", "--column", "2=Sockets"
-    teacher.grade_with(V1_10, "week1.zip", "--labs", 1, "--task-edition", "1.3", *files)
+    teacher.resume("column_and_edition", "1.10.0")
     command = teacher.declined("week2.zip out")[0]
     command = command.replace("roster FILE", "roster class.csv").replace("FILE", "rubric.csv")
     said = teacher.run(command)
@@ -328,29 +318,23 @@ def test_an_older_out_asks_once_for_what_its_record_shows(teacher):
     assert not shows_hidden_check(1) and not shows_hidden_check(2)
 
 
-@next_stage
-@pytest.mark.parametrize("seed", [(), ("--seed", 77)])
-def test_an_older_out_keeps_a_seed_only_if_it_was_given(teacher, seed):
-    teacher.download("week1.zip", work("ann/", 1, 60), work("bob/"))
-    teacher.grade_with(V1_10, "week1.zip", *seed)
-    assert ("seed: " in teacher.grade("week2.zip", "--labs", 2)) == bool(seed)
+@pytest.mark.parametrize("course", ["one_week/hidden checks", "seeded"])
+def test_an_older_out_keeps_a_seed_only_if_it_was_given(teacher, course):
+    teacher.resume(course, "1.10.0")
+    assert ("seed: " in teacher.grade("week2.zip", "--labs", 2)) == (course == "seeded")
 
 
-@next_stage
 def test_an_older_out_names_the_options_that_its_record_may_not_show(teacher):
-    teacher.grade_with(V1_10, "week2.zip", "--labs", 2, "--task-edition", "1.3")
+    teacher.resume("lab_2_first/edition", "1.10.0")
     assert "such as --task-edition or --with" in teacher.grade("week1.zip", "--labs", 1)
 
 
-@next_stage
 def test_an_older_out_asks_for_its_map(teacher):
-    teacher.grade_with(V1_10, "week2.zip", "--labs", 2, "--map", teacher.folder / "map.csv")
+    teacher.resume("lab_2_first/map", "1.10.0")
     assert teacher.declined("week2.zip out --labs 2 --rubric rubric.csv")[0].endswith("--map FILE")
 
 
-@next_stage
-@pytest.mark.parametrize("release", ["6aaaec8", "8452a99", V1_10])
+@pytest.mark.parametrize("release", ["1.2.0", "1.5.0", "1.10.0"])
 def test_an_older_out_of_the_built_in_rubric_goes_on_without_a_question(teacher, release):
-    paths = teacher.folder / "week2.zip", teacher.out
-    assert python("-c", SCRIPTED, *paths, cwd=unpacked(release)).returncode == 0
+    teacher.resume("without_options", release)
     assert "rubric: built-in" in teacher.run("week2.zip out")

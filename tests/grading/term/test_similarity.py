@@ -17,8 +17,8 @@ from labtools.grading.submissions.exports import Receipt
 from labtools.grading.term import similarity
 from labtools.grading.term.record import Term, Work
 from tests.grading.samples import lab_files, put
+from tests.grading.term.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
-from tests.support.releases import plain_of, since
 
 pytestmark = pytest.mark.slow
 
@@ -218,12 +218,12 @@ def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("release", since("1.13.0"))
+@pytest.mark.parametrize("release", releases_since("1.13.0"))
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL], ids=label)
 def test_nothing_of_an_earlier_starter_counts_as_a_students_own(teacher, tmp_path, lab, release):
     from labtools.grading.term.pairing import Comparison
 
     _, given = similarity._solutions(lab, tmp_path)
-    paths = plain_of(release, label(lab)).glob("*.py")
-    earlier = {path.name: gaps.solved(path.read_text("utf-8"), 0) for path in paths}
+    folder = unpack_handout(release, f"starters/lab{label(lab)}", tmp_path / "earlier")
+    earlier = {path.name: path.read_text("utf-8") for path in folder.glob("*.py")}
     assert len(Comparison(given, {}).read("ann", "Ann", "ann", earlier).runs) == 0

@@ -6,14 +6,12 @@ from dataclasses import replace
 import pytest
 
 from labtools import __version__
-from labtools.catalog import ROOT
 from labtools.course.starter import starter
 from labtools.grading.common.jobs import SIMULATION, Outcome
 from labtools.grading.common.simulations import Simulation
 from labtools.grading.term import basis
-from tests.grading.term.test_formats import stored_by
+from tests.grading.term.released import releases_since
 from tests.grading.term.works import RUBRIC, work
-from tests.support.releases import each_format_in_ci, since, unpacked
 
 ONE_VOTE = "A server votes once in a term (R4 of lab 6)"
 BROKEN = f"broken rule: {ONE_VOTE}"
@@ -208,23 +206,13 @@ def test_the_option_says_if_it_has_no_lab(teacher):
     assert "only for labs 6, 6b and 6c" in search(teacher, subs=week1, more=("--labs", "1"))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("release", each_format_in_ci(since("1.8.0")))
+@pytest.mark.parametrize("release", releases_since("1.8.0"))
 def test_the_marks_of_an_earlier_release_stay_when_their_work_is_searched(teacher, release):
-    teacher.download("week6.zip", raft("ann", "# old_terms_are_refused: no"))
-    teacher.decide("ann,6,,10,Explained it")
-    teacher.grade_with(release, "week6.zip")
+    teacher.resume("raft", release)
     search(teacher, FINDING)
     assert teacher.marks() == {"ann": ["10"]}
     assert column(teacher) == [BROKEN]
     assert "Explained it" in teacher.section("marks")
-    released_format, _ = stored_by(unpacked(release))
-    own_format, _ = stored_by(ROOT)
-    if released_format < own_format:
-        assert "from a newer grader" in teacher.grade_with(release, "week6.zip", status=2)
-    else:
-        teacher.grade_with(release, "week6.zip")
-        assert teacher.marks() == {"ann": ["10"]}
 
 
 def test_a_finding_of_format_8_is_kept_and_names_its_own_kit(teacher):

@@ -9,10 +9,9 @@ from labtools.grading.submissions import find
 from labtools.grading.term import starters
 from labtools.grading.term.record import Term
 from tests.grading.samples import put
+from tests.grading.term.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
 from tests.support.marks import next_stage
-from tests.support.releases import labs_since, unpacked
-from tests.tools.commands import python
 
 SOLVED = 9  # a milestone after the last
 
@@ -94,12 +93,13 @@ def test_a_teacher_s_starter_needs_no_gap_that_raises(teacher, monkeypatch, file
     hand_in(teacher, lab, begun)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("lab, release", labs_since("1.1.0"))
-def test_the_starter_of_each_release_is_known(tmp_path, lab, release):
-    python("-m", "labtools", "new", lab, tmp_path / f"lab{lab}", cwd=unpacked(release))
-    found = find(tmp_path)
-    assert parse_lab(lab) in found
-    for found_lab in found.values():
-        sources = {path.name: path.read_text("utf-8") for path in found_lab.folder.glob("*.py")}
-        assert starters.is_starter(found_lab, sources)
+@pytest.mark.parametrize("release", releases_since("1.1.0"))
+def test_the_starters_of_each_release_are_known(tmp_path, release):
+    for folder in list(unpack_handout(release, "starters", tmp_path / "all").iterdir()):
+        submission = tmp_path / folder.name
+        copy_to_edit(folder, submission / folder.name)
+        found = find(submission)
+        assert parse_lab(folder.name.removeprefix("lab")) in found
+        for found_lab in found.values():
+            sources = {path.name: path.read_text("utf-8") for path in found_lab.folder.glob("*.py")}
+            assert starters.is_starter(found_lab, sources), folder.name

@@ -6,13 +6,9 @@ from labtools import __version__
 from labtools.catalog import TASKS, plain_folder
 from labtools.grading.common.jobs import Outcome
 from tests.grading.samples import put
-from tests.grading.term.works import work
 from tests.support.edits import copy_to_edit
-from tests.support.marks import one_now
 
 RULE = "A late answer must not wait for the next line"
-V1_8 = "aaa38b8c"
-V1_9 = "4203d1b4"
 RUBRIC = "lab,test,points\n1,start_is_acked,10\n3,server_passes_messages_on,10\n"
 
 
@@ -30,9 +26,9 @@ def lacking(teacher):
     return job.task.lacking
 
 
-@pytest.mark.parametrize("release", one_now(V1_8, V1_9))
+@pytest.mark.parametrize("release", ["1.8.0", "1.9.0"])
 def test_a_lab_that_an_earlier_release_has_marked_gets_no_later_rule(course, release):
-    course.grade_with(release, "subs")
+    course.resume("rubric_without_edition/lab 3", release)
     # Another mark replaces the result of that release.
     course.machine.outcomes["server_passes_messages_on"] = [Outcome("failed", certain=True)]
     assert "changed from 10 to 0" in course.grade("subs", "--new-marks")
@@ -58,16 +54,14 @@ def test_a_new_rubric_s_edition_is_a_reason_only_if_it_changes_the_rules(course,
     assert f"changed from 10 to 20 {reasons}" in course.grade("subs")
 
 
-@pytest.mark.slow
 def test_the_marks_of_another_lab_say_nothing(course):
-    course.grade_with(V1_9, course.download("week1.zip", work("ann/")))
+    course.resume("rubric_without_edition/lab 1", "1.9.0")
     course.grade("subs")
     assert lacking(course) == []
 
 
-@pytest.mark.slow
 def test_the_edition_and_the_task_s_words_overrule_the_record(course):
-    course.grade_with(V1_9, "subs")
+    course.resume("rubric_without_edition/lab 3", "1.9.0")
     course.grade("subs", "--task-edition", __version__)
     assert lacking(course) == []
     put(course.folder, {"subs/ann/lab3/TASK.md": (TASKS / "lab3.md").read_text("utf-8")})

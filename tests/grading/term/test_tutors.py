@@ -117,13 +117,10 @@ def test_a_new_maximum_is_no_change_of_our_mark(teacher, lms, grade):
     assert lms.grades(teacher) == ["85", ""]
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 def test_the_marks_of_release_1_14_count_as_exported(teacher, lms):
-    teacher.download("week1.zip", lms.ann, lms.bob)
-    roster = teacher.write("roster.csv", lms.roster("", ""))
-    teacher.grade_with("e153c9eb", "week1.zip", "--roster", roster)
-    os.utime(teacher.write("roster.csv", lms.roster("17", "0")))
+    teacher.resume(f"exported/{type(lms).__name__}", "1.14.0")
+    roster = teacher.write("roster.csv", lms.roster("17", "0"))
+    os.utime(roster)
     teacher.grade("week1.zip", "--roster", roster)
     assert lms.grades(teacher) == ["17", "0"]
 

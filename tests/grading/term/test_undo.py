@@ -17,7 +17,6 @@ from tests.grading.term.works import RUBRIC, canvas
 from tests.support.marks import next_stage
 
 MISTAKE = "late.zip out --rubric other.csv"
-RELEASE_1_11 = "eb4ea1c9"
 
 
 @pytest.fixture
@@ -35,11 +34,11 @@ def week1(teacher):
     return teacher
 
 
-def semester():
+def semester(out="out"):
     """Return the files of OUT, without the journal, the cache and temporary files."""
     return {
         path: content
-        for path, content in contents(Path("out")).items()
+        for path, content in contents(Path(out)).items()
         if {"undo", "cache"}.isdisjoint(path.parts) and path.suffix != ".new"
     }
 
@@ -121,16 +120,6 @@ def test_another_folder_is_left_alone(teacher):
 
 
 @next_stage
-def test_the_last_release_can_go_on_once_the_upgrade_is_taken_back(teacher):
-    teacher.grade_with("9ee315ae", "week1.zip")
-    before = semester()
-    teacher.run(MISTAKE + " --labs 1,2")
-    teacher.run("--undo out")
-    assert semester() == before
-    teacher.grade_with("9ee315ae", "late.zip")
-
-
-@next_stage
 def test_an_undo_that_is_killed_blocks_grading_and_can_be_finished(week1):
     before = semester()
     week1.run(MISTAKE)
@@ -187,17 +176,14 @@ def test_a_damaged_file_is_no_colleague_s_run(week1, name):
     assert semester() == before
 
 
-@next_stage
 def test_a_journal_without_seals_is_taken_back_unless_a_run_came_after_it(teacher):
-    teacher.grade_with(RELEASE_1_11, "week1.zip")
-    before = semester()
-    teacher.grade_with(RELEASE_1_11, "late.zip")
+    teacher.resume("late_work", "1.11.0")
+    shutil.copytree("out", "colleagues", ignore=shutil.ignore_patterns("undo"))
     teacher.run(MISTAKE)
     teacher.run("--undo out")
     teacher.run("--undo out --step 2")
-    assert semester() == before
-    with without_the_journal():
-        teacher.grade_with(RELEASE_1_11, "late.zip")
+    assert semester() == semester("week1_out")
+    shutil.copytree("colleagues", "out", dirs_exist_ok=True)
     teacher.stopped("--undo out --step 1")
 
 

@@ -6,20 +6,17 @@ import shutil
 import pytest
 
 from labtools import __version__
-from labtools.catalog import DURABILITY, OPTIONAL, label, plain_folder
+from labtools.catalog import OPTIONAL, label
 from labtools.course.starter import starter
 from labtools.grading.commands import grade_class
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC
 from labtools.grading.term import basis
 from tests.grading.samples import put, zipped
-from tests.grading.scripted import SCRIPTED, scores
+from tests.grading.scripted import scores
+from tests.grading.term.released import releases_since
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
-from tests.support.edits import copy_to_edit
-from tests.support.marks import one_row_now
-from tests.support.releases import RELEASES, first_and_last_in_ci, since, unpacked
-from tests.tools.commands import labs, python
+from tests.support.marks import one_now, one_row_now
 
 
 def test_a_mark_is_kept_and_listed_until_the_teacher_asks(upgraded):
@@ -120,16 +117,12 @@ def test_the_untouched_starter_of_an_optional_lab_is_absent(teacher, lab, milest
     assert f'{state}">' in teacher.section("marks").partition("</table>")[0]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("chosen", ["6c", "6,6c"])
 def test_a_mark_for_a_lab_that_was_never_there_is_withdrawn_in_the_open(teacher, chosen):
     def exported():
         return dict(zip(*teacher.table(), strict=True)).get("Lab 6c")
 
-    rows = (f"{label(lab)},{next(iter(known.get(lab).checks))},0\n" for lab in (6, DURABILITY))
-    teacher.write("rubric.csv", "lab,test,points\n" + "".join(rows))
-    copy_to_edit(plain_folder(6), teacher.folder / "subs/ann/lab6")
-    teacher.grade_with("8452a99", "subs", "--labs", chosen)
+    teacher.resume(f"lab_6_taken_for_6c/{chosen}", "1.5.0")
     said = teacher.grade("subs", "--labs", chosen)
     assert "does not find this lab" in teacher.section("review") and exported() == "0"
     assert regrade(said) == 1
@@ -157,25 +150,19 @@ def test_a_change_by_the_student_or_the_teacher_gets_the_new_mark(upgraded, chan
     assert "changed from 40 to 100" in upgraded.grade("week1.zip")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("rubric", ["", "rubric.csv", "rubric.json"])
-@pytest.mark.parametrize("release", first_and_last_in_ci(since("1.1.0")))
+@pytest.mark.parametrize("rubric", one_now("rubric.csv", "rubric.json", "built-in"))
+@pytest.mark.parametrize("release", releases_since("1.1.0"))
 def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
-    subs = teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11))
-    old = unpacked(release)
-    own = ["--rubric", teacher.folder / rubric] if rubric else []
-    if rubric == "rubric.json":
-        labs("rubric", teacher.folder / rubric, cwd=old)
-    done = python("-c", SCRIPTED, subs, teacher.out, "--labs", 1, *own, cwd=old)
-    assert done.returncode == 0, done.stderr
-    same = subs, "--labs", 1, *(own or ["--rubric", DEFAULT_RUBRIC])
+    teacher.resume(f"lenient/{rubric}", release)
+    path = DEFAULT_RUBRIC if rubric == "built-in" else teacher.folder / rubric
+    same = "week1.zip", "--labs", 1, "--rubric", path
     said = teacher.grade(*same)
     assert "Kept 1 mark" in said and "changed" not in said and "different rubrics" not in said
     assert scores(teacher.out) == {"ann_1": 100, "bob_2": 100}
     assert [row[-1] for row in teacher.table()[1:]] == ["100", "100"]
     report = (teacher.out / "ann_1/report.md").read_text("utf-8")
-    is_unnamed = release in since("1.2.0") and release not in since("1.5.0")
-    name = "1.4.0 or earlier" if is_unnamed else RELEASES[release]
+    is_unnamed = release in ("1.2.0", "1.3.0", "1.4.0")
+    name = "1.4.0 or earlier" if is_unnamed else release
     assert "100 of 100" in report and f"Grader: {name}\n" in report
     said = teacher.grade(*same, "--new-marks")
     new = scores(teacher.out)["ann_1"]

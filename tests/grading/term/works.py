@@ -7,6 +7,10 @@ CHECKS = {
 RUBRIC = "lab,test,points\n" + "".join(
     f"{lab},{first},60\n{lab},{second},40\n" for lab, (first, second) in CHECKS.items()
 )
+HIDING = "lab,test,points,visibility\n" + "".join(
+    f"{lab},{first},60,visible\n{lab},{second},40,hidden\n"
+    for lab, (first, second) in CHECKS.items()
+)
 SIGNS = {1: "SOCK_DGRAM |", 2: "SOCK_STREAM prime"}
 
 
