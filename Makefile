@@ -1,11 +1,16 @@
-# Every target first makes .venv, or installs what it lacks: see make_venv.py.
-# `make help` shows the comments that begin with ##.
+# `make help` shows the comments that begin with ##. The rules that install are at the end.
 PYTHON ?= python3
 GIVEN_VENV := $(VENV)
 VENV := .venv
+# With a slash at its end, a symbolic link would pass for the folder behind it.
+override VENV := $(patsubst %/,%,$(VENV))
+ifneq ($(words $(VENV)),1)
+$(error VENV must name one folder, without spaces)
+endif
 REQUIREMENTS := requirements-dev.txt
 RUN := $(VENV)/bin/python
-ADD = $(RUN) make_venv.py $(VENV)$(if $(COMPILE), --compile) --add
+# The stamps: empty files, each dated when pip has last installed some packages without an error.
+INSTALLED := $(VENV)/lib/installed
 
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
@@ -14,25 +19,30 @@ unexport PYTHONDONTWRITEBYTECODE
 
 # In a terminal, `. .venv/bin/activate` then gives the packages and `labs`.
 ## Install all packages into .venv; plain `make` does this
-venv: $(VENV)/ready
+venv: $(INSTALLED)-$(notdir $(REQUIREMENTS))
+	@$(IS_CONDA) || (. $(VENV)/bin/activate && test "$$VIRTUAL_ENV" -ef $(VENV)) || \
+		$(call fail,$(VENV) was moved or copied from another place. $(START_AFRESH))
+	@test "$$($(VENV)/bin/labs --version 2>/dev/null)" = "$$($(RUN) -m labtools --version)" || \
+		{ echo "Installing the labs command ..."; $(PIP_INSTALL) --no-deps --editable .; }
+	@$(VENV)/bin/labs --version >/dev/null || $(call fail,See docs/installing.md if labs does not start.)
 
 ## Show each lab at work
-demo: $(VENV)/demo
+demo: $(INSTALLED)-demo
 	$(RUN) -m labtools demo
 
 ## Start lab 5 (N=6 M=5), lab 6 (N=3), or both with pages
-ring cluster watch: $(VENV)/ready
+ring cluster watch: venv
 	@$(RUN) -m labtools $@$(if $(N), -n $(N))$(if $(M), -m $(M))
 
 ## The labs and one run of each command, as plain `pytest`
-test: $(VENV)/ready
+test: venv
 	$(RUN) -m pytest
 
 # Many of these tests only wait, so more run at once than in test-slow. But that load starves the
 # timers of Raft, and the grader then takes several times as long for all checks of a lab. So these
 # run first, one by one. That also compiles the test files once, and not in each worker.
 ## The tests that .ci/run adds to `make test` for every commit
-test-ci: $(VENV)/dask
+test-ci: venv $(INSTALLED)-for-grading
 	$(RUN) -m pytest -m "slow and ci and alone" -n 0
 	$(RUN) -m pytest -m "((further and not slow) or (slow and ci)) and not alone" -n 6
 
@@ -45,19 +55,16 @@ test-release:
 MARKS := slow
 FOLDERS :=
 ## All slow tests, or those in FOLDERS=tests/lab05
-test-slow: $(VENV)/dask
+test-slow: venv $(INSTALLED)-for-grading
 	$(RUN) -m pytest -m "$(MARKS)" -n 3 $(FOLDERS)
-
-$(VENV)/dask: $(VENV)/ready
-	@$(ADD) tests/grading/requirements.txt
 
 FROM ?= wheel
 ## Build the package and try it: FROM="wheel sdist git"
-test-install: $(VENV)/ready
+test-install: venv
 	bash .ci/install $(RUN) $(FROM)
 
 ## The whole suite
-test-all: $(VENV)/dask
+test-all: venv $(INSTALLED)-for-grading
 	$(RUN) -m pytest -m "slow or not slow" -n 3
 
 CORES := tests/lab0*/test_core.py \
@@ -74,7 +81,7 @@ SHORT := $(CORES) \
 	tests/lab05/test_assignment.py \
 	tests/lab06/test_assignment.py::test_every_server_names_the_same_leader_to_a_client
 ## The core and one script of each lab
-test-short: $(VENV)/ready
+test-short: venv
 	$(RUN) -m pytest -q $(SHORT)
 
 # A new environment each time, with pytest and the labs' packages. The whole suite must load there.
@@ -85,7 +92,7 @@ LAB_PACKAGES := pyzmq grpcio grpcio-tools protobuf
 test-bare:
 	$(PYTHON) -m venv --clear .venv-bare
 	.venv-bare/bin/python -m pip install --quiet --disable-pip-version-check --no-compile \
-		$(if $(COMPILE),,--only-binary grpcio --only-binary grpcio-tools) --constraint labtools/requirements.txt $(LAB_PACKAGES) pytest
+		$(WHEELS_ONLY) --constraint labtools/requirements.txt $(LAB_PACKAGES) pytest
 	.venv-bare/bin/python -m pytest -qq --collect-only -m "slow or not slow" -W error::pytest.PytestWarning
 	.venv-bare/bin/python -m pytest -q $(BARE)
 
@@ -93,7 +100,7 @@ LOSS ?= 2
 LOSSY ?= tests/lab01 tests/lab05 tests/lab06
 OWN_NETWORK := unshare --net $(if $(filter-out 0,$(shell id -u)),--map-root-user)
 ## Labs 1, 5 and 6 with LOSS=2 % of packets lost (Linux)
-test-lossy: $(VENV)/ready
+test-lossy: venv
 	$(OWN_NETWORK) $(RUN) -m tests.support.namespaces $(LOSS) $(RUN) -m pytest $(LOSSY)
 
 # One run of each command, and tests that need addresses, /proc or stubs.
@@ -103,7 +110,7 @@ MAC_LABS ?= 2
 ON_A_MAC := $(RUN) -m tests.mac
 PRINT_PLAIN_FOLDER := $(RUN) -c 'import sys, labtools.catalog; print(labtools.catalog.plain_folder(sys.argv[1]))'
 ## A short suite and lab 2's checks on an imitated Mac (Linux)
-test-mac: $(VENV)/ready
+test-mac: venv
 	$(ON_A_MAC) -m pytest -q -m "not slow" -p no:cacheprovider $(MAC_TESTS)
 	for lab in $(MAC_LABS); do $(ON_A_MAC) -m labtools check $$lab "$$($(PRINT_PLAIN_FOLDER) $$lab)" || exit; done
 
@@ -114,45 +121,42 @@ test-mac-all:
 SEEDS ?= 10000
 SERVER_SEEDS ?= 1000
 ## Simulate lab 6 in virtual time: SEEDS=100 SERVER_SEEDS=10
-sim: $(VENV)/ready
+sim: venv
 	$(RUN) -m tests.lab06.sim_core $(SEEDS)
 	$(RUN) -m tests.lab06.sim_servers $(SERVER_SEEDS)
 
 # SEED=elections and SEED=log draw a sequence of events that breaks lab 6's rules, if there is one.
 SEED ?= 0
 ## Draw one simulated run: SEED=7, or LAB=5 SCENARIO=storm
-sim-picture: $(VENV)/ready
+sim-picture: venv
 	$(RUN) -m tests.sim_picture $(or $(LAB),6) $(SEED)$(if $(SCENARIO), --only "$(SCENARIO)")
 
 CHORD_SEEDS ?= 100
 ## Simulate each scenario of lab 5: CHORD_SEEDS=100
-sim-chord: $(VENV)/ready
+sim-chord: venv
 	$(RUN) -m tests.lab05.sim $(CHORD_SEEDS)
 
 SAMPLE ?= 100
 MUTANTS = --sample $(SAMPLE) --seed $(SEED)$(if $(ONLY), --only "$(ONLY)")
 ## Random faults that tests must find: LAB=1 SAMPLE=100 SEED=0
-mutants: $(VENV)/mutants
+mutants: venv $(INSTALLED)-for-mutants
 	$(RUN) -m tests.mutants $(word $(or $(LAB),1),udp tcp zeromq grpc_service chord raft) $(MUTANTS)
 
 ## The same for udp, tcp, zeromq, grpc_service, chord or raft
-mutants-%: $(VENV)/mutants
+mutants-%: venv $(INSTALLED)-for-mutants
 	$(RUN) -m tests.mutants $* $(MUTANTS)
-
-$(VENV)/mutants: $(VENV)/ready
-	@$(ADD) tests/mutants/requirements.txt
 
 SCALE ?= 1
 ## Hours of stress: ATTACKS="lab05 lab06.chaos" SCALE=0.1
-soak: $(VENV)/ready
+soak: venv
 	$(RUN) -m tests.soak $(ATTACKS) --scale $(SCALE)
 
 ## Measure the labs, into bench-results/: BENCH="1 3"
-bench: $(VENV)/bench
+bench: venv _bench-packages
 	$(RUN) -m tests.benchmarks $(BENCH)
 
 ## Measure only the grader: BENCH=class CLASS=6
-bench-grader: $(VENV)/ready
+bench-grader: venv
 	$(RUN) -m tests.benchmarks grader --only "$(BENCH)"
 
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
@@ -164,7 +168,7 @@ endef
 
 DEBIAN_PEERS := tftpd-hpa atftp curl etcd-server
 ## Install the programs to compare with that are not on PyPI
-bench-peers: $(VENV)/bench
+bench-peers: venv _bench-packages
 	$(call apt_install,$(DEBIAN_PEERS))
 
 ## Install the browser for the tests of the pages
@@ -177,19 +181,19 @@ wine:
 
 JOBS ?=
 ## Test the grader with right and wrong programs: ZOO="1 6"
-zoo: $(VENV)/ready
+zoo: venv
 	$(RUN) -m tests.grading.zoo $(ZOO)$(if $(JOBS), --jobs $(JOBS))
 
 ## Draw the pictures of the docs; needs the browser
-pictures: $(VENV)/ready
+pictures: venv
 	$(RUN) -m tests.pictures
 
 ## Refresh the files that several labs share
-copies: $(VENV)/ready
+copies: venv
 	$(RUN) -m tests.copies
 
 ## Labs and tools with Windows Python under Wine (Debian)
-test-windows: $(VENV)/ready
+test-windows: venv
 	$(RUN) -m tests.windows
 
 # Each folder of scripts is a program of its own for mypy, since their modules have the same names.
@@ -200,47 +204,101 @@ $(if $(1),$(RUN) -m mypy $(MYPY_OPTIONS) $(sort $(1)))
 endef
 # mypy judges for this system and this Python, unless told: MYPY_OPTIONS="--platform darwin".
 ## Check the code with ruff, import-linter and mypy
-lint: $(VENV)/ready
+lint: venv
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
 	$(VENV)/bin/lint-imports --no-cache --no-logo
-	@$(call mypy,make_venv.py $(wildcard venv_scripts/*.py) $(filter-out lab0% labtools/course/examples/%,$(TYPED)))
+	@$(call mypy,$(filter-out lab0% labtools/course/examples/%,$(TYPED)))
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
 
+# What venv, uv and pip put at the top of an environment.
+OF_AN_ENVIRONMENT := bin include lib lib64 share etc man Scripts Include Lib .gitignore .lock CACHEDIR.TAG
+LIST_OTHER_FILES = $(LIST_FILES) | grep -vxF $(addprefix -e ,pyvenv.cfg $(OF_AN_ENVIRONMENT))
+# pyvenv.cfg goes last, so that an interrupted run can go on. A mount point stays, empty.
 ## Delete .venv, if it is a virtual environment
 clean:
-	$(if $(filter-out $(VENV),$(GIVEN_VENV)),$(error Your shell sets VENV, which make ignores. Say what to delete: make clean VENV=FOLDER))
-	@$(PYTHON) make_venv.py $(VENV) --clean
+	$(if $(filter-out $(VENV),$(GIVEN_VENV:/=)),$(error Your shell sets VENV, which make ignores. Say what to delete: make clean VENV=FOLDER))
+	@$(IS_EMPTY) || $(IS_VENV) || $(call fail,Nothing is deleted: $(VENV) is no virtual environment.)
+	@if test -L $(VENV); then \
+		rm $(VENV) && echo "Deleted the link $(VENV)"; \
+	elif $(IS_VENV); then \
+		others=$$($(LIST_OTHER_FILES)); \
+		test -z "$$others" || $(call fail,Nothing is deleted. First move these out of $(VENV): $$(echo $$others)); \
+		rm -rf $(addprefix $(VENV)/,$(OF_AN_ENVIRONMENT) .DS_Store) && rm $(VENV)/pyvenv.cfg || exit; \
+		rmdir $(VENV) 2>/dev/null; \
+		echo "Deleted $(VENV)"; \
+	fi
 
 help:
 	@awk -F: 'text { printf "%-18s  %s\n", $$1, text; text = "" } /^## / { text = substr($$0, 4) }' $(MAKEFILE_LIST)
 
+# The message must have no comma, which would end the argument.
+fail = { echo "$(1)" >&2; exit 1; }
+START_AFRESH := To replace it (this needs a network and drops the packages that you have added): \
+	make clean venv$(if $(filter-out .venv,$(VENV)), VENV=$(VENV))
+
+# The system puts these two into a folder that the user takes for empty.
+LIST_FILES := ls -A $(VENV)/ 2>/dev/null | grep -vxF -e .DS_Store -e lost+found
+IS_EMPTY := test -z "$$($(LIST_FILES))"
+IS_VENV := test -f $(VENV)/pyvenv.cfg
+IS_CONDA := test -d $(VENV)/conda-meta
 IS_NEW_ENOUGH := -c 'import sys; sys.exit(sys.version_info < (3, 10))'
-# Unless PYTHON is given, a .venv whose Python still starts keeps that Python.
-BASE := $(PYTHON)
-ifeq ($(origin PYTHON),file)
-BASE = $(shell $(RUN) $(IS_NEW_ENOUGH) >/dev/null 2>&1 && echo $(RUN) || echo $(PYTHON))
-endif
+PRINT_VERSION := -c 'import sys; print("%d.%d" % sys.version_info[:2] + sys.abiflags)'
+PRINT_REAL_PATH := -c 'import os, sys; print(os.path.realpath(sys.argv[1]))'
 
-define make_venv
-@command -v $(firstword $(BASE)) >/dev/null || { echo "There is no $(BASE): install Python, or name it as in make PYTHON=python3.12" >&2; exit 1; }
-@$(BASE) $(IS_NEW_ENOUGH) || \
-	{ echo "Needs Python 3.10 or later, not $$($(BASE) --version 2>&1): make PYTHON=python3.12" >&2; exit 1; }
-@$(BASE) make_venv.py $(VENV) $(1)$(if $(COMPILE), --compile)
-endef
-
-# Other tools change .venv too, so no stamp's date could say what it has: the script looks each time.
-.PHONY: $(addprefix $(VENV)/,demo ready dask mutants bench)
-# Two runs of pip must not write to it at once.
+.PHONY: _environment _bench-packages
+# Two runs of pip must not write to the environment at once.
 .NOTPARALLEL:
 
-$(VENV)/demo:
-	$(call make_venv)
+# venv refuses a symbolic link, so it gets the real path. pip comes later: that takes seconds, and a
+# Ctrl-C in these would leave no `activate`.
+_environment:
+	@if $(IS_EMPTY); then \
+		command -v $(firstword $(PYTHON)) >/dev/null || \
+			$(call fail,There is no $(PYTHON): install Python or name it as in make PYTHON=python3.12); \
+		$(PYTHON) $(IS_NEW_ENOUGH) || \
+			$(call fail,Needs Python 3.10 or later but has $$($(PYTHON) --version 2>&1): make PYTHON=python3.12); \
+		echo "Making $(VENV) ..."; \
+		$(PYTHON) -m venv --without-pip "$$($(PYTHON) $(PRINT_REAL_PATH) $(VENV))"; \
+	fi
+	@$(IS_VENV) || $(IS_CONDA) || \
+		$(call fail,$(VENV) has files but is no virtual environment. Name a new folder with VENV=FOLDER.)
+	@$(RUN) $(IS_NEW_ENOUGH) || $(call fail,$(VENV) has no working Python 3.10 or later. $(START_AFRESH))
+ifneq ($(origin PYTHON),file)
+	@wanted=$$($(PYTHON) $(PRINT_VERSION)) && found=$$($(RUN) $(PRINT_VERSION)) || exit; \
+	test $$found = $$wanted || \
+		$(call fail,$(VENV) has Python $$found but PYTHON names $$wanted. Add VENV=.venv-$$wanted to have both. $(START_AFRESH) PYTHON=$(PYTHON))
+endif
 
-$(VENV)/ready:
-	$(call make_venv,$(REQUIREMENTS))
+WHEELS_ONLY := $(if $(COMPILE),,--only-binary grpcio --only-binary grpcio-tools)
+# -I, because a package on PYTHONPATH would seem to be installed.
+PIP_INSTALL := PIP_USER=0 $(RUN) -I -m pip install --quiet --disable-pip-version-check $(WHEELS_ONLY)
+
+# Only the labs' own packages, so that the demo starts soon. They are no constraints, because pip
+# would then report a missing network as a conflict of versions.
+$(INSTALLED)-demo: labtools/requirements.txt | _environment
+	@echo "Installing the labs' packages ..."
+	@$(RUN) -I -m pip --version >/dev/null 2>&1 || $(RUN) -I -m ensurepip --default-pip >/dev/null || \
+		$(call fail,$(VENV) cannot get pip. On Debian and Ubuntu: apt install python3-venv)
+	@$(PIP_INSTALL) $$(grep $(addprefix -e ^,$(LAB_PACKAGES)) $<) || \
+		$(call fail,If the network works but pip finds no grpcio: choose another Python or compile it with make COMPILE=yes.)
+	@$(RUN) -I -c 'import zmq, grpc, grpc_tools.protoc' || \
+		$(call fail,$(VENV) lacks a package. Does a setting of yours for pip name another target?)
+	-@touch $@
+
+# Compiling would take most of the time, and few of these modules are ever imported. The pip of
+# Python 3.10.0 cannot install `labs`.
+$(INSTALLED)-$(notdir $(REQUIREMENTS)): $(REQUIREMENTS) requirements.txt labtools/grading/term/requirements.txt $(INSTALLED)-demo
+	@echo "Installing the packages of $< ..."
+	@$(PIP_INSTALL) --no-compile --requirement $< "pip>=21.3"
+	-@touch $@
+
+$(INSTALLED)-for-%: tests/%/requirements.txt
+	@echo "Installing the packages of $< ..."
+	@$(PIP_INSTALL) --requirement $<
+	-@touch $@
 
 # One by one: a package that this Python cannot install must not stop the others.
-$(VENV)/bench: $(VENV)/ready
-	-@grep -v '^#' tests/benchmarks/requirements.txt | xargs -n 1 $(ADD)
+_bench-packages:
+	-@grep -v '^#' tests/benchmarks/requirements.txt | xargs -n 1 env $(PIP_INSTALL)
