@@ -4,24 +4,20 @@ import argparse
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NoReturn
 
 
 class Parser(argparse.ArgumentParser):
     """A parser with an example in its help, and errors of one line."""
 
-    def __init__(self, command: str, description: str, example: str) -> None:
+    def __init__(self, command: str, description: str, example: str, **options: Any) -> None:
+        """`add_parser` passes further options, if this is the parser of a subcommand."""
         prog = f"labs {command}".rstrip()
-        super().__init__(prog, description=description, epilog=f"example: {prog} {example}")
+        options["prog"] = prog
+        super().__init__(description=description, epilog=f"example: {prog} {example}", **options)
 
     def error(self, message: str) -> NoReturn:
         self.exit(2, f"{self.prog}: {message}\n")
-
-    def show_only(self, *destinations: str) -> None:
-        """Hide all other arguments from the help, except --help. The parser still accepts them."""
-        for action in self._actions:
-            if action.dest not in ("help", *destinations):
-                action.help = argparse.SUPPRESS
 
     @contextlib.contextmanager
     def writing(self, path: Path) -> Iterator[None]:

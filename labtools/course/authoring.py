@@ -208,36 +208,39 @@ def _ended_in_error(result: Result) -> bool:
     return result.status == "unjudged" and not result.seen.startswith(UNOBSERVED)
 
 
-def _parser(first_word: str) -> Parser:
-    """Return the parser of both actions; if this word is `new`, its help is only about that one.
+def _parser() -> Parser:
+    parser = Parser("author", "Write a lab of your own.", "new counter")
+    actions = parser.add_subparsers(dest="action", required=True, metavar="{new,check}")
 
-    Subparsers would refuse what releases have accepted: options before the action, and options of
-    the other action.
-    """
-    if first_word == "new":
-        parser = Parser("author new", "Write a working lab, to change into your own.", "counter")
-    else:
-        parser = Parser("author", "Write a lab of your own.", "new counter")
-    actions = "new: write a working example; check: prove that solution, starter and checks agree"
-    parser.add_argument("action", choices=["new", "check"], help=actions)
-    parser.add_argument("folder", type=cli.parse_path, help="the lab's folder")
-    parser.add_argument(
+    new = actions.add_parser(
+        "new",
+        help="write a working example",
+        command="author new",
+        description="Write a working lab, to change into your own.",
+        example="counter",
+    )
+    new.add_argument("folder", type=cli.parse_path, help="the lab's folder")
+    new.add_argument(
         "--example",
         choices=[path.parent.name for path in sorted(_EXAMPLES.glob("*/checks.py"))],
         default="nim",
-        help="for a new lab: nim stands on its own (default), raft varies lab 6",
+        help="nim stands on its own (default), raft varies lab 6",
     )
-    cli.add_options(parser)
-    if first_word == "new":
-        parser.show_only("folder", "example")
+
+    check = actions.add_parser(
+        "check",
+        help="prove that solution, starter and checks agree",
+        command="author check",
+        description="Prove that the solution, the starter and the checks of your lab agree.",
+        example="counter",
+    )
+    check.add_argument("folder", type=cli.parse_path, help="the lab's folder")
+    cli.add_options(check)
     return parser
 
 
 def main(argv: list[str] | None = None) -> int:
-    if argv is None:
-        argv = sys.argv[1:]
-    parser = _parser(argv[0] if argv else "")
-    args = parser.parse_intermixed_args(argv)
+    args = _parser().parse_args(argv)
     if args.action == "new":
         return cli.run("labs author", lambda: _new(args.folder, _EXAMPLES / args.example))
     return cli.run("labs author", lambda: _check(args))

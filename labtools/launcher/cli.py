@@ -18,7 +18,6 @@ import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import NamedTuple
 
 from labtools.catalog import HAS_SOLUTIONS, ROOT
 from labtools.common import system
@@ -27,7 +26,8 @@ from labtools.launcher.children import Child, Command, StudentChild, Work, show
 from labtools.watching.ports import PAGES
 
 SIGNAL_INTERVAL = 0.1  # s between two chances for a signal handler to run
-LARGEST_M = 32  # bits of an id in the ring
+DEFAULT_M = 5  # bits of an id in the ring
+LARGEST_M = 32
 DEFAULT_PORTS = {"ring": 5000, "cluster": 50000, "watch": 5000}
 WATCHED_SERVERS = 3
 _SAME_REQUEST = 0.5  # s within which two signals are one request, as when a wrapper passes one on
@@ -183,93 +183,78 @@ def _watch(args: argparse.Namespace, spare: Path, port: int) -> int:
     return session.serve(trial, raft.Raft, 0 if args.port else PAGES + 1)
 
 
-class _Help(NamedTuple):
-    """What --help says about a command."""
-
-    description: str
-    example: str
-    arguments: dict[str, str]  # the text of each argument that applies, by its destination
-
-
 _BITS_HELP = "bits of a node's id (default: %(default)s)"
 _WATCH_HELP = "show all calls on a page, with buttons for faults"
 _FOLDER_DEFAULT = "default: the full solution" if HAS_SOLUTIONS else "required"
-_HELP_BY_COMMAND = {
-    "ring": _Help(
-        "Run a Chord ring in one terminal: a registry and its nodes. Ctrl-C ends them.",
-        "lab5 -n 6 -m 5",
-        {
-            "folder": f"your own lab 5 ({_FOLDER_DEFAULT})",
-            "n": "number of nodes (default: 6)",
-            "m": _BITS_HELP,
-            "port": "port of the registry; the nodes have the ports after it (default: 5000)",
-            "watch": _WATCH_HELP,
-        },
-    ),
-    "cluster": _Help(
-        "Run the servers of a Raft cluster in one terminal. Ctrl-C ends them. If your folder has a "
-        "config.conf, it sets their number and ports, unless you give -n or --port.",
-        "lab6 -n 5",
-        {
-            "folder": f"your own lab 6 ({_FOLDER_DEFAULT})",
-            "n": "number of servers (default: 3)",
-            "port": "port of server 0; the others have the ports after it (default: 50000)",
-            "watch": _WATCH_HELP,
-        },
-    ),
-    "watch": _Help(
-        f"Run the full solutions of a Chord ring and of a Raft cluster of {WATCHED_SERVERS} "
-        "servers in one terminal, each with its live page. Ctrl-C ends them.",
-        "-n 6 -m 5",
-        {
-            "n": "number of nodes in the ring (default: 6)",
-            "m": _BITS_HELP,
-            "port": "port of the registry; the nodes, servers and pages have the ports after it "
-            "(default: the ring from 5000, the cluster from 50000, the pages at "
-            f"{PAGES} and {PAGES + 1})",
-        },
-    ),
-}
-# `python -m labtools.launcher --help` names no command.
-_GENERAL_HELP = _Help(
-    "Run a Chord ring, a Raft cluster, or both with their live pages, in one terminal. Ctrl-C "
-    "ends them.",
-    "ring -n 6 -m 5",
-    {
-        "what": "lab 5, lab 6, or both and their pages",
-        "folder": f"your own lab 5 or 6 ({_FOLDER_DEFAULT})",
-        "n": "nodes or servers (default: 6 nodes, 3 servers)",
-        "m": _BITS_HELP,
-        "port": "port of the registry or of server 0; the others have the ports after it",
-        "watch": _WATCH_HELP,
-    },
-)
 
 
-def _parser(first_word: str) -> Parser:
-    """Return the parser of all three commands, with the help of the one that this word names.
+def _add_ring(subparsers: argparse._SubParsersAction) -> None:
+    parser = subparsers.add_parser(
+        "ring",
+        command="ring",
+        description="Run a Chord ring in one terminal: a registry and its nodes. Ctrl-C ends them.",
+        example="lab5 -n 6 -m 5",
+    )
+    parser.add_argument("folder", nargs="?", type=Path, help=f"your own lab 5 ({_FOLDER_DEFAULT})")
+    parser.add_argument("-n", type=int, help="number of nodes (default: 6)")
+    parser.add_argument("-m", type=int, default=DEFAULT_M, help=_BITS_HELP)
+    parser.add_argument(
+        "--port",
+        type=int,
+        help="port of the registry; the nodes have the ports after it (default: 5000)",
+    )
+    parser.add_argument("--watch", action="store_true", help=_WATCH_HELP)
 
-    Subparsers would refuse what releases have accepted: `cluster -m 5`, and `-n 3 ring`.
-    """
-    command = first_word if first_word in _HELP_BY_COMMAND else ""
-    description, example, texts = _HELP_BY_COMMAND.get(command, _GENERAL_HELP)
-    parser = Parser(command, description, example)
-    parser.add_argument("what", choices=DEFAULT_PORTS, help=texts.get("what"))
-    parser.add_argument("folder", nargs="?", type=Path, help=texts.get("folder"))
-    parser.add_argument("-n", type=int, help=texts.get("n"))
-    parser.add_argument("-m", type=int, default=5, help=texts.get("m"))
-    parser.add_argument("--port", type=int, help=texts.get("port"))
-    parser.add_argument("--watch", action="store_true", help=texts.get("watch"))
-    parser.show_only(*texts)
-    return parser
+
+def _add_cluster(subparsers: argparse._SubParsersAction) -> None:
+    parser = subparsers.add_parser(
+        "cluster",
+        command="cluster",
+        description="Run the servers of a Raft cluster in one terminal. Ctrl-C ends them. If your "
+        "folder has a config.conf, it sets their number and ports, unless you give -n or --port.",
+        example="lab6 -n 5",
+    )
+    parser.add_argument("folder", nargs="?", type=Path, help=f"your own lab 6 ({_FOLDER_DEFAULT})")
+    parser.add_argument("-n", type=int, help="number of servers (default: 3)")
+    parser.add_argument(
+        "--port",
+        type=int,
+        help="port of server 0; the others have the ports after it (default: 50000)",
+    )
+    parser.add_argument("--watch", action="store_true", help=_WATCH_HELP)
+
+
+def _add_watch(subparsers: argparse._SubParsersAction) -> None:
+    parser = subparsers.add_parser(
+        "watch",
+        command="watch",
+        description="Run the full solutions of a Chord ring and of a Raft cluster of "
+        f"{WATCHED_SERVERS} servers in one terminal, each with its live page. Ctrl-C ends them.",
+        example="-n 6 -m 5",
+    )
+    # A folder is a likely mistake here, so its error names the commands that take one.
+    parser.add_argument("folder", nargs="?", help=argparse.SUPPRESS)
+    parser.add_argument("-n", type=int, help="number of nodes in the ring (default: 6)")
+    parser.add_argument("-m", type=int, default=DEFAULT_M, help=_BITS_HELP)
+    parser.add_argument(
+        "--port",
+        type=int,
+        help="port of the registry; the nodes, servers and pages have the ports after it "
+        "(default: the ring from 5000, the cluster from 50000, the pages at "
+        f"{PAGES} and {PAGES + 1})",
+    )
+    parser.set_defaults(watch=False)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
-    if argv is None:
-        argv = sys.argv[1:]
-    parser = _parser(argv[0] if argv else "")
-    args = parser.parse_intermixed_args(argv)
-    if args.what == "watch" and (args.folder or args.watch or not HAS_SOLUTIONS):
+    labs_parser = Parser("", "Run a Chord ring, a Raft cluster, or both.", "ring -n 6 -m 5")
+    subparsers = labs_parser.add_subparsers(dest="what", required=True)
+    _add_ring(subparsers)
+    _add_cluster(subparsers)
+    _add_watch(subparsers)
+    args = labs_parser.parse_args(argv)
+    parser = subparsers.choices[args.what]
+    if args.what == "watch" and args.folder:
         parser.error(
             "the live pages need the full solutions; ring and cluster take your folder, and --watch"
         )
@@ -279,7 +264,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     args.is_sized = args.n is not None or args.port is not None
     is_ring = args.what != "cluster"
     args.n = (6 if is_ring else 3) if args.n is None else args.n
-    if not 1 <= args.m <= LARGEST_M:
+    if is_ring and not 1 <= args.m <= LARGEST_M:
         parser.error(f"-m: from 1 to {LARGEST_M}, not {args.m}")
     if args.n < 1 or (is_ring and args.n > 2**args.m):
         parser.error(f"-n: {args.n} are too {'few' if args.n < 1 else 'many for -m'}")

@@ -38,6 +38,7 @@ def test_the_help_lists_each_command_once_and_begins_with_new_and_check(capsys):
         ("cluster", "folder -h -n --port --watch"),
         ("watch", "-h -n -m --port"),
         ("author new", "folder -h --example"),
+        ("author check", "folder -h --rubric --jobs --seed --deadline --with --task-edition"),
     ],
 )
 def test_a_help_offers_only_the_arguments_of_its_command(capsys, command, arguments):
@@ -46,17 +47,10 @@ def test_a_help_offers_only_the_arguments_of_its_command(capsys, command, argume
     assert offered == arguments.split()
 
 
-@pytest.mark.parametrize("line", ["cluster -n 4 -m 7", "-n 4 -m 7 cluster"])
-def test_cluster_accepts_an_option_that_its_help_hides(line):
+@pytest.mark.parametrize("line", ["ring lab5 -n 4 --watch", "ring -n 4 lab5 --watch"])
+def test_a_folder_may_stand_before_or_among_the_options(line):
     args = launcher.parse_args(line.split())
-    assert (args.what, args.n) == ("cluster", 4)
-
-
-@pytest.mark.parametrize("line", ["new mine --jobs 2", "--seed 1 --example raft new mine"])
-def test_author_new_accepts_an_option_that_its_help_hides(tmp_path, monkeypatch, line):
-    monkeypatch.chdir(tmp_path)
-    assert status("author", *line.split()) == 0
-    assert (tmp_path / "mine" / "checks.py").exists()
+    assert (args.folder.name, args.n, args.watch) == ("lab5", 4, True)
 
 
 @pytest.mark.parametrize(
@@ -67,6 +61,7 @@ def test_author_new_accepts_an_option_that_its_help_hides(tmp_path, monkeypatch,
         ("new 7 here", "from 1 to 6, 6b or 6c"),
         ("new 1 mine.json", "cannot write"),
         ("author new", "folder"),
+        ("author new mine --jobs 2", "unrecognized arguments: --jobs"),
         ("watch lab5", "ring and cluster"),
         ("kit", "name the folder"),
         ("kit .", "already there"),
