@@ -7,7 +7,6 @@ from collections.abc import Container
 
 from labtools import __version__
 from labtools.common import system
-from labtools.common.old_protobuf import why_too_old
 
 LAUNCHER = "labtools.launcher.cli"
 # A module is imported only for its command: `labs run 1` needs none of the grader's packages.
@@ -53,7 +52,7 @@ def main(argv: list[str] | None = None) -> int:
         argv = sys.argv[1:]
     name, *arguments = argv or ["--help"]
     # The copy of this package in a kit lacks the commands that need the solutions.
-    commands = {key: entry for key, entry in COMMANDS.items() if _has_file(entry[0])}
+    commands = {key: entry for key, entry in COMMANDS.items() if importlib.util.find_spec(entry[0])}
     if "demo" not in commands:
         del commands["watch"]
     if name in ("-h", "--help", "help"):
@@ -65,18 +64,7 @@ def main(argv: list[str] | None = None) -> int:
     if name not in commands:
         return refuse(f"there is no command {name!r}, only {', '.join(commands)}")
     module, _ = commands[name]
-    try:
-        return _run(module, name, arguments)
-    except (AttributeError, ImportError) as error:
-        if reason := why_too_old(error):
-            return refuse(reason)
-        raise
-
-
-def _has_file(module: str) -> bool:
-    """Tell whether a module is really there: compat/ also offers modules for their moved names."""
-    spec = importlib.util.find_spec(module)
-    return spec is not None and spec.has_location
+    return _run(module, name, arguments)
 
 
 def _print_help(available: Container[str]) -> None:

@@ -12,7 +12,6 @@ from labtools.catalog import ROOT
 from tests.all_labs.scripts import SCRIPTS
 from tests.support.edits import change, copy_to_edit
 from tests.support.marks import next_stage, one_now
-from tests.support.packages import TOOLS, need
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
 WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
@@ -279,17 +278,14 @@ def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
         "lab05_chord/Node.py 127.0.0.1:1 127.0.0.1:0",
         "lab06_raft/server.py 0",
         "lab06_raft/client.py",
-        "-m labtools simulate --seconds 1",
     ),
 )
 def test_a_protobuf_that_is_too_old_is_one_line_with_the_needed_version(patched, tmp_path, command):
-    if "labtools" in command:
-        need(*TOOLS)
     for lab in "lab05_chord", "lab06_raft":  # Another version would renew the checkout's stubs.
         copy_to_edit(ROOT / lab, tmp_path / lab)
     code = "import google.protobuf, google.protobuf.message_factory as factory\n"
     code += "google.protobuf.__version__ = '4.21.10'; del factory.GetMessageClass"
-    done = python(ROOT if "labtools" in command else tmp_path, *command.split(), **patched(code))
+    done = python(tmp_path, *command.split(), **patched(code))
     assert done.returncode and done.stderr.count("\n") == 1
     assert "needs protobuf 5.29.1 or later, not 4.21.10" in done.stderr
     assert "protobuf>=5.29.1," in (ROOT / "labtools/requirements.txt").read_text()

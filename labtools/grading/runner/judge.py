@@ -11,7 +11,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.common.old_protobuf import why_too_old
 from labtools.grading import sandbox
 from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
@@ -112,8 +111,6 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
         with Scene(box, job, lab.lab.programs, launchers) as scene:
             return observe(scene, job, tell)
     except Exception as error:
-        if reason := why_too_old(error):
-            return Outcome("unjudged", seen=f"the grader {reason}")
         seen = f"a fault of the grader or of its machine: {error!r}"
         if job.source and (not isinstance(error, OSError) or job.source in traceback.format_exc()):
             shown = known.explain(error, Path(job.source)).replace(job.source + os.sep, "")
