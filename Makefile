@@ -275,15 +275,15 @@ WHEELS_ONLY := $(if $(COMPILE),,--only-binary grpcio --only-binary grpcio-tools)
 # -I, because a package on PYTHONPATH would seem to be installed.
 PIP_INSTALL := PIP_USER=0 $(RUN) -I -m pip install --quiet --disable-pip-version-check $(WHEELS_ONLY)
 
-# Only the labs' own packages, so that the demo starts soon. They are no constraints, because pip
-# would then report a missing network as a conflict of versions.
+# Only what the demo needs, so that it starts soon. The file is not given as a constraint, because
+# pip would then report a missing network as a conflict of versions.
 $(INSTALLED)-demo: labtools/requirements.txt | _environment
-	@echo "Installing the labs' packages ..."
+	@echo "Installing what the demo needs ..."
 	@$(RUN) -I -m pip --version >/dev/null 2>&1 || $(RUN) -I -m ensurepip --default-pip >/dev/null || \
 		$(call fail,$(VENV) cannot get pip. On Debian and Ubuntu: apt install python3-venv)
-	@$(PIP_INSTALL) $$(grep $(addprefix -e ^,$(LAB_PACKAGES)) $<) || \
+	@$(PIP_INSTALL) $$(grep $(addprefix -e ^,$(LAB_PACKAGES) psutil) $<) || \
 		$(call fail,If the network works but pip finds no grpcio: choose another Python or compile it with make COMPILE=yes.)
-	@$(RUN) -I -c 'import zmq, grpc, grpc_tools.protoc' || \
+	@$(RUN) -I -c 'import zmq, grpc, grpc_tools.protoc, psutil' || \
 		$(call fail,$(VENV) lacks a package. Does a setting of yours for pip name another target?)
 	-@touch $@
 

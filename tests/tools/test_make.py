@@ -59,7 +59,8 @@ def index(tmp_path, monkeypatch):
     """Return the folder from which pip gets packages, by a setting in the user's pip.conf."""
     folder = tmp_path / "index"
     folder.mkdir()
-    write_wheel(folder, "grpcio", {"zmq.py": "", "grpc.py": "", "grpc_tools/protoc.py": ""})
+    modules = "zmq.py", "grpc.py", "grpc_tools/protoc.py", "psutil.py"
+    write_wheel(folder, "grpcio", dict.fromkeys(modules, ""))
     settings = f"[install]\nno-index = yes\nfind-links = {folder}\nuser = yes\n"
     (tmp_path / "pip.conf").write_text(settings)
     monkeypatch.setenv("PIP_CONFIG_FILE", str(tmp_path / "pip.conf"))
