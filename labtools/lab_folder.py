@@ -3,6 +3,7 @@
 The grader's own code finds the scripts and makes the stubs, so both accept the same folders.
 """
 
+import json
 import os
 import re
 import shutil
@@ -12,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 from labtools.common import watchdog
-from labtools.grading.common.files import Unusable, encoding_of, work_files
+from labtools.grading.common.files import Unusable, work_files
 from labtools.grading.common.jobs import Findings, Job
 from labtools.grading.harness.scene import Scene
 from labtools.grading.loader import known
@@ -125,7 +126,7 @@ def server_hosts(config: Path) -> dict[int, str]:
 
 def _rows(config: Path) -> list[list[str]]:
     data = config.read_bytes()
-    lines = data.decode(encoding_of(data), "replace").splitlines()
+    lines = data.decode(json.detect_encoding(data), "replace").splitlines()
     rows = [line.partition("#")[0].split() for line in lines]
     return [words for words in rows if words]
 

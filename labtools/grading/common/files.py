@@ -1,6 +1,5 @@
 """Which files of a submission are the student's own, and how their names and texts are read."""
 
-import codecs
 import hashlib
 import os
 import re
@@ -97,17 +96,6 @@ def digest(path: Path) -> str:
         except OSError:  # grading reports it, for this submission alone
             hashed.update(b"unreadable")
     return hashed.hexdigest()
-
-
-def encoding_of(data: bytes) -> str:
-    """Return the codec for a text file: UTF-16 or UTF-32 if it begins like them, else UTF-8."""
-    if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
-        return "utf-32"
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return "utf-16"
-    if data[:2].count(0) == 1:
-        return "utf-16-le" if data[0] else "utf-16-be"
-    return "utf-8-sig"
 
 
 def decode_name(name: bytes) -> str:

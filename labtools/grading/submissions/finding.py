@@ -1,5 +1,6 @@
 """Find the labs in a submission: for each lab, choose the folder that fits it best."""
 
+import json
 import os
 import re
 from dataclasses import replace
@@ -8,7 +9,7 @@ from pathlib import Path
 from labtools import catalog
 from labtools.catalog import OPTIONAL, LabId, label
 from labtools.common.words import no_folder
-from labtools.grading.common.files import Unusable, encoding_of
+from labtools.grading.common.files import Unusable
 from labtools.grading.loader import known, languages
 from labtools.grading.submissions.folders import (
     LABS,
@@ -187,7 +188,7 @@ def _wrong_encodings(found: Found) -> list[str]:
     paths = (path for place in places for path in place.iterdir())
     notes = []
     for path in sorted(filter(is_source, paths)):
-        encoding = encoding_of(languages.head(path))
+        encoding = json.detect_encoding(languages.head(path))
         if not encoding.startswith("utf-8"):
             name = encoding[:6].upper()
             notes.append(f"{path.name} is saved as {name} and cannot be run: save it as UTF-8")

@@ -1,13 +1,14 @@
 """How well one folder fits a lab, by its name, the names of its programs, and their source."""
 
 import functools
+import json
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import DURABILITY, OPTIONAL, REPLICATION, REQUIRED, LabId, label
-from labtools.grading.common.files import Unusable, encoding_of, work_paths
+from labtools.grading.common.files import Unusable, work_paths
 from labtools.grading.harness.lab import Signs
 from labtools.grading.loader import known, languages
 
@@ -197,7 +198,7 @@ class Folder:
         if not is_source(path) and path.name != "TASK.md":
             return
         data = languages.head(path, MAX_SOURCE)
-        text = data.decode(encoding_of(data), "replace")
+        text = data.decode(json.detect_encoding(data), "replace")
         if is_source(path):
             self.sources[path.name] = text
             self.is_starter |= bool(self.number) and "# TODO milestone" in text

@@ -5,6 +5,7 @@ import contextlib
 import csv
 import difflib
 import io
+import json
 import re
 import unicodedata
 from collections import Counter
@@ -12,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from labtools import catalog
-from labtools.grading.common.files import Unusable, encoding_of
+from labtools.grading.common.files import Unusable
 
 DELIMITERS = "\t;,|"
 WORKBOOKS = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"  # how .xlsx and .xls files begin
@@ -23,7 +24,7 @@ Row = dict[str, str]
 _CELL_START = r'((?:^|[,;\t\r\n])(?:[^\S\t\r\n]|["\0])*)'
 _FORMULA_SIGN = "[-+=@－＋＝＠]"  # as listed in OWASP's "CSV Injection"
 _FORMULA = re.compile(f"{_CELL_START}(?={_FORMULA_SIGN})")
-# Releases up to 1.9.0 put the apostrophe before leading blanks.
+# In tables that releases up to 1.9.0 have stored, the apostrophe stands before leading blanks.
 _ESCAPED = re.compile(rf"{_CELL_START}'(?=\s*{_FORMULA_SIGN})")
 _SIGNS_OR_NUMBER = re.compile(r"[-+]+|[-+][\d., ]+([eE][-+]?\d+)?")
 
@@ -37,7 +38,7 @@ def read_text(path: Path) -> str:
     if data.startswith(WORKBOOKS):
         raise Unusable(f'{path} is a workbook: save it as "CSV UTF-8"')
     try:
-        text = data.decode(encoding_of(data))
+        text = data.decode(json.detect_encoding(data))
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise Unusable(
@@ -64,7 +65,9 @@ def read_table(
     A table without optional columns needs no header. A title above the header is skipped.
     """
     with located(str(path)):
-        lines = _split(read_text(path), required)
+        text = re.sub(r"(?m) +$", "", read_text(path))
+        rows = _split(text, required, skips_spaces=True)
+    lines = {number: [cell.strip() for cell in row] for number, row in rows.items()}
     first = next((cells for cells in lines.values() if _is_header(cells, required)), [])
     if lines and optional and not first:
         raise Unusable(f"{path}: expected a header with the columns {', '.join(required)}")
@@ -85,56 +88,53 @@ def read_table(
 
 def read_cells(path: Path) -> list[list[str]]:
     """Return the rows of a CSV file that have any content, with their cells as they are."""
-    text = re.sub(r"\Asep=.", "", read_text(path))  # Excel's hint
-
-    def rows(delimiter: str) -> list[list[str]]:
-        reader = csv.reader(io.StringIO(text), delimiter=delimiter)
-        return [row for row in reader if _has_content(row)]
-
-    def fit(table: list[list[str]]) -> tuple[int, int]:
-        """Return how many rows have the commonest number of cells, and that number."""
-        widths = Counter(len(row) for row in table if len(row) > 1)
-        return max(((count, width) for width, count in widths.items()), default=(0, 0))
-
+    text = read_text(path)
     if text.count('"') % 2:
         raise ValueError("a closing quote is missing")
-    return max(map(rows, DELIMITERS), key=fit)
+    return list(_split(text).values())
 
 
-def _split(text: str, required: Sequence[str]) -> dict[int, list[str]]:
-    """Return the cells by line number, with the delimiter that gives the best table."""
+def _split(
+    text: str, required: Sequence[str] = (), skips_spaces: bool = False
+) -> dict[int, list[str]]:
+    """Return the rows by line number, split at the delimiter that fits best.
 
-    def lines(delimiter: str, strict: bool = False) -> dict[int, list[str]]:
-        stream = io.StringIO(re.sub(r"\Asep=.| +$", "", text, flags=re.M))  # Excel's hint
-        reader = csv.reader(stream, delimiter=delimiter, skipinitialspace=True, strict=strict)
+    A row without a letter or a digit, such as a line of dashes, counts as empty and is left out.
+
+    Args:
+        required: the columns of the header, if they are known.
+        skips_spaces: drop the spaces after a delimiter, so that a quoted cell may follow them.
+    """
+    text = re.sub(r"\Asep=.", "", text)  # Excel's hint
+
+    def rows_with(delimiter: str, strict: bool = False) -> dict[int, list[str]]:
+        reader = csv.reader(
+            io.StringIO(text), delimiter=delimiter, skipinitialspace=skips_spaces, strict=strict
+        )
         rows = {}
         for row in reader:
-            cells = [cell.strip() for cell in row]
-            if _has_content(cells):
-                rows[reader.line_num] = cells
+            if re.search(r"\w", "".join(row)):
+                rows[reader.line_num] = row
         return rows
 
-    def fit(delimiter: str) -> tuple[bool, int]:
-        rows = lines(delimiter).values()
-        has_header = any(_is_header(cells, required) for cells in rows)
-        return has_header, sum(min(len(cells), len(required)) for cells in rows)
+    def fit(delimiter: str) -> tuple[bool, int, int]:
+        """Return whether there is the header, how many rows have the commonest width, and that."""
+        rows = [row for row in rows_with(delimiter).values() if len(row) > 1]
+        has_header = any(_is_header(row, required) for row in rows)
+        widths = Counter(map(len, rows))
+        count, width = max(((count, width) for width, count in widths.items()), default=(0, 0))
+        return has_header, count, width
 
     try:
         best = max(DELIMITERS, key=fit)
         has_open_quote = text.count('"') % 2 == 1
-        return lines(best, strict=has_open_quote)
+        return rows_with(best, strict=has_open_quote)
     except csv.Error as error:
         raise ValueError(f"{error}: is a closing quote missing?") from error
 
 
-def _has_content(cells: list[str]) -> bool:
-    """Tell a row from an empty one, and from the Markdown fence around a pasted table."""
-    content = ",".join(filter(str.strip, cells)).strip()
-    return not re.fullmatch(r"((`{3,}|~{3,}) *\w*)?", content)
-
-
 def _is_header(cells: list[str], required: Sequence[str]) -> bool:
-    return set(required) <= {cell.lower() for cell in cells}
+    return set(required) <= {cell.strip().lower() for cell in cells}
 
 
 def columns(names: Sequence[str], known: Sequence[str]) -> list[str]:

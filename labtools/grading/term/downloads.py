@@ -1,6 +1,7 @@
 """The submissions in SUBS: which labs each has, whose it is, and which of its labs to grade."""
 
 import hashlib
+import json
 import tempfile
 from collections import defaultdict
 from dataclasses import dataclass, field, replace
@@ -8,7 +9,7 @@ from pathlib import Path
 
 from labtools.catalog import OPTIONAL, REQUIRED, LabId, label
 from labtools.grading import submissions
-from labtools.grading.common.files import LITTER, encoding_of, is_library, work_files
+from labtools.grading.common.files import LITTER, is_library, work_files
 from labtools.grading.common.results import LabResult
 from labtools.grading.common.simulations import Simulation
 from labtools.grading.engine.grade import seed_of
@@ -376,4 +377,4 @@ def _sources(found: Found, own_paths: list[Path]) -> dict[str, str]:
 
 def source_of(path: Path) -> str:
     data = path.read_bytes()
-    return data.decode(encoding_of(data), "replace")
+    return data.decode(json.detect_encoding(data), "replace")

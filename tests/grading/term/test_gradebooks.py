@@ -216,13 +216,21 @@ def test_an_unclear_roster_is_refused_with_the_cause(tmp_path, text, complaint):
         read_class_list(put(tmp_path, {"r.csv": text}) / "r.csv")
 
 
-@pytest.mark.parametrize("before, after", [("```", "```"), ("```csv", "``` \n"), ("~~~", "~~~,")])
-def test_a_markdown_fence_is_no_row_but_stays_in_a_cell(tmp_path, before, after):
-    note = "Try\n```\nmake\n```"
-    path = put(tmp_path, {"r.csv": f'{before}\nName,Note\nAnn,"{note}"\n{after}'}) / "r.csv"
-    assert tables.read_cells(path) == [["Name", "Note"], ["Ann", note]]
-    rows = [row for _, row in tables.read_table(path, ["name", "note"])]
-    assert rows == [{"name": "Ann", "note": note}]
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
+@pytest.mark.parametrize("delimiter", ["\t", ";"])
+def test_commas_in_the_cells_do_not_hide_another_delimiter(tmp_path, delimiter, encoding):
+    table = [["Name", "Note"], ["Łoś, Ann", "a, b"], ["Roe, Bob", "c, d"]]
+    path = tmp_path / "r.csv"
+    path.write_text("\r\n".join(map(delimiter.join, table)), encoding)
+    assert tables.read_cells(path) == table
+    rows = [list(row.values()) for _, row in tables.read_table(path, ["name", "note"])]
+    assert rows == table[1:]
+
+
+@pytest.mark.parametrize("row", [" , ", "---,---", "```"])
+def test_a_row_without_a_letter_or_a_digit_is_no_student(tmp_path, row):
+    path = put(tmp_path, {"r.csv": f"Name,ID\nAnn,7\n{row}\n"}) / "r.csv"
+    assert [line.student for line in read_class_list(path).lines] == [Student("Ann", "7")]
 
 
 def test_a_worksheet_of_blind_marking_has_participants_without_names(tmp_path):

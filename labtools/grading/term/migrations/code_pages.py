@@ -4,9 +4,9 @@ Those formats do not name the code page. It is chosen here by their own rule, so
 a copy stay those in the record.
 """
 
+import json
 import re
 
-from labtools.grading.common.files import encoding_of
 from labtools.grading.term.copies import ALL_COPIES
 from labtools.grading.term.journal import Version
 from labtools.grading.term.record import Term
@@ -19,7 +19,7 @@ def convert_copies(term: Term) -> None:
         for path in version.files(ALL_COPIES).values():
             data = path.read_bytes()
             try:
-                data.decode(encoding_of(data))
+                data.decode(json.detect_encoding(data))
             except UnicodeDecodeError:
                 journal.rewrite(path, data.decode(_code_page(data), "replace"))
 
