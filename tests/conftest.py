@@ -14,11 +14,12 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import LABS, ROOT
-from labtools.common.processes import STATE, leftovers, spawning
+from labtools.common.processes import STATE, spawning
 from labtools.common.waiting import Failure, wait_until
 from tests.support import chromium, environment, namespaces
 from tests.support.names import FakeNames, SilentNameServer
 from tests.support.packages import MISSING, TOOLS, need
+from tests.support.processes import leftovers
 from tests.support.sharing import SharedServers
 
 SHARED = SharedServers(ROOT)  # each worker of xdist has its own
@@ -294,7 +295,8 @@ def nothing_left_behind(pytestconfig):
     shutil.rmtree(STATE, ignore_errors=True)
     if not has_only_ours(pytestconfig):
         return
-    assert leftovers() == []
+    if sys.platform == "linux" and "psutil" not in MISSING:
+        assert leftovers() == []
     if sys.platform != "win32":
         held_back = signal.pthread_sigmask(signal.SIG_BLOCK, ())  # scripts inherit it
         assert not held_back & {signal.SIGINT, signal.SIGTERM}

@@ -5,7 +5,7 @@
     client = Script(labs / "lab01_udp/client.py", f"127.0.0.1:{port}", "a.bin", "b.bin")
     assert client.wait() == 0
 
-Every process has MARK in its environment, so that `leftovers` also finds orphans.
+Every process has MARK in its environment, so that the tests also find orphans.
 """
 
 import contextlib
@@ -16,9 +16,8 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import uuid
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from labtools.catalog import ROOT
@@ -27,7 +26,8 @@ from labtools.common.streams import Stream
 from labtools.common.waiting import PATIENCE, Failure, wait_until
 
 PYTHON = (sys.executable,)
-MARK = f"LABS_TEST_RUN={os.environ.get('LABS_TEST_RUN') or uuid.uuid4().hex}"  # demo.py inherits it
+# A demo that a test starts inherits the test's mark.
+MARK = f"LABS_TEST_RUN={os.environ.get('LABS_TEST_RUN') or uuid.uuid4().hex}"
 STATE = Path(tempfile.gettempdir()) / MARK  # where clients save their history
 
 
@@ -169,17 +169,12 @@ class Script:
         self.process.wait()
 
     def pause(self) -> None:
-        """Send SIGSTOP, and wait until all its threads hang."""
+        """Send SIGSTOP, and on Linux wait until all its threads hang."""
         self.signal(signal.SIGSTOP)
-        wait_until(lambda: self._thread_states() <= {"T"}, "all threads to stop")
-
-    def _thread_states(self) -> set[str]:
-        """Return the states of its threads as Linux names them; elsewhere none."""
-        states = set()
-        for stat in Path(f"/proc/{self.pid}/task").glob("*/stat"):
-            with contextlib.suppress(OSError):  # a thread that has ended
-                states.add(stat.read_text().rpartition(")")[2].split()[0])
-        return states
+        if sys.platform == "linux" and self.running:
+            # WNOWAIT leaves the exit status to Popen, in case it has ended instead.
+            options = os.WSTOPPED | os.WEXITED | os.WNOWAIT | os.WNOHANG
+            wait_until(lambda: os.waitid(os.P_PID, self.pid, options), "all threads to stop")
 
     def resume(self) -> None:
         """Send SIGCONT: it goes on."""
@@ -218,13 +213,6 @@ class Script:
 
 
 @contextlib.contextmanager
-def running(script: str | Path, *args, **options) -> Iterator[Script]:
-    """Run a script, such as "lab01_udp/server.py", for the time of a with statement."""
-    with spawning() as spawn:
-        yield spawn(script, *args, **options)
-
-
-@contextlib.contextmanager
 def spawning(labs: Path = ROOT):
     """Return a function that starts scripts; all of them end with the with statement."""
     with contextlib.ExitStack() as stack:
@@ -256,25 +244,3 @@ def signals_later():
             signal.signal(signum, handler)
         for signum in came:
             signal.raise_signal(signum)
-
-
-def leftovers() -> list[str]:
-    """Return the commands of processes that this run has started and that still run."""
-    found = []
-    for entry in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            marked = MARK.encode() in (entry / "environ").read_bytes().split(b"\0")
-            if marked and int(entry.name) != os.getpid():
-                found.append((entry / "cmdline").read_bytes().replace(b"\0", b" ").decode())
-    return found
-
-
-def resident(pid: int) -> int:
-    """Return the memory of a process, in bytes."""
-    with open(f"/proc/{pid}/statm") as file:
-        return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
-
-
-def processor_time(pid: int) -> float:
-    """Return the processor time that a process has used, in seconds."""
-    return time.clock_gettime(~pid << 3 | 2)  # the process's clock, as Linux numbers clocks

@@ -19,9 +19,9 @@ import traceback
 from collections.abc import Callable, Generator, Iterator
 
 from labtools.catalog import ROOT
-from labtools.common.processes import leftovers
 from tests.benchmarks import overview, report, startup
 from tests.benchmarks.measure import Missing, Result, Row, describe, measure
+from tests.support.processes import leftovers
 
 RESULTS = ROOT / "bench-results"
 ROUNDS = 5

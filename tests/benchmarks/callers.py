@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from labtools.common.processes import running
 from tests.benchmarks.measure import Row
 from tests.benchmarks.processes import succeed
+from tests.support.processes import running
 
 INSIDE = Path(__file__).with_name("inside.py")
 UNARY = "by unary calls"

@@ -6,10 +6,11 @@ import socket
 from pathlib import Path
 
 from labtools.common.ports import free_port
-from labtools.common.processes import Script, running
+from labtools.common.processes import Script
 from labtools.common.waiting import wait_until
 from tests.benchmarks.processes import folder, library, program, watching
 from tests.lab06.cluster import Cluster
+from tests.support.processes import running
 
 ETCD = "etcd"
 KADEMLIA = "kademlia, k = 3"

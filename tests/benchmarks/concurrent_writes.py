@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.common.processes import Script, running, spawning
+from labtools.common.processes import Script, spawning
 from labtools.common.waiting import wait_until
 from tests.benchmarks import store
 from tests.benchmarks.callers import LIBRARY
@@ -20,6 +20,7 @@ from tests.benchmarks.processes import earlier_release, watching
 from tests.benchmarks.writes import CLIENTS, PySyncObj
 from tests.lab05.ring import Ring, Rpc
 from tests.lab06.cluster import SERVER
+from tests.support.processes import running
 from tests.support.releases import LATEST
 
 USER = Path(__file__).with_name("library_user.py")

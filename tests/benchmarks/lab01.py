@@ -9,12 +9,12 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.common.processes import running
 from labtools.common.relay import UdpRelay
 from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row, one_core
 from tests.benchmarks.processes import BARE, MEMORY, duration, folder, serving, succeed
 from tests.benchmarks.tftp import SIZE, TFTP, rate
 from tests.support.harness import load
+from tests.support.processes import running
 
 SOURCE = "source"  # the file to upload
 TFTP_MAX = 65464  # bytes: the largest block (RFC 2348)

@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator
 import zmq
 
 from labtools.common.ports import free_port
-from labtools.common.processes import running
 from labtools.common.waiting import wait_until
 from tests.benchmarks.measure import Goal, Lazy, Row, one_core
 from tests.benchmarks.processes import BARE, serving
+from tests.support.processes import running
 
 LINE = b"gcd 1071 462"
 COUNT = 2000  # commands in a round

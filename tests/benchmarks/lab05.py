@@ -17,13 +17,13 @@ from functools import partial
 from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from labtools.common.ports import free_port
-from labtools.common.processes import running
 from labtools.common.waiting import wait_until
 from tests.benchmarks import callers, concurrent_writes, overload, rings
 from tests.benchmarks.clusters import KADEMLIA, kademlia_nodes
 from tests.benchmarks.measure import Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import BARE_GRPC, watching
 from tests.support.harness import load
+from tests.support.processes import running
 
 NODES = 16
 MANY_NODES = 64

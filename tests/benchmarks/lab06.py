@@ -8,12 +8,12 @@ import time
 from collections.abc import Iterator
 from functools import cache, partial
 
-from labtools.common.processes import processor_time
 from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.benchmarks import concurrent_writes, elections, overload, store, writes
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Contestant, Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import MEMORY, watching
+from tests.support.processes import processor_time
 
 KILLS = 10  # in a round
 FRESH = 6  # clusters in a round

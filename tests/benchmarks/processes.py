@@ -10,10 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from labtools.common.processes import Script, running
+from labtools.common.processes import Script
 from labtools.common.waiting import Failure
 from tests.benchmarks.measure import Missing
 from tests.support import releases
+from tests.support.processes import running
 
 BARE = Path(__file__).parent / "bare.py"
 BARE_GRPC = BARE.with_name("bare_grpc.py")

@@ -6,12 +6,13 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from labtools.common.processes import processor_time, spawning
+from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
 from tests.benchmarks.measure import Goal, Lazy, Row
 from tests.benchmarks.processes import watching
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring, Rpc
+from tests.support.processes import processor_time
 
 KEYS = 100_000
 LARGE_VALUES, LARGE_SIZE = 100, 990_000  # of a ring with mixed sizes; bytes

@@ -21,7 +21,7 @@ import psutil
 
 from labtools.catalog import plain_folder
 from labtools.common.ports import free_port
-from labtools.common.processes import running, spawning
+from labtools.common.processes import spawning
 from labtools.simulation.commands.options import SECONDS
 from labtools.simulation.commands.preparing import prepare
 from labtools.simulation.search.runner import Runner
@@ -33,6 +33,7 @@ from tests.benchmarks.measure import Goal, Row, one_core
 from tests.benchmarks.processes import folder, watching
 from tests.simulation.stepped import stepping
 from tests.support.plain import compiled
+from tests.support.processes import running
 
 GOALS = {"6": 50, "6b": 30, "6c": None}  # virtual seconds in a second
 SEEDS = 100

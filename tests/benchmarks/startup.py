@@ -8,10 +8,11 @@ from pathlib import Path
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
-from labtools.common.processes import Script, running
+from labtools.common.processes import Script
 from labtools.common.waiting import wait_until
 from tests.benchmarks.measure import Goal, Lazy, Row
 from tests.benchmarks.processes import folder, serving
+from tests.support.processes import running
 
 LIMIT = 0.3  # s
 LIBRARIES = {1: "pass", 2: "pass", 3: "import zmq", 4: "import grpc"}  # 5 and 6 as 4

@@ -9,10 +9,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.common.ports import free_port
-from labtools.common.processes import Script, running
+from labtools.common.processes import Script
 from labtools.common.waiting import wait_until
 from tests.benchmarks.measure import Contestant, Missing
 from tests.benchmarks.processes import PEERS, duration, library, program, succeed, watching
+from tests.support.processes import running
 
 SIZE = 30_000_000  # bytes of the file
 RETRY = "Timeout waiting|timeout: retrying"  # as curl and atftp report a timeout

@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
-from labtools.common.processes import resident, running
 from labtools.common.waiting import PATIENCE, wait_until
 from tests.benchmarks import callers
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
@@ -20,6 +19,7 @@ from tests.benchmarks.measure import Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import BARE_GRPC, MEMORY, folder, library, watching
 from tests.lab06.cluster import messages, rpc, services
 from tests.support.harness import load
+from tests.support.processes import resident, running
 
 grpc = rpc.grpc
 CLIENTS = 16

@@ -5,11 +5,12 @@ import random
 
 import pytest
 
-from labtools.common.processes import resident
 from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, unfinished
 from tests.support.marks import next_stage
+from tests.support.packages import need
 from tests.support.patches import FEW_DESCRIPTORS
+from tests.support.processes import resident
 
 
 def test_a_refused_message_gets_a_log_line_and_no_ack(server, tmp_path):
@@ -32,6 +33,7 @@ def test_a_refused_message_gets_a_log_line_and_no_ack(server, tmp_path):
 @pytest.mark.slow
 @pytest.mark.linux
 def test_garbage_does_not_stop_the_server_or_fill_its_memory(server, tmp_path):
+    need("psutil")
     port = server.port()
     garbage = random.Random(3)
     with RawClient(port) as client:
@@ -58,6 +60,7 @@ def test_the_server_goes_on_if_nothing_reads_its_log(spawn, tmp_path):
 @pytest.mark.slow
 @pytest.mark.linux
 def test_memory_does_not_grow_with_the_file(spawn, tmp_path):
+    need("psutil")
     (tmp_path / "source").write_bytes(CONTENT * 300)  # 90 MB
     server = spawn(SERVER, 0, "--dir", tmp_path)
     target = f"127.0.0.1:{server.port()}"

@@ -9,7 +9,6 @@ import time
 
 import pytest
 
-from labtools.common.processes import processor_time, resident
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab02.clients import (
     PRIME_24,
@@ -24,7 +23,9 @@ from tests.lab02.clients import (
     receive,
 )
 from tests.support.marks import NEXT_STAGE, next_stage
+from tests.support.packages import need
 from tests.support.patches import FEW_DESCRIPTORS
+from tests.support.processes import processor_time, resident
 from tests.support.relays import reset
 
 # --- Greedy clients ---
@@ -96,6 +97,7 @@ def test_idle_clients_block_no_other_client_and_use_no_processor_time(server):
 
 @pytest.mark.linux
 def test_an_endless_line_ends_the_connection_and_takes_no_memory(server):
+    need("psutil")
     before = resident(server.pid)
     with connect(server.port_number) as sock, contextlib.suppress(ConnectionError):
         for _ in range(100):
@@ -167,6 +169,8 @@ def test_numbers_of_clients_that_have_gone_delay_no_other_client(server, farewel
 @pytest.mark.slow
 @pytest.mark.linux
 def test_clients_that_have_gone_leave_no_descriptor_and_no_memory(server):
+    need("psutil")
+
     def churn(first, last):
         for _ in range(first, last):
             ask(server.port_number)

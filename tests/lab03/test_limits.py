@@ -11,9 +11,9 @@ import pytest
 import zmq
 
 from labtools.catalog import ROOT
-from labtools.common.processes import processor_time
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, SERVER, Peer
+from tests.support.processes import processor_time
 
 pytestmark = pytest.mark.linux
 

@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.common.processes import leftovers
+from tests.support.processes import leftovers
 
 
 def attacks() -> dict[str, Callable[[float], str]]:

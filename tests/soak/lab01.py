@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.common.processes import Script, resident, spawning
+from labtools.common.processes import Script, spawning
 from labtools.common.relay import UdpRelay
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, SERVER, RawClient, saved, unfinished
@@ -17,6 +17,7 @@ from tests.lab01.simulation import transfer
 from tests.soak.lab01_garbage import acks, flood, fuzz
 from tests.soak.lab01_uploads import MEMORY, folders, outcome
 from tests.support.harness import load
+from tests.support.processes import resident
 
 core = load(ROOT / "lab01_udp/stop_and_wait.py")
 files = load(ROOT / "lab01_udp/files.py")

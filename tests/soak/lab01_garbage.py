@@ -7,10 +7,11 @@ import re
 import socket
 
 from labtools.catalog import ROOT
-from labtools.common.processes import resident, spawning
+from labtools.common.processes import spawning
 from tests.lab01.peers import CLIENT, SERVER, RawClient, unfinished
 from tests.soak.lab01_uploads import MEMORY, folders, outcome
 from tests.support.harness import load
+from tests.support.processes import resident
 
 core = load(ROOT / "lab01_udp/stop_and_wait.py")
 NUMBERS = (

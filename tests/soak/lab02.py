@@ -8,11 +8,12 @@ import threading
 import time
 
 from labtools.catalog import ROOT
-from labtools.common.processes import resident, spawning
+from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, connected, receive
 from tests.lab02.clients import ask as time_answer
 from tests.support.harness import load
+from tests.support.processes import resident
 from tests.support.relays import TcpRelay, reset
 
 NUMBERS = [line.split()[0].encode() for line in ANSWERS.splitlines()]

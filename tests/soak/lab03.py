@@ -10,9 +10,10 @@ import zmq
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port, listens
-from labtools.common.processes import Script, resident
+from labtools.common.processes import Script
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import GREETING
+from tests.support.processes import resident
 from tests.support.relays import reset
 
 LAB = ROOT / "lab03_zmq"

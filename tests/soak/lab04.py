@@ -8,9 +8,9 @@ import grpc
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
-from labtools.common.processes import resident, running
 from labtools.common.waiting import wait_until
 from tests.support.harness import load
+from tests.support.processes import resident, running
 from tests.support.relays import TcpRelay
 
 LIMIT = 4 << 20  # bytes of a message, gRPC's own

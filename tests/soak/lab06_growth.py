@@ -9,8 +9,8 @@ import time
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.common.processes import resident
 from tests.support.harness import load
+from tests.support.processes import resident
 
 raft = load(ROOT / "lab06_raft/raft.py")
 protocol = load(ROOT / "lab06_raft/protocol.py")

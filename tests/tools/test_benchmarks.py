@@ -9,13 +9,13 @@ from types import SimpleNamespace
 import pytest
 import zmq
 
-from labtools.common.processes import running
 from labtools.common.waiting import Failure
 from tests.benchmarks import __main__ as command
 from tests.benchmarks import callers, concurrent_writes, lab03, lab05, overview, report, startup
 from tests.benchmarks.measure import Goal, Missing, Peer, Row, measure
 from tests.benchmarks.processes import BARE, PEERS, duration, watching
 from tests.support.marks import next_stage
+from tests.support.processes import running
 
 GOAL = Goal("peer", 2.0)
 TIMEOUT = TimeoutError("no reply")

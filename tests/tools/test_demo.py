@@ -11,10 +11,11 @@ import time
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.common.processes import MARK, leftovers, spawning
+from labtools.common.processes import MARK, spawning
 from labtools.common.system import STOP_SIGNALS
 from labtools.common.waiting import wait_until
 from tests.support.marks import one_now
+from tests.support.processes import leftovers
 
 DEMO = sys.executable, "-m", "labtools", "demo"
 

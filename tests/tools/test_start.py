@@ -17,7 +17,6 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port, listens
-from labtools.common.processes import leftovers
 from labtools.common.waiting import wait_until
 from labtools.grading.sandbox.plain import kill_all
 from labtools.launcher import cli
@@ -25,6 +24,7 @@ from tests.lab05.example import EXAMPLE
 from tests.support.machine import needs_programs
 from tests.support.marks import one_row_now
 from tests.support.plain import compiled
+from tests.support.processes import leftovers
 
 
 def spawn_labs(spawn, *arguments, **options):
