@@ -1,4 +1,4 @@
-"""The files of earlier releases, from git's history, for tests that run them beside today's."""
+"""The files of earlier releases, from git's history, to write stored data or to run as programs."""
 
 import atexit
 import functools
@@ -9,13 +9,11 @@ import subprocess
 import sys
 import tempfile
 import zipfile
-from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 
 from labtools.catalog import ROOT, plain_folder
-from tests.support.marks import some_in_ci
 
 RELEASES = {
     "a784c89": "1.0.0",
@@ -36,24 +34,11 @@ RELEASES = {
     "e153c9eb": "1.14.0",
 }
 LATEST = list(RELEASES)[-1]
-# These store the same format of rubrics and OUT folders as the release before each.
-SAME_FORMAT = "4223893", "16cfb94", "aaa38b8c"
 
 
 def since(version: str) -> list[str]:
     """Return the commits of this release and of all later ones."""
     return list(RELEASES)[list(RELEASES.values()).index(version) :]
-
-
-def first_and_last_in_ci(commits: Iterable[str]) -> list:
-    """Return releases as the cases of a slow test. Those in between wait for the release stage."""
-    commits = list(commits)
-    return some_in_ci(commits, commits[0], commits[-1])
-
-
-def each_format_in_ci(commits: list[str]) -> list:
-    """Return releases as the cases of a slow test. .ci/run has one for each format of OUT."""
-    return some_in_ci(commits, *(commit for commit in commits if commit not in SAME_FORMAT))
 
 
 def labs_since(version: str) -> list[tuple[str, str]]:

@@ -1,6 +1,5 @@
 """What `labs grade` asks of the sandbox: that there is one, and what it hides from earlier runs."""
 
-import json
 from pathlib import Path
 
 import pytest
@@ -50,13 +49,11 @@ def test_out_remembers_no_sandbox_until_it_is_reset(teacher):
     teacher.stopped("later.zip out --labs 1")
 
 
-def test_settings_of_an_older_format_allow_no_run_without_a_sandbox(week1):
-    path = week1.out / "settings.json"
-    fields = json.loads(path.read_text("utf-8"))
-    del fields["no_sandbox"]
-    path.write_text(json.dumps(fields | {"format": 12}), "utf-8")
-    week1.machine.isolation = sandbox.NONE
-    assert "add --no-sandbox" in week1.run(LATE, status=2)
+def test_settings_of_an_older_format_allow_no_run_without_a_sandbox(teacher):
+    teacher.resume("lenient/rubric.csv", "1.14.0")
+    teacher.download("late.zip", canvas("cy_3", 20))
+    teacher.machine.isolation = sandbox.NONE
+    assert "add --no-sandbox" in teacher.run(LATE, status=2)
 
 
 def test_a_sandbox_that_fails_after_the_start_lets_no_program_run(teacher, monkeypatch):

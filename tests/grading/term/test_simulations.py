@@ -216,15 +216,7 @@ def test_the_marks_of_an_earlier_release_stay_when_their_work_is_searched(teache
 
 
 def test_a_finding_of_format_8_is_kept_and_names_its_own_kit(teacher):
-    search(teacher, FINDING)
-    record = teacher.out / "record/ann.json"
-    stored = json.loads(record.read_bytes()) | {"format": 8}
-    for stored_work in stored["works"]:
-        for result in stored_work["result"]["results"]:
-            del result["lost_cases"]
-        if simulation := stored_work["result"]["simulation"]:
-            del simulation["ignored"], simulation["release"]
-    record.write_text(json.dumps(stored))
+    teacher.resume("simulated", "1.9.0")
     teacher.grade("week6.zip")
     assert column(teacher) == [BROKEN]
     assert ONE_VOTE in teacher.section("review")

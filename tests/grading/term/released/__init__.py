@@ -3,7 +3,9 @@
 formatNN-RELEASE.tar.xz   a folder for each course of courses.py: the teacher's files, and out/
 handouts.tar.xz           a folder for each release: its rubric, tasks and starters
 
-OUT has absolute paths. In the archives, they begin with HOME in place of the course's folder.
+OUT has absolute paths. In the archives, they begin with HOME in place of the course's folder. Two
+hashes that OUT takes of such paths stay as they were: that of the cache of reports, and the key by
+which a run continues an interrupted one. So the archives can have no interrupted run.
 """
 
 import functools

@@ -81,12 +81,12 @@ def lenient(teacher, option):
 
 
 @course(*releases_since("1.8.0"))
-def raft(teacher):
+def raft(teacher, option=""):
     teacher.write("rubric.csv", f"{RUBRIC}6,old_terms_are_refused,100\n")
     server = "# RequestVote AppendEntries\n# old_terms_are_refused: no"
     teacher.download("week6.zip", {"ann/lab6/server.py": server, "ann/lab6/client.py": ""})
     teacher.decide("ann,6,,10,Explained it")
-    teacher.run("week6.zip out --rubric rubric.csv")
+    teacher.run(f"week6.zip out --rubric rubric.csv {option}")
 
 
 # Formats 1 and 2, which have no record
@@ -225,6 +225,11 @@ def rubric_without_edition(teacher, subs):
     teacher.download("week1.zip", work("ann/"))
     copy_to_edit(plain_folder(3), teacher.folder / "subs/ann/lab3")
     teacher.run(f"{subs} out --rubric rubric.csv")
+
+
+@course("1.9.0")
+def simulated(teacher):
+    raft(teacher, "--simulate")
 
 
 # Format 9, the last without settings.json
