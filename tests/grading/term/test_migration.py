@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 
 import pytest
 
@@ -112,3 +113,20 @@ def test_a_canvas_folder_of_format_1_is_recognised(teacher):
     assert "ann_1: Lab 1: changed from 100 to 60 (grader)" in said
     assert [path.parent.name for path in teacher.out.glob("*/results.json")] == ["ann_1"]
     assert contents(teacher.out / "grader-version-1") == before
+
+
+@pytest.mark.parametrize(
+    "course, grader, marks",
+    [
+        ("archives_from_canvas", FORMAT_1, {"ann_1": ["100"]}),
+        ("late_penalty", FORMAT_2, {"ann_1": ["100"], "bob_2": ["90"]}),
+    ],
+)
+def test_undo_gives_back_the_files_of_a_format_without_a_record(teacher, course, grader, marks):
+    teacher.resume(course, grader)
+    before = contents(teacher.out)
+    teacher.grade(teacher.download("late.zip", work("cy/")))
+    teacher.run(shlex.join(["--undo", str(teacher.out)]))
+    assert before.items() <= contents(teacher.out).items()
+    teacher.grade("late.zip")
+    assert teacher.marks() == marks | {"cy": ["100"]}

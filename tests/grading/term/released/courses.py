@@ -80,13 +80,17 @@ def lenient(teacher, option):
     teacher.run(f"week1.zip out --labs 1 {option}", verdicts="pass")
 
 
-@course(*releases_since("1.8.0"))
-def raft(teacher, option=""):
+def download_raft(teacher, comment=""):
     teacher.write("rubric.csv", f"{RUBRIC}6,old_terms_are_refused,100\n")
-    server = "# RequestVote AppendEntries\n# old_terms_are_refused: no"
+    server = f"# RequestVote AppendEntries\n{comment}"
     teacher.download("week6.zip", {"ann/lab6/server.py": server, "ann/lab6/client.py": ""})
+
+
+@course(*releases_since("1.8.0"))
+def raft(teacher):
+    download_raft(teacher, "# old_terms_are_refused: no")
     teacher.decide("ann,6,,10,Explained it")
-    teacher.run(f"week6.zip out --rubric rubric.csv {option}")
+    teacher.run("week6.zip out --rubric rubric.csv")
 
 
 # Formats 1 and 2, which have no record
@@ -229,7 +233,8 @@ def rubric_without_edition(teacher, subs):
 
 @course("1.9.0")
 def simulated(teacher):
-    raft(teacher, "--simulate")
+    download_raft(teacher)
+    teacher.run("week6.zip out --rubric rubric.csv --simulate")
 
 
 # Format 9, the last without settings.json
