@@ -13,18 +13,6 @@ from labtools.grading.common.jobs import Outcome
 from tests.support.edits import copy_to_edit
 from tests.tools import commands
 
-# `labs grade` of any release, on the machine of its own tests, on which every check passes.
-# copydetect imports matplotlib, which takes long, for charts that the grader never asks for.
-SCRIPTED = """
-import contextlib, sys, types
-for name in "matplotlib", "matplotlib.pyplot":
-    sys.modules[name] = types.ModuleType(name)
-from labtools.grading import __main__ as grading, command
-from tests.grading.scripted import ScriptedMachine
-command.this_machine = lambda args: contextlib.nullcontext(ScriptedMachine())
-sys.exit(grading.main())
-"""
-
 HANGS = "import time; time.sleep(300)"
 
 
