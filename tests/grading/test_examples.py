@@ -196,6 +196,14 @@ def test_a_failure_in_another_function_keeps_its_lines(monkeypatch):
     assert "half() fails" in text and "in double" in text and "traced" in text
 
 
+def test_lines_that_have_not_run_are_left_out_before_the_steps(monkeypatch):
+    monkeypatch.setenv("LINES", "30")
+    code = [(10 + number, f"line {number}", number < 5) for number in range(20)]
+    failed = result("acks", "failed", failure=Failure("wrong", steps=["one", "two", "three"]))
+    text = reports.terminal(lab(failed), 1, examples=[replace(FAILED, code=code)])
+    assert "line 4" in text and "line 5" not in text and "3. three" in text
+
+
 def test_a_small_screen_keeps_the_example_and_the_heading_of_the_check(monkeypatch):
     monkeypatch.setenv("LINES", "15")
     text = reports.terminal(lab(result("acks", "failed")), 1, examples=[FAILED])

@@ -202,30 +202,29 @@ def _one_screen(
 def _cuts(examples: Sequence[FailedExample], result: Result | None) -> Iterator[tuple[str, str]]:
     """Yield the texts of an example and a failure, each time with one more thing left out.
 
-    The failure loses its lines and steps, and then the example is cut. The last resorts, for a
-    small screen, are the failure's stack trace and then all but its heading.
+    In this order: the failure's lines; the example's docstring and the lines that have not run; the
+    failure's steps; the example's last lines; the stack trace; all of the failure but its heading.
     """
-    leads = list(example_texts.longest_first(examples))
-    explanations = list(_longest_first(result)) if result else [""]
-    for explanation in explanations:
-        yield leads[0], explanation
-    for lead in leads[1:]:
-        yield lead, explanations[-1]
-    if not result:
-        return
-    only_verdict = _with(_without_steps(result), code=[], stacks=[])
-    yield leads[-1], _explanation(only_verdict, brief=True)
-    if examples:
-        yield leads[-1], _heading(result)
-
-
-def _longest_first(result: Result) -> Iterator[str]:
-    """Yield ever shorter explanations of a failure. All have its verdict and its stack trace."""
-    yield _explanation(result, brief=True)
-    for code in _ever_less(result.failure.code):
-        result = _with(result, code=code)
-        yield _explanation(result, brief=True, is_tight=True)
-    yield _explanation(_without_steps(result), brief=True)
+    lead = next(example_texts.longest_first(examples))
+    explanation = ""
+    if result:
+        yield lead, _explanation(result, brief=True)
+        for code in _ever_less(result.failure.code):
+            result = _with(result, code=code)
+            explanation = _explanation(result, brief=True, is_tight=True)
+            yield lead, explanation
+    for lead in example_texts.longest_first(examples):
+        yield lead, explanation
+    if result:
+        result = _without_steps(result)
+        explanation = _explanation(result, brief=True)
+        yield lead, explanation
+    for lead in example_texts.with_fewer_lines(examples):
+        yield lead, explanation
+    if result:  # These are the last resorts, for a small screen.
+        yield lead, _explanation(_with(result, stacks=[]), brief=True)
+        if examples:
+            yield lead, _heading(result)
 
 
 def _without_steps(result: Result) -> Result:

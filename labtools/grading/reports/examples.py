@@ -7,7 +7,7 @@ from labtools.common.words import plain
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.reports import words
 
-__all__ = ["heading", "longest_first"]
+__all__ = ["heading", "longest_first", "with_fewer_lines"]
 
 _MAX_TEXT = 7  # lines of the docstring
 _MIN_TEXT = 3
@@ -21,20 +21,30 @@ def heading(example: FailedExample) -> str:
 
 
 def longest_first(examples: Sequence[FailedExample]) -> Iterator[str]:
-    """Yield ever shorter texts. The function's lines are the last thing to be cut."""
+    """Yield ever shorter texts. Each has all lines of the function that have run."""
     if not examples:
         yield ""
         return
     code = examples[0].code
     whole = {number: line for number, line, _ in code if line.strip()[:1] not in ("", "#")}
-    ran = {number: line for number, line, has_run in code if has_run}
     listing = _numbered("The function:", whole)
     yield _text(examples, _MAX_TEXT, listing)
     yield _text(examples, _MIN_TEXT, listing)
-    listing = _numbered("Of its lines, these have run:", ran)
-    yield _text(examples, _MIN_TEXT, listing)
+    yield _text(examples, _MIN_TEXT, _lines_run(examples[0]))
+
+
+def with_fewer_lines(examples: Sequence[FailedExample]) -> Iterator[str]:
+    """Yield still shorter texts, which lack ever more of the last lines that have run."""
+    if not examples:
+        return
+    listing = _lines_run(examples[0])
     for count in range(len(listing) - 2, _MIN_CODE, -1):
         yield _text(examples, _MIN_TEXT, [*listing[:count], "  ..."])
+
+
+def _lines_run(example: FailedExample) -> list[str]:
+    ran = {number: line for number, line, has_run in example.code if has_run}
+    return _numbered("Of its lines, these have run:", ran)
 
 
 def _numbered(title: str, code: dict[int, str]) -> list[str]:
