@@ -81,7 +81,8 @@ def pytest_collect_directory(path, parent):
 def pytest_pycollect_makemodule(module_path, parent):
     if sys.platform == "win32" and is_ours(parent) and parent.name != "windows":
         return NeedsUnix.from_parent(parent, path=module_path)
-    if MISSING & TOOLS and module_path.match("all_labs/test_earlier_*"):
+    need_tools = "all_labs/test_earlier_work.py", "all_labs/test_interface.py"
+    if MISSING & TOOLS and any(map(module_path.match, need_tools)):
         return NeedsTools.from_parent(parent, path=module_path)
     return None
 

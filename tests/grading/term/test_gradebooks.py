@@ -65,12 +65,17 @@ def feedback(teacher):
 
 
 def test_without_its_roster_an_lms_gets_no_file_that_it_would_import(teacher):
-    teacher.write("out/gradebooks/lab1.csv", "Student,ID")  # as release 1.14.0 wrote it
     teacher.download("week1.zip", canvas("ann_1", 10), moodle("Owls_5", 1, 60))
     said = teacher.grade("week1.zip")
     assert "not for import into Canvas" in said and "not for import into Moodle" in said
     assert teacher.table()[0] == ["Name", "SID", "Email", "Lab 1", "Total"]
-    assert not (teacher.out / "gradebooks/lab1.csv").exists()
+
+
+def test_the_unscaled_gradebooks_of_an_older_format_are_removed(teacher):
+    teacher.resume("late_work", "1.11.0")
+    assert (teacher.out / "gradebooks/lab1.csv").exists()
+    teacher.grade("week1.zip")
+    assert not list(teacher.out.glob("gradebooks/*"))
 
 
 @pytest.mark.parametrize("form", [(",", "utf-8"), (";", "utf-8-sig"), ("\t", "utf-16")])

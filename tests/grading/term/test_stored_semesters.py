@@ -54,6 +54,13 @@ def test_the_marks_and_overrides_stay_while_the_semester_goes_on(teacher):
 
 
 @each_grader_since("1.2.0")
+def test_a_run_that_stops_at_a_mistake_leaves_the_older_format(teacher):
+    before = contents(teacher.out)
+    teacher.run(f"{LATE} --map missing.csv", status=2)
+    assert contents(teacher.out) == before
+
+
+@each_grader_since("1.2.0")
 def test_grading_the_first_week_anew_undoes_no_appeal_and_doubles_no_penalty(teacher):
     for more in "", "--new-marks":
         assert "changed" not in teacher.run(f"week1.zip out --labs 1 {OPTIONS} {more}")
