@@ -6,10 +6,13 @@ import zipfile
 from pathlib import Path
 
 from labtools.catalog import plain_folder
-from labtools.grading import reports, submissions
+from labtools.grading import reports
 from labtools.grading.common import results
 from labtools.grading.common.results import PASSED, LabResult, Result
-from labtools.grading.submissions import Roster, Submission
+from labtools.grading.reports.marks import Sheet
+from labtools.grading.reports.review import Overview
+from labtools.grading.submissions import Overrides, Roster, Submission, tables
+from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
 from labtools.records.trace import Event
 
 
@@ -96,15 +99,28 @@ def a_class():
     }
 
 
+def read_overrides(path, rubric):
+    """Return the overrides of a file whose rows name each submission by its folder."""
+    decided = Overrides(path)
+    for place, row in tables.read_table(path, REQUIRED, OPTIONAL):
+        with tables.located(place):
+            lab = tables.parse_lab(row["lab"])
+            override = decided.labs.setdefault((row["submission"], lab), Override())
+            apply_row(row, override, lab, rubric)
+    return decided
+
+
 def write_reports(out, graded, overrides="", known=()):
-    """Write all reports as `labs grade` does; return {path below OUT: text}."""
+    """Write the reports, but no gradebook, as `labs grade` does; return {path below OUT: text}."""
     roster = Roster({name: Submission(name, Path(name)) for name in graded})
     roster.submissions.update({submission.name: submission for submission in known})
     first_labs = next(iter(graded.values()))
     rubric = [row.test for row in first_labs[0].results]
-    path = put(out, {"overrides.csv": overrides}) / "overrides.csv" if overrides else None
-    decided = submissions.read_overrides(path, roster, rubric)
+    decided = Overrides()
+    if overrides:
+        decided = read_overrides(put(out, {"overrides.csv": overrides}) / "overrides.csv", rubric)
     for name, labs in graded.items():
-        reports.write_one(out, roster.submissions[name], labs, "print", decided)
-    reports.write_all(out, roster, graded, decided)
+        sheet = Sheet.of(roster.submissions[name], labs, decided)
+        reports.write_sheet(out, sheet, "print", reports.write)
+    reports.write_class(out, roster, graded, decided, Overview(), reports.write)
     return {file.relative_to(out).as_posix(): file.read_text("utf-8") for file in out.rglob("*.*")}

@@ -69,7 +69,6 @@ def test_a_failure_on_a_busy_machine_needs_review(tmp_path, busy):
 def test_overrides_change_every_mark_but_not_the_stored_results(tmp_path):
     files = write_reports(tmp_path, a_class(), OVERRIDES)
     assert {"bob,15.5,15.5,20,", "ed,12,12,20,"} < set(files["summary.csv"].splitlines())
-    assert {"bob,,,15.5,15.5", "ed,,,12,12"} < set(files["gradebook.csv"].splitlines())
     for text in student_texts(files, "bob"):
         assert "It retries: Shown in class" in text and "One day late" in text
     data = json.loads(files["bob/results.json"])
@@ -116,13 +115,9 @@ def test_missing_packages_are_counted_by_submission_and_own_files_are_none():
     assert reports.missing_packages(graded) == {"numpy": 2, "opencv-python": 1}
 
 
-def test_the_gradebook_has_a_row_for_each_member_of_a_group(tmp_path):
-    lines = "Name,SID,Email,Lab 1,Total", "Ян,7,,20,20", "'=A1,8,,20,20"
-    team = Submission("ann", Path(), (Student("Ян", "7"), Student("=A1", "8")), "Gradescope")
-    files = write_reports(tmp_path, a_class(), known=[team])
-    assert files["gradebook.csv"].startswith("\ufeff" + "\n".join(lines))
-    for line in files["gradebook.csv"].splitlines():  # absent or unjudged is not 0
-        assert not line.startswith(("di,", "ed,")) or "0" not in line
+def test_the_summary_has_names_and_ids_if_the_download_has_them(tmp_path):
+    ann = Submission("ann", Path(), (Student("Ян", "7"),), "Gradescope")
+    files = write_reports(tmp_path, a_class(), known=[ann])
     assert files["summary.csv"].startswith("\ufeffsubmission,lab1,points,most,unjudged,name,id\n")
 
 

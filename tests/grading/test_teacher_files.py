@@ -10,6 +10,7 @@ from labtools.catalog import REPLICATION
 from labtools.grading import submissions
 from labtools.grading.harness import commands
 from labtools.grading.submissions import Roster, Student, Submission, Unusable
+from tests.grading import samples
 from tests.grading.samples import put, result
 
 ROSTER = Roster(
@@ -110,7 +111,7 @@ def test_an_unclear_rubric_is_refused_with_the_cause(file, content, complaint):
 
 def read_overrides(file, columns, *rows):
     text = "\n".join([f"submission,lab,{columns}", *(f"s1,1,{row}" for row in rows)])
-    return submissions.read_overrides(file(text), ROSTER, [result("acks", "passed").test])
+    return samples.read_overrides(file(text), [result("acks", "passed").test])
 
 
 @pytest.mark.parametrize(

@@ -17,12 +17,11 @@ simulations  describes the results of `labs grade --simulate`
 
 import json
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from labtools.catalog import LabId
 from labtools.common.words import plain
 from labtools.grading.common.results import LabResult
 from labtools.grading.reports import formats, review, simulations
@@ -49,7 +48,7 @@ __all__ = [
     "terminal",
     "write",
     "write_class",
-    "write_one",
+    "write_sheet",
 ]
 STUDENT_FILES = "results.json", "report.md", "report.html"
 _Writer = Callable[[Path, str | bytes], None]
@@ -101,18 +100,6 @@ def has_content(path: Path, data: bytes) -> bool:
     return path.is_file() and path.stat().st_size == len(data) and path.read_bytes() == data
 
 
-def write_one(
-    out: Path,
-    submission: Submission,
-    results: list[LabResult],
-    fingerprint: str,
-    overrides: Overrides | None = None,
-    of_class: Mapping[LabId, float] = {},
-) -> None:
-    """Write the reports of one submission."""
-    write_sheet(out, Sheet.of(submission, results, overrides, of_class), fingerprint, write)
-
-
 def write_sheet(out: Path, sheet: Sheet, fingerprint: str, writer: _Writer) -> None:
     folder = out / sheet.submission.name
     # The teacher may hand out the whole folder, so no file in it tells of a hidden check.
@@ -136,15 +123,15 @@ def write_class(
     out: Path,
     roster: Roster,
     graded: dict[str, list[LabResult]],
-    overrides: Overrides | None,
+    overrides: Overrides,
     overview: review.Overview,
-    writer: _Writer = write,
+    writer: _Writer,
 ) -> None:
     """Write the reports of the class, and an empty overrides file if it has none."""
     most = most_by_lab(graded)
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides, most) for name in graded]
     sheets.sort(key=lambda sheet: sheet.submission.name)
-    overrides_file = overrides.path if overrides and overrides.path else out / "overrides.csv"
+    overrides_file = overrides.path or out / "overrides.csv"
     if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again
         write(overrides_file, f"\ufeff{','.join(REQUIRED + OPTIONAL)}\n")
     page = render_encoded(

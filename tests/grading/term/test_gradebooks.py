@@ -164,6 +164,19 @@ def test_a_group_s_mark_goes_to_its_members_and_never_to_the_student_with_its_id
     assert teacher.marks() == {"Ann Lee": ["70"], "Bob Roe": ["50"], "Cy Wu": [""]}
 
 
+def test_the_gradebook_has_a_row_for_each_member_and_no_0_for_unjudged_work(teacher):
+    team = "  - :name: Ян\n    :sid: 7\n  - :name: =A1\n    :sid: 8\n"
+    alone = "  - :name: Ed\n    :sid: 9\n"
+    metadata = f"submission_1:\n  :submitters:\n{team}submission_2:\n  :submitters:\n{alone}"
+    files = {"submission_metadata.yml": metadata, "submission_2/lab1.rar": "cannot be unpacked"}
+    teacher.decide("Ян,1,,-4.5")
+    teacher.grade(teacher.download("week1.zip", files, work("submission_1/")), status=2)
+    assert (teacher.out / "gradebook.csv").read_text("utf-8").startswith("\ufeffName,SID,")
+    marks = {row[0]: row[3] for row in teacher.table()[1:]}
+    assert marks.pop("Ed", "") == ""
+    assert marks == {"Ян": "95.5", "'=A1": "100"}
+
+
 def test_gradescope_s_groups_may_change_from_week_to_week(teacher):
     def export(number, lab, *students):
         people = "".join(
