@@ -32,7 +32,8 @@ PAGES = [
     for path in ROOT.glob(pattern)
 ]
 # The tutorial's reader makes the files that it names; tests/tutorial/ replays its commands.
-READMES = [path for path in PAGES if path.parent.name != "tutorial"]
+# The changelog names what is gone.
+READMES = [path for path in PAGES if path.parent.name != "tutorial" and path.stem != "CHANGELOG"]
 ABOUT_USERS_FILES = {
     "authoring.md",
     "grading.md",

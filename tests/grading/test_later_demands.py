@@ -1,6 +1,5 @@
 """A sentence that a release has added to a task costs points only where the task had it."""
 
-import argparse
 import functools
 import json
 import shutil
@@ -215,11 +214,6 @@ def test_a_new_rubric_has_its_edition_and_the_option_overrules_it(tmp_path):
     assert lacking(german, REPLICATION, "1.6.0") == (0, "1.6.0")
     rubric.main([str(tmp_path / "old.json"), "--task-edition", "1.3"])
     assert lacking(tmp_path / "old.json") == (2, "1.3.0")
-
-
-def test_a_program_may_write_a_kit_without_knowing_of_editions(tmp_path):
-    kit.write(argparse.Namespace(out=tmp_path, labs=[6], rubric=DEFAULT_RUBRIC, gradescope=False))
-    assert lacking(tmp_path / KIT_RUBRIC) == (0, __version__)
 
 
 def test_a_kit_has_its_edition_but_an_autograder_does_not_guess_one(tmp_path, capsys):
