@@ -219,14 +219,14 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
 
 def is_repeat(old: Work, new: Work, files: Files) -> bool:
     """Tell whether the record shows that two submissions have the same programs."""
+    # `upload` leaves out the installed packages, and so does a digest that 1.3.0 has stored.
+    own, _, libraries = old.digest.partition("+")
+    new_own, _, new_libraries = new.digest.partition("+")
+    if libraries and new_libraries and libraries != new_libraries:
+        return False
     if old.programs and new.programs:
         return old.programs == new.programs or old.upload == new.upload
     if old.upload:
-        # Releases up to 1.3.0 stored no digest of the installed packages.
-        own, _, libraries = old.digest.partition("+")
-        new_own, _, new_libraries = new.digest.partition("+")
-        if libraries and new_libraries and libraries != new_libraries:
-            return False
         return old.upload == new.upload or own in {new_own, files.littered} - {""}
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
     if old.receipt.serial and new.receipt.serial:
