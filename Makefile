@@ -25,6 +25,8 @@ venv: $(INSTALLED)-$(notdir $(REQUIREMENTS))
 	@test "$$($(VENV)/bin/labs --version 2>/dev/null)" = "$$($(RUN) -m labtools --version)" || \
 		{ echo "Installing the labs command ..."; $(PIP_INSTALL) --no-deps --editable .; }
 	@$(VENV)/bin/labs --version >/dev/null || $(call fail,See docs/installing.md if labs does not start.)
+	@test "$$($(RUN) -I -c 'import labtools; print(labtools.__path__[0])')" -ef labtools || \
+		echo "labs runs another copy and sees no edits here. To change that: $(RUN) -m pip install --editable ."
 
 ## Show each lab at work
 demo: $(INSTALLED)-demo
@@ -243,6 +245,8 @@ LIST_FILES := ls -A $(VENV)/ 2>/dev/null | grep -vxF -e .DS_Store -e lost+found
 IS_EMPTY := test -z "$$($(LIST_FILES))"
 IS_VENV := test -f $(VENV)/pyvenv.cfg
 IS_CONDA := test -d $(VENV)/conda-meta
+REQUIRE_PYTHON := command -v $(firstword $(PYTHON)) >/dev/null || \
+	$(call fail,There is no $(PYTHON): install Python or name it as in make PYTHON=python3.12)
 IS_NEW_ENOUGH := -c 'import sys; sys.exit(sys.version_info < (3, 10))'
 PRINT_VERSION := -c 'import sys; print("%d.%d" % sys.version_info[:2] + sys.abiflags)'
 PRINT_REAL_PATH := -c 'import os, sys; print(os.path.realpath(sys.argv[1]))'
@@ -255,8 +259,7 @@ PRINT_REAL_PATH := -c 'import os, sys; print(os.path.realpath(sys.argv[1]))'
 # Ctrl-C in these would leave no `activate`.
 _environment:
 	@if $(IS_EMPTY); then \
-		command -v $(firstword $(PYTHON)) >/dev/null || \
-			$(call fail,There is no $(PYTHON): install Python or name it as in make PYTHON=python3.12); \
+		$(REQUIRE_PYTHON); \
 		$(PYTHON) $(IS_NEW_ENOUGH) || \
 			$(call fail,Needs Python 3.10 or later but has $$($(PYTHON) --version 2>&1): make PYTHON=python3.12); \
 		echo "Making $(VENV) ..."; \
@@ -266,6 +269,7 @@ _environment:
 		$(call fail,$(VENV) has files but is no virtual environment. Name a new folder with VENV=FOLDER.)
 	@$(RUN) $(IS_NEW_ENOUGH) || $(call fail,$(VENV) has no working Python 3.10 or later. $(START_AFRESH))
 ifneq ($(origin PYTHON),file)
+	@$(REQUIRE_PYTHON)
 	@wanted=$$($(PYTHON) $(PRINT_VERSION)) && found=$$($(RUN) $(PRINT_VERSION)) || exit; \
 	test $$found = $$wanted || \
 		$(call fail,$(VENV) has Python $$found but PYTHON names $$wanted. Add VENV=.venv-$$wanted to have both. $(START_AFRESH) PYTHON=$(PYTHON))

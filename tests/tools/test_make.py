@@ -131,6 +131,14 @@ def test_an_environment_that_has_all_packages_but_no_stamps_needs_no_network(ind
 
 
 @pytest.mark.slow
+def test_make_says_if_labs_runs_an_installed_copy(index):
+    make("venv")
+    [link] = Path(".venv").glob("lib/*/site-packages/labs.pth")
+    shutil.copytree("labtools", link.parent / "labtools")
+    assert "sees no edits" in make("venv")
+
+
+@pytest.mark.slow
 def test_a_copy_of_the_project_is_told_to_start_afresh(index, project, tmp_path, monkeypatch):
     make("venv")
     original = listing(project)
