@@ -136,6 +136,6 @@ def test_an_override_that_cannot_be_applied_is_refused(file, columns, rows, comp
 
 def test_a_command_gets_the_arguments_of_the_task(file):
     rows = "server,python3 main.py --at {host}:{port}", ",client.py {3} {2} {host} {port}"
-    lines = read_overrides(file, "program,command", *rows).commands("s1", 1)
+    lines = read_overrides(file, "program,command", *rows).of("s1", 1).commands
     assert commands.arguments(lines["server"], [80]) == ["main.py", "--at", "127.0.0.1:80"]
     assert commands.arguments(lines["client"][1:], ["h:80", "a b", "c"]) == ["c", "a b", "h", "80"]

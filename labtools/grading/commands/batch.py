@@ -21,7 +21,6 @@ from labtools.grading.engine.grade import Grader, Method, simulation_in
 from labtools.grading.engine.options import Options
 from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab
-from labtools.grading.submissions import Overrides
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import STARTER, Term
 from labtools.grading.term.student_reports import StudentReports
@@ -133,8 +132,7 @@ def _plan(by_name: dict[str, HandIn], options: Options) -> Work:
     hidden = [*options.hidden, *(str(path.resolve()) for path in paths if path.is_symlink())]
     planned = {}
     for name, hand_in in by_name.items():
-        decided = Overrides(None, {(name, work.lab): work.override for _, work in hand_in.works})
-        commands = {lab: decided.commands(name, lab) for lab in options.labs}
+        commands = {work.lab: work.override.commands for _, work in hand_in.works}
         own = replace(options, mapped=dict(hand_in.mapped), commands=commands, hidden=hidden)
         planned[name] = hand_in.submission.path, own
     return planned

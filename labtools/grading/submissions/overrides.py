@@ -44,10 +44,6 @@ class Overrides:
     def of(self, name: str, lab: LabId) -> Override:
         return self.labs.get((name, lab), Override())
 
-    def commands(self, name: str, lab: LabId) -> dict[str, list[str]]:
-        """Return the script and its words for each role that the teacher has a command for."""
-        return self.of(name, lab).commands
-
 
 def read_map(path: Path, roster: Roster) -> dict[tuple[str, LabId], str]:
     """Return {(submission, lab): path} of a CSV file with these three columns."""

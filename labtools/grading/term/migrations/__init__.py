@@ -13,7 +13,7 @@ settings       OUT/settings.json
 
 These need more than one file, and come before a run enters its download:
 
-migration      calls the modules below, and only for an OUT that needs them
+migration      calls the modules below; for an OUT of today, they find nothing to do
 results_files  formats 1 and 2 had no record; this also replaces a record that is lost
 set_aside      format 3: one release took the records of the next for damaged
 saved_options  formats up to 11 saved no options, or not all of them
