@@ -246,10 +246,5 @@ def main(argv: list[str] | None = None) -> int:
     return 0
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
-parse_address, parse_port, say = cli.parse_address, cli.parse_port, cli.show
-ACK_SIZE, SILENCE = MAX_ACK, RECEIVE_TIMEOUT
-STOP_SIGNALS = tuple(sorted(cli.STOP_SIGNALS))
-
 if __name__ == "__main__":
     sys.exit(main())

@@ -129,18 +129,5 @@ def main(argv: list[str] | None = None) -> int:
     return 0
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
-import socket  # noqa: E402
-
-from endpoint import BUFFER, DEFAULT_MTU, FAMILIES  # noqa: E402
-
-allow_open_files, parse_port, say = cli.allow_open_files, cli.parse_port, cli.say
-parse_buf_size = cli.number(1, MAX_DATAGRAM)
-RECEIVE_BUFFER, UNKNOWN_MTU = BUFFER, DEFAULT_MTU
-_IPV4, _IPV6 = FAMILIES[socket.AF_INET], FAMILIES[socket.AF_INET6]
-IPV4_UDP_HEADERS, LINUX_IP_MTU = _IPV4.headers, _IPV4.path_mtu
-IPV6_UDP_HEADERS, LINUX_IPV6_MTU = _IPV6.headers, _IPV6.path_mtu
-STOP_SIGNALS = tuple(sorted(cli.STOP_SIGNALS))
-
 if __name__ == "__main__":
     sys.exit(main())

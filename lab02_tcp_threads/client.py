@@ -174,11 +174,5 @@ def main(argv: list[str] | None = None) -> int:
     return 0
 
 
-# Not used here: programs written against earlier versions import these names from this module.
-parse_address, parse_port, say = cli.parse_address, cli.parse_port, cli.show
-READ_SIZE = MAX_REPLY
-REPLY = re.compile(rb"\s*([+-]?\d+\s*[^\s\d][^\n]*?|[^\s\d+-][^\n]*?)(?:\n|(?<=prime)$)")
-STOP_SIGNALS = tuple(sorted(cli.STOP_SIGNALS))
-
 if __name__ == "__main__":
     sys.exit(main())

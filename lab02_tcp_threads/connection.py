@@ -133,7 +133,3 @@ def reply_to(token: bytes, pause: Pause = lambda: None) -> bytes:
         return f"error: not an integer of at most {MAX_DIGITS} digits: {shown!a}\n".encode()
     number = int(token)
     return b"%d is prime\n" % number if is_prime(number, pause) else b"%d is not prime\n" % number
-
-
-# Not used here: programs written against earlier versions import this name from this module.
-SENDS_NO_MORE = system.SENDS_NO_MORE

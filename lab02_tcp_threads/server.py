@@ -286,11 +286,5 @@ def main(argv: list[str] | None = None) -> int:
     return 0
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
-allow_open_files, parse_port, say = cli.allow_open_files, cli.parse_port, cli.say
-parse_workers = cli.number(1, MAX_WORKERS)
-MAX_OPEN_FILES = cli.MAX_OPEN_FILES
-STOP_SIGNALS = tuple(sorted(cli.STOP_SIGNALS))
-
 if __name__ == "__main__":
     sys.exit(main())

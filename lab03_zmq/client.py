@@ -305,10 +305,5 @@ def main(argv: list[str] | None = None) -> int:
             return client.run(args.commands)
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
-parse_host, parse_port, printable = cli.parse_host, cli.parse_port, cli.printable
-REFUSED = REFUSALS[0]
-COMMANDS = f"commands: {', '.join(Client.commands)}, help, exit"
-
 if __name__ == "__main__":
     sys.exit(main())

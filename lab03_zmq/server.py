@@ -254,9 +254,5 @@ def main(argv: list[str] | None = None) -> int:
     broker.run()
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
-parse_port = cli.parse_port
-GRACE = START_TIMEOUT
-
 if __name__ == "__main__":
     sys.exit(main())

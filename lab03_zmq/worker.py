@@ -184,7 +184,3 @@ def main(task: Task, argv: list[str] | None) -> NoReturn:
     worker.connect()
     cli.report_ready(f"Ready for {task.usage}")
     worker.run()
-
-
-# Not used here: programs written against version 1.0.0 import these names from this module.
-parse_host, parse_port = cli.parse_host, cli.parse_port

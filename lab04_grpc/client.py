@@ -220,8 +220,5 @@ def main(argv: list[str] | None = None) -> int:
         return client.run(args.commands)
 
 
-# Not used here: programs written against version 1.0.0 import this name from this module.
-COMMANDS = f"commands: {', '.join(Client.commands)}, help, exit"
-
 if __name__ == "__main__":
     sys.exit(main())

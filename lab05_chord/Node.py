@@ -335,8 +335,5 @@ def main(argv: list[str] | None = None) -> int:
     return asyncio.run(serve(args))
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
-LEAVE_TIMEOUT, REGISTRY_PATIENCE = LEAVE_SILENCE, REGISTRY_TIMEOUT
-
 if __name__ == "__main__":
     sys.exit(main())

@@ -46,7 +46,6 @@ Views
     the port of a dead node of another ring takes no keys of that ring and gives none.
 """
 
-import importlib
 import zlib
 from bisect import bisect_left
 from collections.abc import Collection, Iterable
@@ -184,20 +183,3 @@ def closest_preceding_finger(
         if between(node.id, me, k) and node.id not in avoid:
             return node
     return None
-
-
-# Not used here: programs written against version 1.0.0 import these names from this module.
-_ELSEWHERE = {
-    "BEAT": ("messages", "HEARTBEAT_INTERVAL"),
-    "LEASE": ("messages", "LEASE_TIMEOUT"),
-    "SILENCE": ("messages", "SILENCE_TIMEOUT"),
-    "TOMBSTONE_LIFE": ("store", "TOMBSTONE_TIMEOUT"),
-}
-
-
-def __getattr__(name: str) -> object:
-    """Import such a name only when it is asked for, since its module imports this one."""
-    if name not in _ELSEWHERE:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    module, new = _ELSEWHERE[name]
-    return getattr(importlib.import_module(module), new)

@@ -382,9 +382,3 @@ class Member:
     def _signed(self, reply):
         """Name this node in a reply, so that the caller notices if it has meant another one."""
         return reply._replace(sender=self.place.address)
-
-
-# Not used here: programs written against version 1.0.0 import these names from this module.
-from lookup import OPERATION_TIMEOUT, RETRY_INTERVALS  # noqa: E402, F401
-
-RETRY_PAUSE = RETRY_INTERVALS

@@ -332,10 +332,3 @@ class Membership:
     def _next_life(self, view: View) -> int:
         """Return a first epoch above all earlier ones; hardly any registry beside draws it too."""
         return (view.epoch // LIFE + 1) * LIFE + self.host.draw_identity() % (LIFE // 2)
-
-
-# Not used here: programs written against earlier versions import these names from this module.
-from failure_detector import LATE_TIMEOUT, LONGEST_TICK  # noqa: E402, F401
-from member import RECONNECT_INTERVAL as NODE_RETRY  # noqa: E402, F401
-
-GRACE, WAIT_LIMIT = messages.LISTEN_TIMEOUT, QUEUE_TIMEOUT

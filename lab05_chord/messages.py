@@ -5,8 +5,7 @@ The rules know only these *values*. codec.py turns them into protobuf messages a
 """
 
 import enum
-import importlib
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from chord import MAX_EPOCH, Node, View
 
@@ -232,25 +231,3 @@ class LeaseRequest(NamedTuple):
     epoch: int = 0
     ring: int = 0
     addressee: str = ""  # the address of the node that is asked; no other one grants it
-
-
-# --- Not part of the lab: you can stop reading here ---
-# Programs written against earlier versions import these names of host.py and codec.py from here.
-
-_ELSEWHERE = {
-    **dict.fromkeys(["Host", "try_call"], "host"),
-    **dict.fromkeys(["Layout", "layouts", "value_of", "protobuf", "services"], "codec"),
-    **dict.fromkeys(["to_columns", "to_records", "to_message", "from_message"], "codec"),
-}
-EPOCH = VERSIONS_PER_EPOCH  # its name in version 1.0.0
-
-
-def __getattr__(name: str) -> Any:
-    """Import such a name when it is asked for (PEP 562), so that the rules load no gRPC."""
-    if name in _ELSEWHERE:
-        return getattr(importlib.import_module(_ELSEWHERE[name]), name)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-
-
-def __dir__() -> list[str]:
-    return [*globals(), *_ELSEWHERE]

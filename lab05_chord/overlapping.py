@@ -90,7 +90,3 @@ class Overlapping:
             self._window.refuse(math.inf, partial(failure, error.code(), error.details() or ""))
         else:
             self._window.size = max(self._window.size, len(self._last))
-
-
-# Not used here: programs written against version 1.5.0 import this name from this module.
-BUSY_INTERVAL = 0.1

@@ -28,7 +28,6 @@ States
 """
 
 import enum
-import importlib
 from collections.abc import Callable
 
 from chord import View, between, key_id
@@ -208,20 +207,3 @@ class Place:
         """
         epoch, now = self.view.epoch if epoch is None else epoch, self.now()
         return any(given < epoch and now < end for given, end in self.granted.items())
-
-
-# Not used here: programs written against version 1.0.0 import these names from this module.
-_ELSEWHERE = {
-    "CALL_TIMEOUT": ("messages", "CALL_TIMEOUT"),
-    "GOODBYE_TIMEOUT": ("messages", "CALL_TIMEOUT"),
-    "REGISTER_TIMEOUT": ("member", "REGISTER_TIMEOUT"),
-    "SOONEST_BEAT": ("member", "SOONEST_HEARTBEAT"),
-}
-
-
-def __getattr__(name: str) -> object:
-    """Import such a name only when it is asked for, since its module imports this one."""
-    if name not in _ELSEWHERE:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    module, new = _ELSEWHERE[name]
-    return getattr(importlib.import_module(module), new)

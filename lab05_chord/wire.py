@@ -1,10 +1,8 @@
 """The connections between nodes: which calls share one, and when it is replaced."""
 
-import functools
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 
 import chord
 import codec
@@ -12,7 +10,7 @@ import messages
 from _write_batch import fits_in_batch
 from chord_client._batches import Stream
 from codec import services
-from rpc import CHANNEL_OPTIONS, SERVER_OPTIONS, grpc, target
+from rpc import CHANNEL_OPTIONS, grpc, target
 
 # A value may be larger than the 4 MB that gRPC takes by itself.
 ANY_LENGTH = ("grpc.max_receive_message_length", -1)
@@ -158,34 +156,3 @@ def assigned(id: int, view: chord.View) -> str:
     """Return the line that a node and the registry print when the node has joined."""
     successor, predecessor = (view.next_nodes(id, 1) or view.members)[0], view.predecessor(id)
     return f"assigned node_id={id}, successor_id={successor.id}, predecessor_id={predecessor.id}"
-
-
-# --- Not part of the lab: you can stop reading here ---
-# Programs written against earlier versions use these names to serve with threads. The scripts serve
-# on an event loop, with handler() and listen() of runtime.py.
-
-SERVER_THREADS = 1000
-from_message, to_message, protobuf = codec.from_message, codec.to_message, codec.protobuf
-
-
-def receiver(rule: Callable) -> Callable:
-    """Make a gRPC method of a rule; refuse a message that makes no sense, or of another ring."""
-
-    @functools.wraps(rule)
-    def method(servicer, request, context):
-        try:
-            value = from_message(request)
-        except ValueError as error:
-            context.abort(grpc.StatusCode.INVALID_ARGUMENT, str(error))
-        try:
-            return to_message(rule(servicer, value))
-        except messages.WrongRing as error:
-            context.abort(grpc.StatusCode.FAILED_PRECONDITION, str(error))
-
-    return method
-
-
-def new_server() -> grpc.Server:
-    """Return a server whose pool of threads grows only with the calls that wait in it."""
-    pool = ThreadPoolExecutor(SERVER_THREADS)
-    return grpc.server(pool, options=[*SERVER_OPTIONS, ANY_LENGTH])

@@ -77,17 +77,7 @@ def entry_of(common: tuple, more: dict[str, Any]) -> AnyEntry:
 
 def in_term(command: AnyEntry, term: int) -> AnyEntry:
     """Return a command as an entry of a term."""
-    kind = type(command)
-    if kind not in VERSIONS:
-        return _from_old_command(command, term)
-    return kind(term, *command[1:])
-
-
-def _from_old_command(command: tuple, term: int) -> AnyEntry:
-    """Return the entry for a protocol.Command or Swap, which has no field for the term."""
-    if len(command) < _COMMON_FIELDS:
-        return Entry(term, *command)
-    return SwapEntry(term, *command)
+    return type(command)(term, *command[1:])
 
 
 def version_of(entry: AnyEntry) -> int:

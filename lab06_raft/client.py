@@ -312,8 +312,5 @@ def main(argv: list[str] | None = None) -> int:
             return client.run(args.commands)
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
-DEADLINE, SETVAL_DEADLINE = ANSWER_TIMEOUT, SETVAL_TIMEOUT
-
 if __name__ == "__main__":
     sys.exit(main())

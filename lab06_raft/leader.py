@@ -246,8 +246,3 @@ class Leadership:
         if follower.outgoing and (follower.outgoing.has_begun or not follower.is_away):
             return follower.outgoing.snapshot.index
         return follower.match_index
-
-    def older_peers(self) -> frozenset[int]:
-        """Not used here: programs written against 1.6.0 ask which followers have version 0."""
-        answering = [peer for peer, follower in self.followers.items() if follower.is_answering]
-        return frozenset(answering).difference(self.replica.peer_versions)

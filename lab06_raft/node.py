@@ -403,15 +403,3 @@ class Node:
         # Releases 1.5.0 and 1.6.0 have version 1. They set the flag, but do not list themselves.
         version = known.get(peer_id, 1) if is_upgraded else 0
         self.versions.learn_from_follower(peer_id, version, known)
-
-
-# Not used here: programs written against version 1.0.0 import these names from this module.
-from parts import APPEND_TIMEOUT  # noqa: E402
-from peers import LARGE_OPTIONS, VOTE_TIMEOUT, Peer, messages, services  # noqa: E402, F401
-from protocol import Place  # noqa: E402, F401
-from waiting import COMMIT_TIMEOUT, GATHER_INTERVAL, READ_TIMEOUT  # noqa: E402
-
-View = Announced
-APPEND_DEADLINE, VOTE_DEADLINE, READ_DEADLINE = APPEND_TIMEOUT, VOTE_TIMEOUT, READ_TIMEOUT
-COMMIT_DEADLINE = FORWARD_DEADLINE = COMMIT_TIMEOUT
-GATHER, STALL, PEER_OPTIONS = GATHER_INTERVAL, STALL_TIMEOUT, LARGE_OPTIONS

@@ -181,7 +181,3 @@ def _copy(message: Any) -> Any:
 def _session(session: Any) -> tuple[int, int] | tuple[int, int, bytes]:
     fields = session.client_id, session.sequence
     return (*fields, session.results) if session.results else fields
-
-
-# Not used here: programs written against earlier versions import these names from this module.
-from _link import LARGE_OPTIONS, PING_INTERVAL, PING_TIMEOUT, SMALL_OPTIONS  # noqa: E402, F401

@@ -4,12 +4,11 @@ Names and fields are those of raft.proto and of Figures 2 and 13 of the Raft pap
 """
 
 import re
-from collections import namedtuple
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from _commands import Entry, SwapEntry
+from _commands import Entry
 
 _ID = re.compile(r"([0-9]{1,9}):([0-9a-f]{1,8})")
 
@@ -161,12 +160,3 @@ class Saved:
     log: list[Entry] = field(default_factory=list)  # from snapshot.index + 1 on
     upgraded: frozenset[int | str] = frozenset()  # the peers' versions, see _version_words.py
     record: Record = field(default_factory=lambda: Record({}))
-
-
-# Not used here: programs written against earlier versions give a leader these, without a term.
-Command = namedtuple("Command", Entry._fields[1:], defaults=(0, 0))
-Swap = namedtuple("Swap", SwapEntry._fields[1:], defaults=(0, 0, False, None, False))
-
-
-def is_plain(command: tuple) -> bool:
-    return isinstance(command, Command | Entry)

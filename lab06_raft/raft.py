@@ -329,8 +329,3 @@ class Raft:
     def _vote_counts(self, request: RequestVoteRequest) -> bool:
         """A vote that comes late was given for an older term's election."""
         return request.term == self.current_term
-
-
-# Not used here: programs written against version 1.0.0 import these names from this module.
-HEARTBEAT, TIMEOUT_RANGE = HEARTBEAT_INTERVAL, ELECTION_TIMEOUT_RANGE
-BATCH_ENTRIES, BATCH_LENGTH = DEFAULT_LIMITS.batch_entries, DEFAULT_LIMITS.batch_size

@@ -190,8 +190,3 @@ def bind_address(server: grpc.Server | grpc.aio.Server, address: tuple, port: in
         # It raises what the system says, which gRPC keeps to itself.
         probe.bind((ip, port, *ipv6_fields))
     raise OSError("is the port taken?")
-
-
-# Not used here: programs written against earlier versions import these names from this module.
-from cli import parse_address, parse_port  # noqa: E402, F401
-from proto_stubs import well_known_protos, working_directory  # noqa: E402, F401

@@ -143,11 +143,5 @@ def main(argv: list[str] | None = None) -> int:
     return 0
 
 
-# Not used here: programs written against earlier versions import these names from this module.
-from lines import MAX_UNPRINTED, announcements  # noqa: E402, F401
-from node import Announced  # noqa: E402, F401
-from raft import Role  # noqa: E402, F401
-from service import MAX_COMMAND, MAX_INDEX, RETRY_INTERVAL  # noqa: E402, F401
-
 if __name__ == "__main__":
     sys.exit(main())

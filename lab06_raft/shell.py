@@ -188,7 +188,3 @@ def read_line() -> str:
 def write_line(text: str) -> None:
     """Print a line in one piece: print(text) writes its end apart, and a line may come between."""
     print(f"{text}\n", end="", flush=True)
-
-
-# Not used here: programs written against earlier versions import these names from this module.
-HISTORY_LENGTH, open_history = editing.HISTORY_LENGTH, editing.open_history

@@ -302,7 +302,3 @@ class Disk:
             (MAX_SESSIONS,),
         )
         return self._snapshot_sum(count, checksums)
-
-
-# Not used here: programs written against earlier versions import these names from this module.
-SCHEMA, checksum = data_format.SCHEMA, data_format.checksum

@@ -5,7 +5,6 @@ from collections.abc import Callable
 from pathlib import Path
 
 import cli
-from web_server import *  # noqa: F403  (programs may import the server's names from here)
 from web_server import HOST, Action, Feed, Server
 
 

@@ -15,7 +15,6 @@ SHARED = {
     "cli/*.py": (5, 1, 2, 3, 4, 6),
     "shell.py": (5, 3, 4, 6),
     "editing.py": (5, 3, 4, 6),
-    "process.py": (5, 3, 4, 6),
     "rpc.py": (5, 4, 6),
     "proto_stubs.py": (5, 4, 6),
     "{topic}_client/_batches.py": (5, 6),

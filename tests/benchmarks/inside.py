@@ -51,12 +51,13 @@ def chord(*arguments: str) -> int:
 def raft(*arguments: str) -> int:
     sys.path.insert(0, str(ROOT / "lab06_raft"))
     import server
-    from protocol import Command
+    from protocol import Entry
 
     async def write(servicer, count: str, callers: str) -> str:
         async def caller(first: int) -> bool:
             for i in range(first, int(count), int(callers)):
-                if not await servicer.node.waiting.commit(Command(f"key{i % 100}", f"{i}"), 5):
+                entry = Entry(key=f"key{i % 100}", value=f"{i}")
+                if not await servicer.node.waiting.commit(entry, 5):
                     return False
             return True
 

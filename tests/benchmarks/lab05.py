@@ -35,8 +35,9 @@ TIMEOUT = 10.0  # s
 CALLS = "bare gRPC, as many calls"
 
 wire = load(ROOT / "lab05_chord/wire.py")
+codec = load(ROOT / "lab05_chord/codec.py")
 REPLICAS = wire.chord.REPLICAS
-messages, services = wire.protobuf, wire.services
+messages, services = codec.protobuf, codec.services
 text_rpc = load(ROOT / "lab04_grpc/rpc.py")
 text_messages, text_services = text_rpc.compile_proto("service.proto")
 DONE = 0  # the status of an outcome

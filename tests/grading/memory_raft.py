@@ -109,7 +109,7 @@ class MemoryLink:
             self.raft.restart_timer(self.wakes)
         elif rpc == "SetVal" and self.raft.leadership:
             leadership = self.raft.leadership
-            self.writes[end] = leadership.propose(protocol.Command(*values))
+            self.writes[end] = leadership.propose(protocol.Entry(0, *values))
             leadership.replicate()
         elif rpc == "SetVal":
             self.passed_on.append((self.raft.leader_id, values[0].encode()))

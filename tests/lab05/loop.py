@@ -4,12 +4,15 @@ import asyncio
 import contextlib
 import gc
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
 runtime = load(ROOT / "lab05_chord/runtime.py")
 wire = load(ROOT / "lab05_chord/wire.py")
+codec = load(ROOT / "lab05_chord/codec.py")
+rpc = load(ROOT / "lab05_chord/rpc.py")
 
 
 class Loop:
@@ -34,7 +37,7 @@ class Loop:
 
         async def start():
             server, port = runtime.listen("127.0.0.1", 0)
-            wire.services.add_NodeServiceServicer_to_server(servicer, server)
+            codec.services.add_NodeServiceServicer_to_server(servicer, server)
             await server.start()
             self.servers.append(server)
             return port
@@ -58,8 +61,9 @@ class Loop:
 @contextlib.contextmanager
 def serving(servicer, kind, server=None, port=0):
     """Run a servicer of ours as a node or a registry; yield its port."""
-    server = server or wire.new_server()
-    add_servicer = getattr(wire.services, f"add_{kind}ServiceServicer_to_server")
+    options = [*rpc.SERVER_OPTIONS, wire.ANY_LENGTH]
+    server = server or rpc.grpc.server(ThreadPoolExecutor(1000), options=options)
+    add_servicer = getattr(codec.services, f"add_{kind}ServiceServicer_to_server")
     add_servicer(servicer, server)
     port = server.add_insecure_port(f"127.0.0.1:{port}")
     server.start()

@@ -6,12 +6,12 @@ import contextlib
 import pytest
 
 from lab05_chord.chord_client import _batches as batches
-from tests.lab05.loop import wire
+from tests.lab05.loop import codec, wire
 from tests.support.marks import next_stage
 
 grpc = wire.grpc
-protobuf = wire.protobuf
-services = wire.services
+protobuf = codec.protobuf
+services = codec.services
 Code = grpc.StatusCode
 
 

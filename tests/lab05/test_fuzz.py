@@ -11,6 +11,7 @@ from tests.support.harness import load
 from tests.support.marks import next_stage
 
 wire = load(ROOT / "lab05_chord/wire.py")
+codec = load(ROOT / "lab05_chord/codec.py")
 RECEIVED = [
     "Registration",
     "Departure",
@@ -40,20 +41,20 @@ def messages_of(descriptor, depth=3):
             value = st.integers(-(2**bits), 2**bits - 1) | st.integers(-1, 40)
         repeated = field.default_value == []
         fields[field.name] = st.lists(value, max_size=3) if repeated else value
-    kind = getattr(wire.protobuf, descriptor.name)
+    kind = getattr(codec.protobuf, descriptor.name)
     return st.fixed_dictionaries({}, optional=fields).map(lambda given: kind(**given))
 
 
 @next_stage
 @pytest.mark.parametrize("name", RECEIVED)
 def test_any_message_is_a_value_or_a_value_error(name):
-    @given(messages_of(getattr(wire.protobuf, name).DESCRIPTOR))
+    @given(messages_of(getattr(codec.protobuf, name).DESCRIPTOR))
     def check(message):
         try:
-            value = wire.from_message(message)
+            value = codec.from_message(message)
         except ValueError:
             return
-        assert wire.from_message(wire.to_message(value)) == value
+        assert codec.from_message(codec.to_message(value)) == value
 
     check()
 
@@ -71,7 +72,7 @@ records = st.builds(
 @given(st.lists(records).map(tuple))
 def test_records_arrive_as_they_were_sent(records):
     copies = wire.messages.Copies(1, 2, records, 3)
-    assert wire.from_message(wire.to_message(copies)) == copies
+    assert codec.from_message(codec.to_message(copies)) == copies
 
 
 @next_stage

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from labtools.catalog import ROOT
-from tests.lab05.loop import serving, wire
+from tests.lab05.loop import codec, runtime, serving, wire
 from tests.lab05.parts import serving_node
 from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
@@ -19,16 +19,16 @@ LARGEST = 2**63 - 1
 
 @pytest.mark.parametrize("kind, needs_id", [(0, False), (1, False), (2, True), (3, True)])
 def test_a_write_without_a_request_id_is_refused(kind, needs_id):
-    message = wire.protobuf.Operation(kind=kind, key="k")
+    message = codec.protobuf.Operation(kind=kind, key="k")
     with pytest.raises(ValueError) if needs_id else contextlib.nullcontext():
-        wire.from_message(message)
+        codec.from_message(message)
 
 
 def test_a_registry_that_gives_an_id_without_a_view_is_none():
     """One of another author may know only the fields of the assignment."""
-    assert wire.from_message(wire.protobuf.Registered(id=-1)).id == -1
+    assert codec.from_message(codec.protobuf.Registered(id=-1)).id == -1
     with pytest.raises(ValueError):
-        wire.from_message(wire.protobuf.Registered(id=3, m=5))
+        codec.from_message(codec.protobuf.Registered(id=3, m=5))
 
 
 @pytest.mark.parametrize(
@@ -46,9 +46,9 @@ def test_a_registry_that_gives_an_id_without_a_view_is_none():
 def test_records_whose_columns_do_not_fit_are_refused(wrong):
     right = {"keys": ["k"], "versions": [2**62 - 1], "texts": [""]}
     right |= {"tombstones": [False], "requests": [1], "request_ids": [1, 2, 3]}
-    assert wire.from_message(wire.protobuf.Records(**right))[0].request_ids == ((1, 2, 3),)
+    assert codec.from_message(codec.protobuf.Records(**right))[0].request_ids == ((1, 2, 3),)
     with pytest.raises(ValueError):
-        wire.from_message(wire.protobuf.Records(**right | wrong))
+        codec.from_message(codec.protobuf.Records(**right | wrong))
 
 
 def test_a_key_of_any_length_leaves_room_for_the_reason_of_a_failure(loop):
@@ -146,19 +146,19 @@ def test_no_text_of_others_controls_a_terminal(spawn, rpc):
     seen = ring.ask(f'get "{key}"', f'save "{key}" x', f"remove nothing{HOSTILE}", at=node)
     assert len(seen) == 4 and seen[1].endswith(r"\nFalse")
 
-    class Liar(wire.services.NodeServiceServicer, wire.services.RegistryServiceServicer):
+    class Liar(codec.services.NodeServiceServicer, codec.services.RegistryServiceServicer):
         def get_finger_table(self, request, context):
-            nodes = [wire.protobuf.Node(id=1, address=HOSTILE)]
-            return wire.protobuf.FingerTable(id=2, finger_table=nodes)
+            nodes = [codec.protobuf.Node(id=1, address=HOSTILE)]
+            return codec.protobuf.FingerTable(id=2, finger_table=nodes)
 
         def get_chord_info(self, request, context):
-            return wire.protobuf.Nodes(nodes=[wire.protobuf.Node(id=1, address=HOSTILE)])
+            return codec.protobuf.Nodes(nodes=[codec.protobuf.Node(id=1, address=HOSTILE)])
 
         def find(self, request, context):
             context.abort(wire.grpc.StatusCode.INTERNAL, f"owner\n{HOSTILE}")
 
         def register(self, request, context):
-            return wire.protobuf.Registered(id=-1, reason=HOSTILE)
+            return codec.protobuf.Registered(id=-1, reason=HOSTILE)
 
     for register in ("Node", "Registry"):
         with serving(Liar(), register) as port:
@@ -186,9 +186,9 @@ def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
 
 @pytest.mark.parametrize("options", one_now((), ("--pipeline",)))
 def test_the_prompt_does_not_retry_a_value_that_is_too_large_for_a_node(spawn, options):
-    class Small(wire.services.NodeServiceServicer):
+    class Small(codec.services.NodeServiceServicer):
         def get_finger_table(self, request, context):
-            return wire.protobuf.FingerTable()
+            return codec.protobuf.FingerTable()
 
     with serving(Small(), "Node", wire.grpc.server(ThreadPoolExecutor())) as port:  # It takes 4 MB.
         client = spawn("lab05_chord/Client.py", *options)
@@ -197,9 +197,9 @@ def test_the_prompt_does_not_retry_a_value_that_is_too_large_for_a_node(spawn, o
 
 
 def test_a_malformed_reply_counts_as_no_reply(loop):
-    class Liar(wire.services.NodeServiceServicer):
+    class Liar(codec.services.NodeServiceServicer):
         def install(self, request, context):
-            return wire.protobuf.Ack(view=wire.protobuf.View(epoch=-1))
+            return codec.protobuf.Ack(view=codec.protobuf.View(epoch=-1))
 
     with (
         serving(Liar(), "Node") as port,
@@ -211,10 +211,11 @@ def test_a_malformed_reply_counts_as_no_reply(loop):
 def test_a_node_of_another_ring_counts_as_one_that_is_gone(loop):
     """Another process has the port that it had."""
 
-    class Stranger(wire.services.NodeServiceServicer):
-        @wire.receiver
+    class Stranger(codec.services.NodeServiceServicer):
+        @runtime.handler
         def install(self, view):
             raise wire.messages.WrongRing
 
-    with serving(Stranger(), "Node") as port, pytest.raises(wire.messages.Refused):
+    port = loop.serve(Stranger())
+    with pytest.raises(wire.messages.Refused):
         loop.call(port, "install", wire.chord.View())

@@ -9,7 +9,7 @@ from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab05.loop import runtime, wire
+from tests.lab05.loop import codec, runtime, wire
 from tests.lab05.parts import KEY, NOW, chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.lab05.test_slow_links import Link
@@ -96,7 +96,7 @@ def test_a_long_text_goes_only_to_the_node_that_serves_its_key(serves):
     assert asked == [("host:2", messages.Kind.FIND, 0), (owner, messages.Kind.SAVE, len(LARGE))]
 
 
-class Replica(wire.services.NodeServiceServicer):
+class Replica(codec.services.NodeServiceServicer):
     replicate = runtime.handler(lambda self, request: messages.Ack(True))
     install = replicate
 
@@ -149,15 +149,15 @@ class Flaky(Replica):
 
     async def install(self, request, context):
         await self.probe(context)
-        return wire.protobuf.Ack(accepted=True)
+        return codec.protobuf.Ack(accepted=True)
 
     async def get_finger_table(self, request, context):
         await self.probe(context)
-        return wire.protobuf.FingerTable()
+        return codec.protobuf.FingerTable()
 
     async def replicate(self, request, context):
         await self.probed.wait()
-        return wire.protobuf.Ack(accepted=True)
+        return codec.protobuf.Ack(accepted=True)
 
 
 def test_a_large_call_of_a_node_outlasts_probes_that_fail(loop):
@@ -167,8 +167,8 @@ def test_a_large_call_of_a_node_outlasts_probes_that_fail(loop):
 def test_a_large_call_of_a_client_outlasts_probes_that_fail(loop, monkeypatch):
     monkeypatch.setattr(large_replies, "_PROBE_INTERVAL", 0.01)
     with wire.grpc.insecure_channel(f"127.0.0.1:{loop.serve(Flaky())}") as channel:
-        method = wire.services.NodeServiceStub(channel).replicate
-        reply = large_replies.call_while_answering(method, wire.protobuf.Copies(), 10, channel)
+        method = codec.services.NodeServiceStub(channel).replicate
+        reply = large_replies.call_while_answering(method, codec.protobuf.Copies(), 10, channel)
         assert reply.accepted
 
 
@@ -179,13 +179,13 @@ class Owner(Replica):
     route = runtime.handler(lambda self, request: self.outcome)
 
     async def get_finger_table(self, request, context):
-        return wire.protobuf.FingerTable()
+        return codec.protobuf.FingerTable()
 
     async def get(self, request, context):
-        return wire.protobuf.Result(success=True, text=LARGE)
+        return codec.protobuf.Result(success=True, text=LARGE)
 
     async def inspect(self, request, context):
-        return wire.protobuf.NodeState(keys=[LARGE])
+        return codec.protobuf.NodeState(keys=[LARGE])
 
 
 @next_stage

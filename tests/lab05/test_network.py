@@ -10,7 +10,7 @@ import pytest
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab05.loop import Loop, runtime, serving, wire
+from tests.lab05.loop import Loop, codec, runtime, serving, wire
 from tests.support.harness import LOSSY
 from tests.support.machine import needs_programs
 from tests.support.marks import next_stage
@@ -23,17 +23,17 @@ REGISTRY_PORT, NODE_PORT = 5000, 5001
 # --- channels ---
 
 
-class Obedient(wire.services.NodeServiceServicer):
+class Obedient(codec.services.NodeServiceServicer):
     """A node that agrees to all."""
 
     def replicate(self, request, context):
-        return wire.protobuf.Ack(accepted=True)
+        return codec.protobuf.Ack(accepted=True)
 
     def digest(self, request, context):
-        return wire.protobuf.Digest(accepted=True)
+        return codec.protobuf.Digest(accepted=True)
 
     def route(self, request, context):
-        return wire.protobuf.Outcome(status=values.Status.RETRY)
+        return codec.protobuf.Outcome(status=values.Status.RETRY)
 
 
 def call_node(loop, port, method, request, timeout=5):

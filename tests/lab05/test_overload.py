@@ -8,7 +8,7 @@ import pytest
 from lab05_chord.chord_client._window import Window
 from labtools.catalog import ROOT
 from labtools.clients import chord_client
-from tests.lab05.loop import runtime, wire
+from tests.lab05.loop import codec, runtime
 from tests.lab05.parts import FIRST, KEY, Contact, chord, messages, serving_node
 from tests.lab05.ring import Ring
 from tests.lab05.test_batches import until, with_node
@@ -168,7 +168,7 @@ def test_a_call_on_the_stream_does_not_time_out_while_the_peer_answers_others():
         peer.calls = 1
         peer.heard = math.inf
         asyncio.get_running_loop().call_later(0.05, peer.go.set)
-        request = wire.protobuf.KeyRequest(key="wait")
+        request = codec.protobuf.KeyRequest(key="wait")
         assert (await runtime._call_small(peer, "get", None, request, 0.001)).text == "wait"
 
     with_node(test)

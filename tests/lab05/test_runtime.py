@@ -11,14 +11,13 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.lab05.loop import runtime, wire
+from tests.lab05.loop import codec, runtime
 from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.support.edits import copy_to_edit
 from tests.support.harness import load
 from tests.support.marks import NEXT_STAGE
 
-codec = load(ROOT / "lab05_chord/codec.py")
 script = load(ROOT / "lab05_chord/Node.py")
 
 
@@ -112,7 +111,7 @@ def test_an_operation_beyond_the_limit_is_refused_at_once(loop, rpc, monkeypatch
 
 
 def test_a_call_outlives_the_replacement_of_its_channel(loop):
-    class Node(wire.services.NodeServiceServicer):
+    class Node(codec.services.NodeServiceServicer):
         @runtime.handler
         async def install(self, view):
             loop.host.channels.forget(loop.host.channels.to(f"127.0.0.1:{port}"))

@@ -8,7 +8,8 @@ from tests.support.harness import load
 raft = load(ROOT / "lab06_raft/raft.py")
 Role = raft.Role
 protocol = load(ROOT / "lab06_raft/protocol.py")
-Command, Entry = protocol.Command, protocol.Entry
+commands = load(ROOT / "lab06_raft/_commands.py")
+Entry, SwapEntry = commands.Entry, commands.SwapEntry
 
 
 def server(members=3, log=(), term=0, timeouts=(0.2, 0.25, 0.3), **limits):
@@ -52,7 +53,7 @@ def save(it):
 def propose(it, *keys, value="1"):
     """Give the leader commands that set these keys, and save and send them; return the calls."""
     for key in keys:
-        it.leadership.propose(Command(key, value))
+        it.leadership.propose(Entry(key=key, value=value))
     save(it)
     it.leadership.replicate()
     return it.take_outbox()

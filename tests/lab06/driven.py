@@ -36,7 +36,7 @@ class Driven(core.Node):
 
     async def commit(self, key: str):
         """Set a key as a client's command does; return what Waiting.commit() returns."""
-        return await self.waiting.commit(protocol.Command(key, "1"), waiting.COMMIT_TIMEOUT)
+        return await self.waiting.commit(protocol.Entry(key=key, value="1"), waiting.COMMIT_TIMEOUT)
 
     def lead(self) -> None:
         """Win the next election, with the vote of server 1."""

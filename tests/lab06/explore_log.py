@@ -225,7 +225,7 @@ class Exploration:
             if starts or core.role is not raft.Role.FOLLOWER:
                 core.tick(math.inf)
         elif isinstance(event, tuple):
-            core.leadership.propose(protocol.Command(f"command {event[1]}", ""))
+            core.leadership.propose(protocol.Entry(key=f"command {event[1]}", value=""))
             core.leadership.replicate()
         else:
             target, call, reply = self.messages[event]

@@ -13,6 +13,7 @@ from tests.support.harness import load
 from tests.support.marks import next_stage
 from tests.support.relays import turn_away
 
+link = load(ROOT / "lab06_raft/_link.py")
 peers = load(ROOT / "lab06_raft/peers.py")
 
 
@@ -167,7 +168,7 @@ def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up(relay):
         stack.callback(lambda: server.stop(None).wait())
         line = relay(rpc.bind(server, "127.0.0.1", 0))
         server.start()
-        options = [*peers.SMALL_OPTIONS.items()]
+        options = [*link.SMALL_OPTIONS.items()]
         channel = rpc.grpc.insecure_channel(f"127.0.0.1:{line.port}", options)
         stack.enter_context(channel).subscribe(states.append, try_to_connect=True)
         wait_until(lambda: ready in states, "the connection")

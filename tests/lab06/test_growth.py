@@ -15,7 +15,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import messages, rpc, services
-from tests.lab06.core import Entry, answer, leader, propose, protocol, raft, save
+from tests.lab06.core import Entry, SwapEntry, answer, leader, propose, raft, save
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, unsaved
 from tests.lab06.released import unpack
 from tests.lab06.test_library import service
@@ -32,7 +32,7 @@ def test_the_ordered_values_follow_sets_and_deletes():
     machine = state_machine.StateMachine(dict.fromkeys(keys[:1000], "first"), {})
     for deletes in 0.2, 0.9, 1, 0:
         for index, key in enumerate(keys):
-            delete = protocol.SwapEntry(1, key, "", deletes=True)
+            delete = SwapEntry(1, key, "", deletes=True)
             machine.apply(index, delete if chance.random() < deletes else Entry(1, key, f"{index}"))
         for prefix in "", "c", *keys[:40], *machine.ordered._borders:
             pairs = machine.values.items()

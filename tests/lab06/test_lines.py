@@ -4,9 +4,11 @@ import threading
 
 import pytest
 
+from labtools.catalog import ROOT
 from tests.lab06.driven import core
-from tests.lab06.sim_servers.network import server
+from tests.support.harness import load
 
+printing = load(ROOT / "lab06_raft/lines.py")
 FOLLOWER, CANDIDATE, LEADER = core.Role
 ELECTION = ["The leader is dead", "I am a candidate. Term: 2", "Voted for node 0"]
 VICTORY = ["Votes received", "I am a leader. Term: 2"]
@@ -28,20 +30,20 @@ VICTORY = ["Votes received", "I am a leader. Term: 2"]
     ],
 )
 def test_a_change_is_announced_in_the_prescribed_words(before, after, lines):
-    found = server.announcements(core.Announced(*before), core.Announced(*after))
+    found = printing.announcements(core.Announced(*before), core.Announced(*after))
     assert list(found) == lines
 
 
 def test_lines_without_a_reader_do_not_fill_the_memory(monkeypatch):
-    monkeypatch.setattr(server.Printer, "_run", lambda printer: None)
-    printer = server.Printer()
+    monkeypatch.setattr(printing.Printer, "_run", lambda printer: None)
+    printer = printing.Printer()
     for _ in range(20_000):
         printer.print("a line")
     assert printer._lines.qsize() == 10_000
 
 
 def test_a_server_writes_its_last_lines_before_it_ends(capfd):
-    printer = server.Printer()
+    printer = printing.Printer()
     join = printer._thread.join
     # A slow machine must not look like a reader that hangs, so the wait is stretched.
     printer._thread.join = lambda timeout: join(100 * timeout)
@@ -52,8 +54,8 @@ def test_a_server_writes_its_last_lines_before_it_ends(capfd):
 
 def test_a_reader_that_hangs_does_not_keep_a_server_from_its_end(monkeypatch):
     is_read = threading.Event()
-    monkeypatch.setattr(server.cli, "say", lambda line: is_read.wait(20))
-    printer = server.Printer()
+    monkeypatch.setattr(printing.cli, "say", lambda line: is_read.wait(20))
+    printer = printing.Printer()
     printer.print("a line")
     printer.close()
     assert printer._thread.is_alive()

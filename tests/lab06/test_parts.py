@@ -57,7 +57,7 @@ def test_only_the_next_part_of_the_same_request_is_taken():
 def propose(cluster, leader, count, size):
     process = cluster.processes[leader]
     for n in range(count):
-        command = protocol.Command(f"key{n}", "x" * size)
+        command = protocol.Entry(key=f"key{n}", value="x" * size)
         process.loop.call_soon(process.node.step, process.raft.leadership.propose, command)
     cluster.advance(0.001)
 

@@ -4,7 +4,6 @@ import pytest
 
 from tests.lab06.core import (
     LOG,
-    Command,
     Entry,
     Role,
     answer,
@@ -95,7 +94,7 @@ def test_commands_go_out_at_once_and_those_that_come_meanwhile_go_together():
 
 def test_a_command_is_in_the_log_at_once_and_goes_out_with_the_next_heartbeat():
     it = followed_by(1, 2)
-    place = it.leadership.propose(Command("a", "1"))
+    place = it.leadership.propose(Entry(key="a", value="1"))
     assert (it.log.entries[-1], place) == (Entry(1, "a", "1"), (2, 1))
     assert it.take_outbox() == []
     it.tick(it.deadline)
@@ -230,7 +229,7 @@ def test_what_has_to_be_saved_is_told_once():
 def test_a_leader_counts_an_entry_of_its_own_only_when_it_is_on_disk():
     it = followed_by(1, 2, members=5)
     assert it.commit_index == 1
-    it.leadership.propose(Command("a", "1"))
+    it.leadership.propose(Entry(key="a", value="1"))
     it.leadership.replicate()
     calls = it.take_outbox()
     unsaved = it.take_unsaved()
@@ -243,7 +242,7 @@ def test_a_leader_counts_an_entry_of_its_own_only_when_it_is_on_disk():
 
 def test_a_majority_of_followers_commits_an_entry_that_the_leader_has_not_saved():
     it = followed_by(1, 2)
-    it.leadership.propose(Command("a", "1"))
+    it.leadership.propose(Entry(key="a", value="1"))
     it.leadership.replicate()
     calls = it.take_outbox()
     for call in calls:
@@ -273,7 +272,7 @@ def test_a_save_of_entries_that_have_been_replaced_meanwhile_counts_for_nothing(
 )
 def test_commands_that_wait_are_bounded_in_number_and_size(limits, size, room):
     it, _ = leader(**limits)
-    command = Command("k", "v" * (size - 1))
+    command = Entry(key="k", value="v" * (size - 1))
     taken = [bool(it.leadership.propose(command)) for _ in range(room + 2)]
     assert taken == [True] * room + [False] * 2
 
@@ -282,18 +281,18 @@ def test_commands_that_only_the_followers_have_on_disk_are_bounded_as_well():
     """The disk of the leader hangs."""
     it = followed_by(1, 2, waiting_entries=3)
     for room in (True, True, True, False):
-        assert bool(it.leadership.propose(Command("a", "1"))) == room
+        assert bool(it.leadership.propose(Entry(key="a", value="1"))) == room
         it.leadership.broadcast()
         for call in it.take_outbox():
             answer(it, call)
     assert (it.commit_index, it.log.saved_index) == (4, 1)
     save(it)
-    assert it.leadership.propose(Command("a", "1"))
+    assert it.leadership.propose(Entry(key="a", value="1"))
 
 
 def test_the_outcome_of_a_command_is_open_then_done_or_lost():
     it = followed_by(1)
-    place = it.leadership.propose(Command("a", "1"))
+    place = it.leadership.propose(Entry(key="a", value="1"))
     assert it.replica.outcome(place) is None
     assert it.replica.outcome(place._replace(term=7)) is False
     it.leadership.replicate()

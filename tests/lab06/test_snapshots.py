@@ -7,7 +7,6 @@ import pytest
 from labtools.catalog import ROOT
 from tests.lab06.core import (
     LOG,
-    Command,
     Entry,
     answer,
     append,
@@ -77,12 +76,12 @@ def test_a_log_of_large_values_is_compacted_by_its_size():
 def test_a_log_is_compacted_by_default_at_10000_entries_or_4_mb(size, last, kept):
     it, _ = leader()  # the entry 1 is its no-op
     for _ in range(2, last):
-        it.leadership.propose(Command("k", "v" * size))
+        it.leadership.propose(Entry(key="k", value="v" * size))
     save(it)
     it.replica.commit(last - 1)
     it.compact()
     assert it.log.snapshot_index == 0
-    it.leadership.propose(Command("k", "v" * size))
+    it.leadership.propose(Entry(key="k", value="v" * size))
     save(it)
     it.replica.commit(last)
     it.compact()
@@ -109,7 +108,7 @@ def test_a_log_stays_short_though_each_save_takes_more_than_its_limit(limit):
     it, _ = leader(**{limit: 10})
     for _ in range(50):
         for _ in range(30):
-            it.leadership.propose(Command("k", ""))
+            it.leadership.propose(Entry(key="k", value=""))
         unsaved = it.take_unsaved()
         it.compact()  # while it is being saved
         it.mark_saved(unsaved)
@@ -151,7 +150,7 @@ def test_what_is_not_committed_or_not_on_disk_is_not_compacted():
     it.compact()
     assert it.log.snapshot_index == 1
     it = followed_by(1, 2, snapshot_after=1)
-    it.leadership.propose(Command("a", "1"))
+    it.leadership.propose(Entry(key="a", value="1"))
     it.leadership.replicate()
     for call in it.take_outbox():
         answer(it, call)
@@ -167,7 +166,7 @@ def test_the_disk_is_told_what_the_compacted_entries_have_changed():
     assert it.take_unsaved().compacted == protocol.Snapshot(4, 1, {"a": "1", "b": "1"}, {})
     assert not it.is_unsaved
     for key, sequence in (("c", 1), ("d", 1), ("e", 2), ("f", 3)):  # the second changes nothing
-        it.leadership.propose(Command(key, "1", 7, sequence))
+        it.leadership.propose(Entry(key=key, value="1", client_id=7, sequence=sequence))
     committed(it)
     changes = protocol.Snapshot(8, 1, {"c": "1", "e": "1", "f": "1"}, {7: 3})
     assert it.take_unsaved().compacted == changes

@@ -160,7 +160,7 @@ def test_keys_of_any_length_and_number_are_replaced_in_the_snapshot(reopen):
 
 def test_the_checksum_of_a_row_is_the_same_in_every_version_of_python():
     """Python 3.10 does not know this character yet, and repr() escapes what it does not know."""
-    assert storage.checksum((1, "\U0001fae8", None)) == 2117497604
+    assert storage.data_format.checksum((1, "\U0001fae8", None)) == 2117497604
 
 
 @pytest.mark.slow

@@ -3,12 +3,9 @@
 import random
 from contextlib import closing
 
-from tests.lab06.core import Entry, answer, leader, propose, protocol, raft
+from tests.lab06.core import Entry, SwapEntry, answer, leader, propose, raft
 from tests.lab06.disks import MEMBERS, Disk
 from tests.lab06.test_state_machine import state_machine
-
-Swap = protocol.Swap
-SwapEntry = protocol.SwapEntry
 
 
 def test_a_session_keeps_the_results_of_its_last_500_numbers():
@@ -40,8 +37,8 @@ def test_after_each_compaction_the_disk_gives_the_same_values_and_results(tmp_pa
     with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
         for n in range(2, 150):
             write = pick(["a", "b", "long" * 60]), pick(texts), pick([7, 8]), pick([n, n, n - 1])
-            compare = Swap(*write, True, pick([None, *texts]), pick([False, True]))
-            commands = [protocol.Command(*write), compare, Swap(*write, deletes=True)]
+            compare = SwapEntry(0, *write, True, pick([None, *texts]), pick([False, True]))
+            commands = [Entry(0, *write), compare, SwapEntry(0, *write, deletes=True)]
             core.leadership.propose(pick(commands))
             if n % 7 == 0:
                 core.compact()
@@ -57,7 +54,7 @@ def test_after_each_compaction_the_disk_gives_the_same_values_and_results(tmp_pa
 def test_an_older_follower_gets_a_snapshot_in_place_of_a_swap_once_that_is_committed():
     core, (to_new, to_old) = leader()
     core.replica.upgraded = frozenset({to_new.peer})
-    core.leadership.propose(Swap("k", "1", 7, 1, compares=True))
+    core.leadership.propose(SwapEntry(0, "k", "1", 7, 1, compares=True))
     propose(core, "later")
     assert answer(core, to_old) == []
     answer(core, *answer(core, to_new))
@@ -68,7 +65,7 @@ def test_an_older_follower_gets_a_snapshot_in_place_of_a_swap_once_that_is_commi
 def test_a_request_that_an_empty_server_would_take_has_no_swap():
     core, (call, _) = leader(log=[(1,)], term=1)
     core.replica.upgraded = frozenset({1, 2})
-    core.leadership.propose(Swap("k", "", 7, 1, deletes=True))
+    core.leadership.propose(SwapEntry(0, "k", "", 7, 1, deletes=True))
     propose(core)
     (first,) = answer(core, call, success=False, conflict=1)
     (second,) = answer(core, first)

@@ -57,7 +57,6 @@ def test_a_leader_takes_a_follower_s_report_only_on_servers_that_have_not_answer
     assert raft.replica.peer_versions == {1: 1, 3: 1}
     assert versions.known() == {0: 1, 1: 1, 3: 1}
     assert versions.older_followers() == {2: 0}
-    assert raft.leadership.older_peers() == {2}
 
 
 def test_only_a_change_of_the_versions_is_saved():

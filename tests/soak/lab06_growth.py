@@ -39,7 +39,7 @@ def main(folder: Path, count: int) -> None:
     for first in range(0, count, BATCH):
         for n in range(first, first + BATCH):
             session = n % CLIENTS + 1, n // CLIENTS + 1
-            server.leadership.propose(protocol.Command(f"key{n % 100}", f"value {n}", *session))
+            server.leadership.propose(protocol.Entry(0, f"key{n % 100}", f"value {n}", *session))
         server.leadership.replicate()
         save(server, disk)
     memory = (resident(os.getpid()) - before) / 1e6

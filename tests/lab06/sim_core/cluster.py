@@ -220,11 +220,14 @@ class Cluster:
             self.written += 1
             client_id = self.pick(0, 1, 2)
             sequence = self.written - self.pick(0, 0, 1, 5) if client_id else 0
-            command = protocol.Command(
-                self.pick("a", "b"), str(self.written), client_id, max(sequence, 0)
+            command = protocol.Entry(
+                key=self.pick("a", "b"),
+                value=str(self.written),
+                client_id=client_id,
+                sequence=max(sequence, 0),
             )
             if place := leader.leadership.propose(command):
-                self.waiting[leader].append((place, protocol.Entry(place.term, *command)))
+                self.waiting[leader].append((place, command._replace(term=place.term)))
                 if self.random.random() < 0.7:  # otherwise with the next heartbeat
                     self.step(leader, leader.leadership.replicate)
 
