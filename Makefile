@@ -205,11 +205,12 @@ $(if $(1),$(RUN) -m mypy $(MYPY_OPTIONS) $(sort $(1)))
 
 endef
 # mypy judges for this system and this Python, unless told: MYPY_OPTIONS="--platform darwin".
-## Check the code with ruff, import-linter and mypy
+## Check the code's style, imports and types
 lint: venv
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
 	$(VENV)/bin/lint-imports --no-cache --no-logo
+	$(RUN) -m pytest -q -n 0 tests/all_labs/test_imports.py
 	@$(call mypy,$(filter-out lab0% labtools/course/examples/%,$(TYPED)))
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))

@@ -13,7 +13,7 @@ import time
 import weakref
 
 import cli
-from _replies import Reply
+from replies import Reply
 
 NUMBERS = [
     15492781, 15492787, 15492803, 15492811, 15492810, 15492833,
@@ -41,7 +41,7 @@ class _Dialogue:
 
     @property
     def has_unknown_wording(self) -> bool:
-        """Whether a reply has had no verdict that _replies.py knows."""
+        """Whether a reply has had no verdict that replies.py knows."""
         return self._usual_lines is not None
 
     def exchange(self, sock: socket.socket, number: int) -> Reply:

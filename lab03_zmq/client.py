@@ -13,9 +13,9 @@ import threading
 from collections.abc import Callable, Iterable
 
 import cli
-import shell
 import sockets
 import zmq
+from cli import shell
 from prompt import Prompt
 
 CONNECT_TIMEOUT = 3.0  # s, at the start

@@ -5,9 +5,8 @@ import shutil
 import threading
 import unicodedata
 
-import editing
-import shell
-from editing import is_editing
+from cli import editing, shell
+from cli.editing import is_editing
 
 # ANSI escape sequences
 CLEAR_ROW = "\r\x1b[K"

@@ -14,11 +14,10 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 
 import cli
-import proto_stubs
-import rpc
-import shell
+from cli import shell
 from google.protobuf import text_format
-from rpc import grpc
+from network import proto_stubs, rpc
+from network.rpc import grpc
 
 with proto_stubs.up_to_date("service.proto"):
     import service_pb2 as messages

@@ -10,10 +10,9 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import cli
-import proto_stubs
-import rpc
+from network import proto_stubs, rpc
+from network.rpc import grpc
 from primes import is_prime
-from rpc import grpc
 
 with proto_stubs.up_to_date("service.proto"):
     import service_pb2 as messages

@@ -14,19 +14,19 @@ from contextlib import closing
 from functools import partial
 
 import cli
-import pipeline
-import rpc
-import shell
-from chord_client._window import back_off  # before the stubs: it checks the version of protobuf
+import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
+from chord_client.window import back_off  # before the stubs: it checks the version of protobuf
+from cli import pipeline, shell
+from network import rpc
 
 # isort: split
-from _ring_check import ring_of, why_foreign
-from codec import protobuf, services
-from large_replies import call_while_answering
-from overlapping import Overlapping, may_retry
-from rpc import grpc
-from transfer import slow_link_time
-from wire import ANY_LENGTH, BULK_OPTIONS, BULK_SIZE
+from core.transfer import slow_link_time
+from network.codec import protobuf, services
+from network.connections import ANY_LENGTH, BULK_OPTIONS, BULK_SIZE
+from network.large_replies import call_while_answering
+from network.overlapping import Overlapping, may_retry
+from network.ring_check import ring_of, why_foreign
+from network.rpc import grpc
 
 CONNECT_TIMEOUT = 2.0  # s
 _SLOW_PEER_TIMEOUT = 7.0  # s for all of `connect`, if the peer accepts; the task allows 8
@@ -251,7 +251,7 @@ def _greet(method: Callable, deadline: float) -> None:
 
 
 def _retry_while_busy(call):
-    """Make a call, and repeat it while the node works on other operations; see admission.py."""
+    """Make a call, and repeat it while the node is busy; see serving/admission.py."""
     began, pauses = time.monotonic(), None
     while True:
         try:

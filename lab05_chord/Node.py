@@ -17,19 +17,19 @@ import sys
 from collections.abc import Callable
 from functools import partial
 
-import _joining
 import cli
-import rpc  # noqa: F401  (it must come before anything that imports gRPC)
-from admission import Admission
-from chord_client._batches import is_streamed, serve_batches
-from codec import protobuf, services, to_message
-from lookup import Path
-from member import Member
-from messages import WRITES, Kind, Operation, Status
-from rpc import grpc
-from runtime import AsyncioHost, handler, listen
-from transfer import in_slices
-from wire import BUSY, assigned
+import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
+from chord_client.batches import is_streamed, serve_batches
+from core.lookup import Path
+from core.member import Member
+from core.messages import WRITES, Kind, Operation, Status
+from core.transfer import in_slices
+from network.codec import protobuf, services, to_message
+from network.connections import BUSY, assigned
+from network.rpc import grpc
+from serving import joining
+from serving.admission import Admission
+from serving.runtime import AsyncioHost, handler, listen
 
 REGISTRY_TIMEOUT = 2.5  # s for the registry to listen
 LEAVE_SILENCE = 0.8  # s of leaving without a word
@@ -174,7 +174,7 @@ class Servicer(services.NodeServiceServicer):
 async def join(host: AsyncioHost, member: Member) -> str:
     """Join the ring; return why that is not possible, or ""."""
     # What has delayed the start of this node delays a registry that was started with it.
-    return await _joining.join(member, host.channels, REGISTRY_TIMEOUT + cli.start_delay())
+    return await joining.join(member, host.channels, REGISTRY_TIMEOUT + cli.start_delay())
 
 
 class Heartbeats:

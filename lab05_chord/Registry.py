@@ -12,11 +12,11 @@ import random
 import sys
 
 import cli
-from chord import LARGEST_M
-from codec import protobuf, services, to_message
-from membership import Membership
-from runtime import AsyncioHost, handler, listen
-from wire import assigned
+from core.chord import LARGEST_M
+from core.membership import Membership
+from network.codec import protobuf, services, to_message
+from network.connections import assigned
+from serving.runtime import AsyncioHost, handler, listen
 
 TICK = 0.1  # s
 parse_m = cli.number(1, LARGEST_M, "a number of bits")

@@ -11,14 +11,14 @@ import threading
 from functools import partial
 
 import cli
-import web
-from _ring_check import ring_of, why_foreign
-from chord import Node, View, between, closest_preceding_finger, key_id, next_hop
-from codec import protobuf, services
-from large_replies import call_while_answering
-from rpc import grpc, insist, open_channel
-from watching import Watcher
-from wire import ANY_LENGTH
+from core.chord import Node, View, between, closest_preceding_finger, key_id, next_hop
+from network.codec import protobuf, services
+from network.connections import ANY_LENGTH
+from network.large_replies import call_while_answering
+from network.ring_check import ring_of, why_foreign
+from network.rpc import grpc, insist, open_channel
+from page import web
+from page.watching import Watcher
 
 HOP_TIMEOUT = 1.5  # s for one node of a walk: TCP sends a lost SYN again after 1 s
 OPERATION_TIMEOUT = 10.0  # s; a node begins nothing new after 8

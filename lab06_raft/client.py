@@ -16,18 +16,17 @@ from concurrent.futures import Future
 from contextlib import closing, suppress
 
 import cli
-import pipeline
-import proto_stubs
+import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
 import raft_client
-import rpc
-import shell
-from _contract import NEEDS_UPGRADE, THIS_ONE
-from config import find_config, read_config
+from cli import pipeline, shell
+from core.contract import NEEDS_UPGRADE, THIS_ONE
+from network import proto_stubs, rpc
+from network.config import find_config, read_config
+from network.rpc import grpc
 from raft_client import AsyncClient, OutcomeUnknown
-from raft_client._leader import TUNNEL_ADVICE
-from raft_client._process import Background
-from raft_client._status import ServerStatus
-from rpc import grpc
+from raft_client.leader import TUNNEL_ADVICE
+from raft_client.process import Background
+from raft_client.status import ServerStatus
 
 with proto_stubs.up_to_date("raft.proto"):
     import raft_pb2 as messages

@@ -3,7 +3,7 @@
     python3 recover.py 0 data recovered
 
 This is for a cluster that has lost half of its disks or more, and for a trial copy of a cluster;
-../docs/labs/raft.md has the steps. The new files have new ids (guard.py), so they form a new
+../docs/labs/raft.md has the steps. The new files have new ids (core/guard.py), so they form a new
 cluster.
 """
 
@@ -19,11 +19,11 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import cli
-import data_dir
-from _version_words import upgraded_words
-from config import add_config, members_of, parse_id
-from protocol import Record, Saved, UnsavedRecord
-from storage import Disk, StorageError
+from core.protocol import Record, Saved, UnsavedRecord
+from core.version_words import upgraded_words
+from disk import data_dir
+from disk.storage import Disk, StorageError
+from network.config import add_config, members_of, parse_id
 
 
 class _Interruption:

@@ -2,7 +2,7 @@
 
     python3 server.py 0
 
-The algorithm is in raft.py; node.py drives it; service.py has its RPCs, lines.py what it prints.
+The algorithm is in core/raft.py, and serving/node.py drives it.
 """
 
 import argparse
@@ -17,19 +17,19 @@ from functools import partial
 from pathlib import Path
 
 import cli
-import rpc
-from _loopback import warn_of_loopback
-from config import add_config, members_of, parse_id
-from data_dir import new_id
-from guard import Guard
-from lines import Printer
-from node import Node
-from peers import SERVER_OPTIONS, Peer, messages, services
-from raft import ELECTION_TIMEOUT_RANGE, Raft
-from raft_client._batches import serve_batches
-from rpc import grpc
-from service import RaftServicer
-from storage import Disk, Memory, StorageError
+from core.guard import Guard
+from core.raft import ELECTION_TIMEOUT_RANGE, Raft
+from disk.data_dir import new_id
+from disk.storage import Disk, Memory, StorageError
+from network import rpc
+from network.config import add_config, members_of, parse_id
+from network.loopback import warn_of_loopback
+from network.peers import SERVER_OPTIONS, Peer, messages, services
+from network.rpc import grpc
+from raft_client.batches import serve_batches
+from serving.client_service import RaftServicer
+from serving.lines import Printer
+from serving.node import Node
 
 FILES_INTERVAL = 0.5  # s between two checks that the files of --data-dir are still there
 CHECKPOINT_TIMEOUT = 0.3  # s that a stop waits for the disk

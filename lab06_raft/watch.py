@@ -13,12 +13,11 @@ import threading
 import time
 
 import cli
-import proto_stubs
-import rpc
-import web
-from config import add_config, members_of
-from rpc import grpc
-from timeline import Timeline
+from network import proto_stubs, rpc
+from network.config import add_config, members_of
+from network.rpc import grpc
+from page import web
+from page.timeline import Timeline
 
 with proto_stubs.up_to_date("raft.proto"):
     import raft_pb2 as messages

@@ -1,7 +1,7 @@
 """Refresh the files that several labs share: `make copies`.
 
-Each lab's folder runs alone, so it has its own copy of them. Edit the one in the first lab named.
-The first line of each file names that source, and .gitattributes marks the copies as generated.
+Each lab's folder runs alone, so it has its own copy of them. The first line of each file names
+the source to edit, and .gitattributes marks the copies as generated.
 """
 
 import shutil
@@ -9,28 +9,35 @@ from pathlib import Path
 
 from labtools.catalog import LABS, ROOT
 
-FOLDERS = dict(enumerate(LABS, 1)) | {"watching": "labtools/watching"}  # A kit has no labs.
-FOLDERS["library"] = "lab06_raft/raft_client"  # It imports nothing from outside its package.
-SHARED = {
-    "cli/*.py": (5, 1, 2, 3, 4, 6),
-    "shell.py": (5, 3, 4, 6),
-    "editing.py": (5, 3, 4, 6),
-    "rpc.py": (5, 4, 6),
-    "proto_stubs.py": (5, 4, 6),
-    "{topic}_client/_batches.py": (5, 6),
-    "{topic}_client/_bridge.py": (5, 6),
-    "{topic}_client/_calls.py": (5, 6),
-    "{topic}_client/_inbox.py": (5, 6),
-    "{topic}_client/_loops.py": (5, 6),
-    "{topic}_client/_process.py": (5, 6),
-    "_contract.py": (6, "library"),
-    "_names.py": (5, 6),
-    "pipeline.py": (5, 6),
-    "web.py": (5, 6),
-    "web_server.py": (5, 6, "watching"),
-    "page/connection.js": (5, 6),
-    "page/elements.js": (5, 6),
-    "primes.py": (4, 2, 3),
+FOLDERS = dict(enumerate(LABS, 1))
+# The source of each file, and the places of its copies. A lab's number means the same path in that
+# lab, with its own client library.
+SHARED: dict[str, tuple[int | str, ...]] = {
+    "lab05_chord/cli/__init__.py": (1, 2, 3, 4, 6),
+    "lab05_chord/cli/arguments.py": (1, 2, 3, 4, 6),
+    "lab05_chord/cli/logs.py": (1, 2, 3, 4, 6),
+    "lab05_chord/cli/printing.py": (1, 2, 3, 4, 6),
+    "lab05_chord/cli/startup.py": (1, 2, 3, 4, 6),
+    "lab05_chord/cli/stopping.py": (1, 2, 3, 4, 6),
+    "lab05_chord/cli/text.py": (1, 2, 3, 4, 6),
+    "lab05_chord/cli/shell.py": (3, 4, 6),
+    "lab05_chord/cli/editing.py": (3, 4, 6),
+    "lab05_chord/cli/pipeline.py": (6,),
+    "lab05_chord/network/rpc.py": (4, 6),
+    "lab05_chord/network/proto_stubs.py": (4, 6),
+    "lab05_chord/network/names.py": (6,),
+    "lab05_chord/chord_client/batches.py": (6,),
+    "lab05_chord/chord_client/bridge.py": (6,),
+    "lab05_chord/chord_client/calls.py": (6,),
+    "lab05_chord/chord_client/inbox.py": (6,),
+    "lab05_chord/chord_client/loops.py": (6,),
+    "lab05_chord/chord_client/process.py": (6,),
+    "lab05_chord/page/web.py": (6,),
+    "lab05_chord/page/web_server.py": (6, "labtools/watching"),  # A kit has no labs.
+    "lab05_chord/page/static/connection.js": (6,),
+    "lab05_chord/page/static/elements.js": (6,),
+    "lab06_raft/core/contract.py": ("lab06_raft/raft_client",),  # It imports no other folder.
+    "lab04_grpc/primes.py": (2, 3),
 }
 COMMENTS = {".py": "#", ".js": "//"}
 SHARED_NOTE = "Shared, so that each lab runs alone:"
@@ -38,21 +45,21 @@ LINE_LENGTH = 100  # as ruff has it
 GENERATED = " linguist-generated"  # GitHub folds such files in a diff
 
 
-def in_lab(pattern: str, lab: int | str) -> str:
-    """Return a pattern's path from the root; {topic} is the end of the folder's name: "chord"."""
-    folder = FOLDERS[lab]
-    return f"{folder}/{pattern.format(topic=folder.partition('_')[2])}"
+def copy_of(source: str, place: int | str) -> str:
+    """Return the path of a copy, from the root."""
+    if isinstance(place, str):
+        return f"{place}/{Path(source).name}"
+    in_lab = source.partition("/")[2].replace("chord_client", "raft_client")
+    return f"{FOLDERS[place]}/{in_lab}"
 
 
 def pairs(root: Path = ROOT) -> list[tuple[Path, Path]]:
-    """Return (source, copy) for each shared file; one of the two may be missing."""
-    found = []
-    for pattern, labs in SHARED.items():
-        paths = [root / in_lab(pattern, lab) for lab in labs]
-        source, *others = [path.parent for path in paths]
-        names = {file.name for path in paths for file in path.parent.glob(path.name)}
-        found += [(source / name, other / name) for name in sorted(names) for other in others]
-    return found
+    """Return (source, copy) for each shared file; the copy may be missing."""
+    return [
+        (root / source, root / copy_of(source, place))
+        for source, places in SHARED.items()
+        for place in places
+    ]
 
 
 def content(file: Path) -> bytes | None:
@@ -80,30 +87,20 @@ def attributes(root: Path = ROOT) -> str:
     """Return the text of .gitattributes with a line for each copy; its other lines stay."""
     lines = (content(root / ".gitattributes") or b"").decode().splitlines()
     kept = [line for line in lines if not line.endswith(GENERATED)]
-    marked = [
-        f"/{in_lab(pattern, lab)}{GENERATED}"
-        for pattern, (_, *others) in SHARED.items()
-        for lab in others
-    ]
+    marked = [f"/{copy.relative_to(root).as_posix()}{GENERATED}" for _, copy in pairs(root)]
     return "\n".join([*kept, *sorted(marked), ""])
 
 
 def refresh(root: Path = ROOT) -> None:
     (root / ".gitattributes").write_bytes(attributes(root).encode())
-    sources = {source for source, _ in pairs(root) if source.exists()}
-    for source in sources:
-        text = with_header(source, root)
-        if text != source.read_text("utf-8"):
-            source.write_bytes(text.encode())
+    for source in SHARED:
+        text = with_header(root / source, root)
+        if text != (root / source).read_text("utf-8"):
+            (root / source).write_bytes(text.encode())
     for source, copy in stale(root):
-        if source.exists():
-            copy.parent.mkdir(exist_ok=True)
-            shutil.copyfile(source, copy)
-            print(f"{source.relative_to(root)} -> {copy.relative_to(root)}")
-        else:
-            print(
-                f"{copy.relative_to(root)} has no source: move it to {source.parent}, or delete it"
-            )
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(source, copy)
+        print(f"{source.relative_to(root)} -> {copy.relative_to(root)}")
 
 
 if __name__ == "__main__":

@@ -183,8 +183,8 @@ def unfiltered(data: bytes, width: int, height: int, size: int) -> list[list[tup
 
 
 PICTURES: dict[str, Callable] = {
-    "lab05_chord/watch.png": chord,
-    "lab06_raft/watch.png": raft,
+    "lab05_chord/page/watch.png": chord,
+    "lab06_raft/page/watch.png": raft,
     "docs/teachers/cause.png": cause,
     "docs/students/watch.png": watched,
     "docs/students/steps.png": stepped,

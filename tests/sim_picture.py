@@ -26,7 +26,7 @@ from tests.lab06.sim_servers import faults
 from tests.support.harness import load
 
 watch = load(ROOT / "lab06_raft/watch.py")
-reports = load(ROOT / "lab06_raft/reports.py")
+reports = load(ROOT / "lab06_raft/serving/reports.py")
 
 EXPLORED = ("elections", "log")  # by lab06/explore_raft.py, by lab06/explore_log.py
 LAST_TERM = 3  # of the elections that are explored
@@ -216,7 +216,7 @@ def main(argv: list[str] | None = None) -> int:
     args = parser.parse_args(argv)
     if args.lab == 5 and args.seed in EXPLORED:
         parser.error(f"lab 5 has no {args.seed!r}")
-    folder = ROOT / ("lab05_chord" if args.lab == 5 else "lab06_raft") / "page"
+    folder = ROOT / ("lab05_chord" if args.lab == 5 else "lab06_raft") / "page/static"
     if args.lab == 5:
         chosen = next((name for name in SCENARIOS if args.only in name), None)
         if chosen is None:

@@ -7,8 +7,10 @@
     logs.py        --verbose, and the tracebacks of handlers and tasks
     stopping.py    Ctrl-C and the other stop signals
     startup.py     the first step of each main()
+    shell.py       from lab 3 on: the prompt of a client; editing.py has its line editing
+    pipeline.py    from lab 5 on: the option --pipeline
 
-Python 3.7 can import this package, to be told that it is too old.
+It imports no other folder. Python 3.7 can import this package, to be told that it is too old.
 """
 
 # ruff: noqa: F401  (these names are the interface of the package)

@@ -1,4 +1,7 @@
-"""The calls for sockets and folders that differ by system; unix.py and windows.py offer each."""
+"""The calls for sockets and folders that differ by system; unix.py and windows.py offer each.
+
+It imports no other folder.
+"""
 
 import sys
 

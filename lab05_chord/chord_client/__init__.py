@@ -10,9 +10,18 @@
 AsyncClient is the same for asyncio. Both ask the owner of each key, follow the changes of the ring,
 and retry for `timeout` seconds. Then they raise ConnectionError if the operation has had no effect,
 and OutcomeUnknown for a save or removal that may have one.
+
+    ring.py      the two clients; they keep the registry's view, and ask the owner of each key
+    window.py    backpressure: how many operations may be in flight
+    calls.py     connections, retries and errors
+    batches.py   small calls share one stream; the nodes use it too
+    process.py   the client's thread, forks, and the exit
+    loops.py     in which event loop an operation runs; inbox.py and bridge.py carry it there
+
+It imports no other folder.
 """
 
-from ._calls import OutcomeUnknown
-from ._ring import AsyncClient, Client
+from .calls import OutcomeUnknown
+from .ring import AsyncClient, Client
 
 __all__ = ["AsyncClient", "Client", "OutcomeUnknown"]

@@ -9,9 +9,22 @@
 AsyncClient is the same for asyncio. Both find the leader, follow it, and retry for `timeout`
 seconds. Then they raise ConnectionError if the operation has had no effect, and OutcomeUnknown for
 a write that may have one.
+
+    cluster.py    the two clients
+    leader.py     finds the leader; identity.py checks that an address is of the same cluster
+    session.py    keeps writes in order; gathering.py decides when a request waits for more
+    reader.py     reads that the leader has confirmed
+    status.py     the state of each server
+    contract.py   limits that the library shares with the servers
+    calls.py      connections, retries and errors
+    batches.py    small calls share one stream; the servers use it too
+    process.py    the client's thread, forks, and the exit
+    loops.py      in which event loop an operation runs; inbox.py and bridge.py carry it there
+
+It imports no other folder.
 """
 
-from ._calls import OutcomeUnknown
-from ._cluster import AsyncClient, Client
+from .calls import OutcomeUnknown
+from .cluster import AsyncClient, Client
 
 __all__ = ["AsyncClient", "Client", "OutcomeUnknown"]

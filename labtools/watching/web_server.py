@@ -1,4 +1,4 @@
-# Shared, so that each lab runs alone: edit lab05_chord/web_server.py, then run `make copies`.
+# Shared, so that each lab runs alone: edit lab05_chord/page/web_server.py, then run `make copies`.
 """The web server of a live page; it needs the standard library only.
 
     GET  /           the page: page/watch.html

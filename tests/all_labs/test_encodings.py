@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-shell = load(ROOT / "lab04_grpc/shell.py")
+shell = load(ROOT / "lab04_grpc/cli/shell.py")
 LINES = ["echo Москва 111", "", "echo Казань 222"]
 C_LOCALE = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
 

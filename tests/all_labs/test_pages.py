@@ -28,9 +28,9 @@ class Page:
 
     def __init__(self, browser, lab, act):
         action, self.button, self.answer = LABS[lab]
-        web = load(ROOT / lab / "web.py")
+        web = load(ROOT / lab / "page/web.py")
         self.browser, self.feed = browser, web.Feed(keep=1)
-        self.server = web.Server(0, ROOT / lab / "page", self.feed, {action: act})
+        self.server = web.Server(0, ROOT / lab / "page/static", self.feed, {action: act})
         self.feed.publish(ring_event() if lab == "lab05_chord" else cluster_event(time.time()))
 
     def open(self):

@@ -18,7 +18,8 @@ from tests.support.packages import need
 CLIENT = """
 import sys
 sys.path.insert(0, {folder!r})
-import cli, shell
+import cli
+from cli import shell
 
 class Echo(shell.Shell):
     commands = dict.fromkeys(["get <key>", "get_info", "isprime <numbers>"], "")
@@ -107,4 +108,4 @@ def test_a_job_in_the_background_does_not_take_the_shells_editing_for_its_own(
     """Else lab 3's client would draw its prompt over that of the shell."""
     monkeypatch.setattr(termios, "tcgetattr", lambda fd: [0] * 7)
     monkeypatch.setattr(os, "tcgetpgrp", lambda fd: os.getpgrp() + in_background)
-    assert load(ROOT / "lab03_zmq/editing.py").is_editing() != in_background
+    assert load(ROOT / "lab03_zmq/cli/editing.py").is_editing() != in_background

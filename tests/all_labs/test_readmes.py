@@ -205,7 +205,7 @@ def test_each_step_through_the_code_names_functions_that_are_in_their_files(lab,
     _, *steps = re.split(r"(?m)^\d+\. ", section(ROOT / lab / "README.md", title))
     assert steps
     for step in steps:
-        named = re.findall(r"`([\w.]+)`\s+in\s+`(\w+\.py)`", step)
+        named = re.findall(r"`([\w.]+)`\s+in\s+`([\w/]+\.py)`", step)
         assert named, step
         for function, file in named:
             assert function in functions_in(ROOT / lab / file), file
@@ -285,8 +285,20 @@ def test_every_file_in_a_readme_is_there():
             assert any((place / file).exists() for place in places), f"{page}: {file}"
 
 
+def modules_in(folder: Path) -> set[str]:
+    names = {path.name for path in folder.glob("*.py") if "_pb2" not in path.name}
+    return names - {"__init__.py"}
+
+
 @pytest.mark.parametrize("lab", LABS)
-def test_the_reading_order_has_every_module_of_a_lab(lab):
+def test_the_reading_order_has_every_module_and_package_of_a_lab(lab):
     table = " ".join(re.findall(r"(?m)^\|.*", (ROOT / lab / "README.md").read_text()))
-    modules = {path.name for path in (ROOT / lab).glob("*.py") if "_pb2" not in path.name}
-    assert set(re.findall(r"`(\w+\.py)`", table)) == modules
+    packages = {init.parent.name for init in (ROOT / lab).glob("*/__init__.py")}
+    assert set(re.findall(r"`(\w+\.py)`", table)) == modules_in(ROOT / lab)
+    assert set(re.findall(r"`(\w+)/", table)) >= packages
+
+
+@pytest.mark.parametrize("init", sorted(ROOT.glob("lab0*/*/__init__.py")), ids=str)
+def test_a_package_of_a_lab_names_each_of_its_modules(init):
+    docstring = ast.get_docstring(ast.parse(init.read_bytes()))
+    assert modules_in(init.parent) - set(re.findall(r"\w+\.py", docstring)) == set()

@@ -26,7 +26,7 @@ def test_a_python_that_is_too_old_is_one_line_with_what_is_needed(
 def test_an_old_python_can_parse_a_script_up_to_that_line(path):
     oldest = (3, 7) if path.parent.name == "lab02_tcp_threads" else (3, 8)
     ast.parse(path.read_text(), feature_version=oldest)
-    for file in path.parent.glob("cli/*.py"):
+    for file in (ROOT / "lab01_udp").glob("cli/*.py"):  # what `import cli` loads in every lab
         ast.parse(file.read_text(), feature_version=(3, 7))
 
 

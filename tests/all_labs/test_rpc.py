@@ -15,7 +15,7 @@ from tests.support.harness import load
 from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay, turn_away
 
-rpc = load(ROOT / "lab04_grpc/rpc.py")
+rpc = load(ROOT / "lab04_grpc/network/rpc.py")
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
 PORT = 5555
 

@@ -61,7 +61,7 @@ def test_a_picture_is_one_file_that_opens_without_a_server(browser, tmp_path):
     browser.get_log("browser")  # of earlier pages
     for lab, (events, drawn) in runs.items():
         out = tmp_path / f"{lab}.html"
-        out.write_text(sim_picture.page(ROOT / lab / "page", title, events))
+        out.write_text(sim_picture.page(ROOT / lab / "page/static", title, events))
         assert recorded(out)["title"] == title
         browser.get(out.as_uri())
         wait_until(lambda drawn=drawn: browser.find_elements("css selector", drawn))

@@ -34,7 +34,8 @@ def with_fresh_stubs(tmp_path_factory):
     def copy_of(name):
         lab = copy_to_edit(ROOT / name, tmp_path_factory.mktemp("compiled") / name)
         (proto,) = lab.glob("*.proto")
-        output(lab, f"import proto_stubs\nwith proto_stubs.up_to_date({proto.name!r}): pass")
+        code = f"with proto_stubs.up_to_date({proto.name!r}): pass"
+        output(lab, f"from network import proto_stubs\n{code}")
         return lab
 
     return copy_of
@@ -144,7 +145,7 @@ def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
             import "more/clock.proto";
             service Clock { rpc now (google.protobuf.Empty) returns (Time); }
         """)
-    code = "import rpc; print(*rpc.compile_proto('service.proto')[0].DESCRIPTOR.pool"
+    code = "from network import rpc; print(*rpc.compile_proto('service.proto')[0].DESCRIPTOR.pool"
     code += ".FindMessageTypeByName('Time').fields_by_name)"
     assert output(folder, code) == "hour"
     change(folder / "more/clock.proto", "hour", "minute")

@@ -57,7 +57,7 @@ def test_the_history_is_kept_for_the_next_session_and_for_its_owner_alone(spawn,
 def test_libedit_keeps_a_history_although_it_reads_only_files_with_its_header(
     monkeypatch, tmp_path
 ):
-    editing, read = load(ROOT / "lab04_grpc/editing.py"), []
+    editing, read = load(ROOT / "lab04_grpc/cli/editing.py"), []
 
     def read_history_file(file):
         if not Path(file).read_text().startswith("_HiStOrY_V2_"):
@@ -110,7 +110,7 @@ def hostile():
     servers, pool = [], ThreadPoolExecutor(4)
 
     def start(lab, proto, service, **answers):
-        rpc = load(ROOT / lab / "rpc.py")
+        rpc = load(ROOT / lab / "network/rpc.py")
         messages, services = rpc.compile_proto(proto)
         servicer = getattr(services, f"{service}Servicer")()
         for name, answer in answers.items():

@@ -66,7 +66,7 @@ def test_bytes_that_are_no_message_are_no_programming_error(spawn):
 )
 def test_a_caller_that_gives_up_during_the_reply_is_no_programming_error(error, is_ours):
     record = logging.makeLogRecord({"exc_info": (type(error), error, None)})
-    assert load(ROOT / "lab06_raft/rpc.py").is_our_error(record) == is_ours
+    assert load(ROOT / "lab06_raft/network/rpc.py").is_our_error(record) == is_ours
 
 
 @next_stage

@@ -12,7 +12,7 @@ from labtools.common.waiting import wait_until
 from tests.support.harness import load
 from tests.support.live_page import serving
 
-web = load(ROOT / "lab06_raft/web_server.py")
+web = load(ROOT / "lab06_raft/page/web_server.py")
 FILES = {"watch.html": "<p>a page</p>", "watch.css": "p {}", "watch.js": "go();"}
 
 

@@ -1,6 +1,6 @@
 """How long elections take by the rules of lab 6 alone, if messages and computing take no time.
 
-The rules are written here a second time, from the assignment's text, because lab06_raft/raft.py is
+The rules are written here a second time, from the assignment's text, because lab 6's core is
 compared with them.
 """
 

@@ -51,7 +51,7 @@ def chord(*arguments: str) -> int:
 def raft(*arguments: str) -> int:
     sys.path.insert(0, str(ROOT / "lab06_raft"))
     import server
-    from protocol import Entry
+    from core.commands import Entry
 
     async def write(servicer, count: str, callers: str) -> str:
         async def caller(first: int) -> bool:

@@ -17,7 +17,7 @@ CLIENTS = 8
 TIMEOUT = 60.0  # s
 BARE_NAME = "grpc, echoing"
 
-rpc = load(ROOT / "lab04_grpc/rpc.py")
+rpc = load(ROOT / "lab04_grpc/network/rpc.py")
 messages, services = rpc.compile_proto("service.proto")
 
 

@@ -34,11 +34,11 @@ OPERATIONS = 1600  # in a round, of all clients together
 TIMEOUT = 10.0  # s
 CALLS = "bare gRPC, as many calls"
 
-wire = load(ROOT / "lab05_chord/wire.py")
-codec = load(ROOT / "lab05_chord/codec.py")
-REPLICAS = wire.chord.REPLICAS
+connections = load(ROOT / "lab05_chord/network/connections.py")
+codec = load(ROOT / "lab05_chord/network/codec.py")
+REPLICAS = connections.chord.REPLICAS
 messages, services = codec.protobuf, codec.services
-text_rpc = load(ROOT / "lab04_grpc/rpc.py")
+text_rpc = load(ROOT / "lab04_grpc/network/rpc.py")
 text_messages, text_services = text_rpc.compile_proto("service.proto")
 DONE = 0  # the status of an outcome
 numbers = itertools.count()

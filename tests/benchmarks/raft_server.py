@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent.parent.parent / "lab06_raft"))
-import replica  # noqa: E402
-import storage  # noqa: E402
+from core import replica  # noqa: E402
+from disk import storage  # noqa: E402
 
 node_id, snapshot_after, *options = sys.argv[1:]
 # Before raft.py takes its default from it.

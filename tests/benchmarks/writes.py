@@ -37,7 +37,7 @@ UNSAVED = "ours, with saves that write nothing"
 SNAPSHOT_AFTER = 500  # entries
 SERVER = Path(__file__).parent / "raft_server.py"
 
-text_rpc = load(ROOT / "lab04_grpc/rpc.py")
+text_rpc = load(ROOT / "lab04_grpc/network/rpc.py")
 text_messages, text_services = text_rpc.compile_proto("service.proto")
 
 

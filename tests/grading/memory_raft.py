@@ -26,7 +26,7 @@ from labtools.rules.specs.lab6 import ME, Entry
 from tests.lab06.core import protocol
 from tests.support.harness import load
 
-UNEDITED = "protocol", "_commands", "ordered", "_contract", "_version_words"
+UNEDITED = "protocol", "commands", "ordered", "contract", "version_words"
 CALL = 0.0005  # s that a call takes
 
 
@@ -34,16 +34,17 @@ def core(*edits):
     """Return the class Raft, with edits (old, new) of whichever file has the old text."""
     modules = {}
     whole = ""
-    unedited = {name: load(ROOT / f"lab06_raft/{name}.py") for name in UNEDITED}
+    unedited = {f"core.{name}": load(ROOT / f"lab06_raft/core/{name}.py") for name in UNEDITED}
     with mock.patch.dict(sys.modules, unedited):
         for name in ("log", "state_machine", "replica", "snapshots", "leader", "raft"):
-            text = (ROOT / f"lab06_raft/{name}.py").read_text("utf-8")
+            text = (ROOT / f"lab06_raft/core/{name}.py").read_text("utf-8")
             whole += text
             for old, new in edits:
                 text = text.replace(old, new)
-            module = types.ModuleType(name)
+            module = types.ModuleType(f"core.{name}")
+            module.__package__ = "core"
             modules[name] = module
-            sys.modules[name] = module
+            sys.modules[module.__name__] = module
             exec(text, vars(module))
     assert all(whole.count(old) == 1 for old, _ in edits)
     return modules["raft"].Raft

@@ -137,7 +137,7 @@ def test_a_line_is_written_at_once_with_its_end(monkeypatch):
     written = []
     stdout = SimpleNamespace(write=written.append, flush=lambda: None)
     monkeypatch.setattr(sys, "stdout", stdout)
-    load(ROOT / "lab03_zmq/shell.py").Shell(terminal=False).show("7 is prime")
+    load(ROOT / "lab03_zmq/cli/shell.py").Shell(terminal=False).show("7 is prime")
     assert "".join(written) == written[0] == "7 is prime\n"
 
 

@@ -31,7 +31,7 @@ def shared_server(shared):
 @pytest.fixture(scope="session")
 def proto():
     """(messages, services) of our service.proto."""
-    return load(ROOT / "lab04_grpc/rpc.py").compile_proto("service.proto")
+    return load(ROOT / "lab04_grpc/network/rpc.py").compile_proto("service.proto")
 
 
 @pytest.fixture

@@ -9,10 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-runtime = load(ROOT / "lab05_chord/runtime.py")
-wire = load(ROOT / "lab05_chord/wire.py")
-codec = load(ROOT / "lab05_chord/codec.py")
-rpc = load(ROOT / "lab05_chord/rpc.py")
+runtime = load(ROOT / "lab05_chord/serving/runtime.py")
+connections = load(ROOT / "lab05_chord/network/connections.py")
+codec = load(ROOT / "lab05_chord/network/codec.py")
+rpc = load(ROOT / "lab05_chord/network/rpc.py")
 
 
 class Loop:
@@ -61,7 +61,7 @@ class Loop:
 @contextlib.contextmanager
 def serving(servicer, kind, server=None, port=0):
     """Run a servicer of ours as a node or a registry; yield its port."""
-    options = [*rpc.SERVER_OPTIONS, wire.ANY_LENGTH]
+    options = [*rpc.SERVER_OPTIONS, connections.ANY_LENGTH]
     server = server or rpc.grpc.server(ThreadPoolExecutor(1000), options=options)
     add_servicer = getattr(codec.services, f"add_{kind}ServiceServicer_to_server")
     add_servicer(servicer, server)

@@ -9,10 +9,10 @@ from labtools.catalog import ROOT
 from tests.support.harness import load
 
 chord, member, membership, messages, store = (
-    load(ROOT / f"lab05_chord/{name}.py")
+    load(ROOT / f"lab05_chord/core/{name}.py")
     for name in ("chord", "member", "membership", "messages", "store")
 )
-failure_detector = load(ROOT / "lab05_chord/failure_detector.py")
+failure_detector = load(ROOT / "lab05_chord/core/failure_detector.py")
 Contact, Exit = member.Contact, member.Exit
 
 FOUR = [2, 16, 24, 31]  # ids of a ring in which 16 owns 3 to 16, and its replicas are 24 and 31

@@ -70,7 +70,7 @@ class Rpc:
     """gRPC as the lab sets it up; messages are attributes, `rpc.node(script)` gives a stub."""
 
     def __init__(self):
-        self._module = harness.load(ROOT / "lab05_chord/rpc.py")
+        self._module = harness.load(ROOT / "lab05_chord/network/rpc.py")
         self._messages, self._services = self._module.compile_proto("chord.proto")
         self._channels = {}
         self.error = self._module.grpc.RpcError

@@ -5,11 +5,11 @@ import contextlib
 
 import pytest
 
-from lab05_chord.chord_client import _batches as batches
-from tests.lab05.loop import codec, wire
+from lab05_chord.chord_client import batches
+from tests.lab05.loop import codec, connections
 from tests.support.marks import next_stage
 
-grpc = wire.grpc
+grpc = connections.grpc
 protobuf = codec.protobuf
 services = codec.services
 Code = grpc.StatusCode
@@ -49,7 +49,9 @@ async def serving(has_stream=True):
         services.add_BatchServiceServicer_to_server(has_stream, server)
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
-    async with grpc.aio.insecure_channel(f"127.0.0.1:{port}", wire.CHANNEL_OPTIONS) as channel:
+    async with grpc.aio.insecure_channel(
+        f"127.0.0.1:{port}", connections.CHANNEL_OPTIONS
+    ) as channel:
         node.channel = channel
         node.server = server
         node.stream = batches.Stream(channel, protobuf.DESCRIPTOR)

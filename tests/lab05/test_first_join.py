@@ -13,7 +13,7 @@ from tests.lab05.parts import membership
 from tests.support.harness import VirtualTime, load
 from tests.support.marks import next_stage
 
-joining = load(ROOT / "lab05_chord/_joining.py")
+joining = load(ROOT / "lab05_chord/serving/joining.py")
 BUSY = joining.TOO_BUSY
 WAITS = f"{joining.WAITS_FOR_NODES}: 2 at host:3"
 FULL = "the ring is full"

@@ -10,8 +10,8 @@ from tests.support.fuzzing import given, st
 from tests.support.harness import load
 from tests.support.marks import next_stage
 
-wire = load(ROOT / "lab05_chord/wire.py")
-codec = load(ROOT / "lab05_chord/codec.py")
+connections = load(ROOT / "lab05_chord/network/connections.py")
+codec = load(ROOT / "lab05_chord/network/codec.py")
 RECEIVED = [
     "Registration",
     "Departure",
@@ -60,18 +60,22 @@ def test_any_message_is_a_value_or_a_value_error(name):
 
 
 numbers = st.integers(-LARGEST, LARGEST)
-request_ids = st.builds(wire.messages.RequestId, numbers, numbers, numbers)
-versions = st.integers(-LARGEST, wire.messages.LARGEST_VERSION)
+request_ids = st.builds(connections.messages.RequestId, numbers, numbers, numbers)
+versions = st.integers(-LARGEST, connections.messages.LARGEST_VERSION)
 texts = st.none() | st.text(max_size=5)
 records = st.builds(
-    wire.messages.Record, st.text(max_size=5), versions, texts, st.lists(request_ids).map(tuple)
+    connections.messages.Record,
+    st.text(max_size=5),
+    versions,
+    texts,
+    st.lists(request_ids).map(tuple),
 )
 
 
 @pytest.mark.slow
 @given(st.lists(records).map(tuple))
 def test_records_arrive_as_they_were_sent(records):
-    copies = wire.messages.Copies(1, 2, records, 3)
+    copies = connections.messages.Copies(1, 2, records, 3)
     assert codec.from_message(codec.to_message(copies)) == copies
 
 

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from labtools.catalog import ROOT
-from tests.lab05.loop import codec, runtime, serving, wire
+from tests.lab05.loop import codec, connections, runtime, serving
 from tests.lab05.parts import serving_node
 from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
@@ -52,7 +52,7 @@ def test_records_whose_columns_do_not_fit_are_refused(wrong):
 
 
 def test_a_key_of_any_length_leaves_room_for_the_reason_of_a_failure(loop):
-    node, rpc = (load(ROOT / f"lab05_chord/{name}.py") for name in ("Node", "rpc"))
+    node, rpc = (load(ROOT / f"lab05_chord/{name}.py") for name in ("Node", "network/rpc"))
     member = serving_node()
     member.operate = AsyncMock(return_value=None)  # each operation fails
     port = loop.serve(node.Servicer(loop.host, member))
@@ -155,7 +155,7 @@ def test_no_text_of_others_controls_a_terminal(spawn, rpc):
             return codec.protobuf.Nodes(nodes=[codec.protobuf.Node(id=1, address=HOSTILE)])
 
         def find(self, request, context):
-            context.abort(wire.grpc.StatusCode.INTERNAL, f"owner\n{HOSTILE}")
+            context.abort(connections.grpc.StatusCode.INTERNAL, f"owner\n{HOSTILE}")
 
         def register(self, request, context):
             return codec.protobuf.Registered(id=-1, reason=HOSTILE)
@@ -190,7 +190,9 @@ def test_the_prompt_does_not_retry_a_value_that_is_too_large_for_a_node(spawn, o
         def get_finger_table(self, request, context):
             return codec.protobuf.FingerTable()
 
-    with serving(Small(), "Node", wire.grpc.server(ThreadPoolExecutor())) as port:  # It takes 4 MB.
+    with serving(
+        Small(), "Node", connections.grpc.server(ThreadPoolExecutor())
+    ) as port:  # It takes 4 MB.
         client = spawn("lab05_chord/Client.py", *options)
         client.send(f"connect 127.0.0.1:{port}\nsave key {'x' * 5_000_000}")
         client.expect(".* says: .*larger than max.*")
@@ -203,9 +205,9 @@ def test_a_malformed_reply_counts_as_no_reply(loop):
 
     with (
         serving(Liar(), "Node") as port,
-        pytest.raises(wire.messages.Unreachable, match="out of range"),
+        pytest.raises(connections.messages.Unreachable, match="out of range"),
     ):
-        loop.call(port, "install", wire.chord.View())
+        loop.call(port, "install", connections.chord.View())
 
 
 def test_a_node_of_another_ring_counts_as_one_that_is_gone(loop):
@@ -214,8 +216,8 @@ def test_a_node_of_another_ring_counts_as_one_that_is_gone(loop):
     class Stranger(codec.services.NodeServiceServicer):
         @runtime.handler
         def install(self, view):
-            raise wire.messages.WrongRing
+            raise connections.messages.WrongRing
 
     port = loop.serve(Stranger())
-    with pytest.raises(wire.messages.Refused):
-        loop.call(port, "install", wire.chord.View())
+    with pytest.raises(connections.messages.Refused):
+        loop.call(port, "install", connections.chord.View())

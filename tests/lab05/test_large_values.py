@@ -9,7 +9,7 @@ from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab05.loop import codec, runtime, wire
+from tests.lab05.loop import codec, connections, runtime
 from tests.lab05.parts import KEY, NOW, chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.lab05.test_slow_links import Link
@@ -17,7 +17,7 @@ from tests.support.harness import load
 from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
 
-large_replies = load(ROOT / "lab05_chord/large_replies.py")
+large_replies = load(ROOT / "lab05_chord/network/large_replies.py")
 MBIT = 125_000  # bytes/s
 LARGE = "x" * 250_000
 
@@ -112,7 +112,7 @@ def test_a_large_call_outlasts_its_timeout_while_the_peer_answers(loop):
 def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loop, monkeypatch):
     monkeypatch.setattr(runtime, "PROBE_TIMEOUT", 0.1)
     monkeypatch.setattr(runtime, "slow_link_time", lambda size: 3600)
-    monkeypatch.setattr(wire, "ANSWER_TIMEOUT", 0)
+    monkeypatch.setattr(connections, "ANSWER_TIMEOUT", 0)
     with TcpRelay(loop.serve(Replica())) as relay:
         assert loop.call(relay.port, "replicate", COPIES).accepted
         relay.hold()
@@ -125,7 +125,8 @@ def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loo
 @pytest.mark.slow
 @pytest.mark.parametrize("hung", [24, 26], ids=["owner", "replica"])
 def test_a_large_save_waits_for_a_hung_node_only_until_it_is_dropped(spawn, patched, hung):
-    patch = f"import sys; sys.path.insert(0, {str(ROOT / 'lab05_chord')!r}); import runtime\n"
+    patch = f"import sys; sys.path.insert(0, {str(ROOT / 'lab05_chord')!r})\n"
+    patch += "from serving import runtime\n"
     patch += "runtime.PROBE_TIMEOUT = 3600"
     ring = Ring(lambda *command: spawn(*command, env=patched(patch)), 3)
     with chord_client.Client(ring.address, timeout=20) as client:
@@ -144,7 +145,7 @@ class Flaky(Replica):
     async def probe(self, context):
         self.probes += 1
         if self.probes <= 2:
-            await context.abort(wire.grpc.StatusCode.UNAVAILABLE, "the connection is lost")
+            await context.abort(connections.grpc.StatusCode.UNAVAILABLE, "the connection is lost")
         self.probed.set()
 
     async def install(self, request, context):
@@ -166,7 +167,7 @@ def test_a_large_call_of_a_node_outlasts_probes_that_fail(loop):
 
 def test_a_large_call_of_a_client_outlasts_probes_that_fail(loop, monkeypatch):
     monkeypatch.setattr(large_replies, "_PROBE_INTERVAL", 0.01)
-    with wire.grpc.insecure_channel(f"127.0.0.1:{loop.serve(Flaky())}") as channel:
+    with connections.grpc.insecure_channel(f"127.0.0.1:{loop.serve(Flaky())}") as channel:
         method = codec.services.NodeServiceStub(channel).replicate
         reply = large_replies.call_while_answering(method, codec.protobuf.Copies(), 10, channel)
         assert reply.accepted

@@ -6,7 +6,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.lab05.loop import runtime, wire
+from tests.lab05.loop import connections, runtime
 from tests.lab05.test_wrong_addresses import REGISTRY
 from tests.support.machine import needs_ipv6
 from tests.support.marks import next_stage
@@ -20,13 +20,13 @@ def address(lone_ring):
 def answers(loop, address, timeout=20.0):
     """Tell whether the registry at an address answers a call."""
     with contextlib.suppress(runtime.Unreachable):
-        loop.run(loop.host.call(address, "deregister", wire.messages.Departure(-1), timeout))
+        loop.run(loop.host.call(address, "deregister", connections.messages.Departure(-1), timeout))
         return True
     return False
 
 
 def test_calls_that_overlap_share_one_look_up_and_later_ones_need_none(loop, names, address):
-    request = wire.messages.Departure(-1)
+    request = connections.messages.Departure(-1)
     names.ips["node.test"] = ["127.0.0.1"]
     calls = [loop.host.call(address, "deregister", request, 20) for _ in range(3)]
     loop.run(loop.host.gather(*calls))
@@ -72,8 +72,8 @@ def test_a_name_is_looked_up_again_after_its_connection_was_idle(loop, names, ad
     names.ips["node.test"] = ["127.0.0.1"]
     assert answers(loop, address)
     channel = loop.host.channels.to(address)
-    channel.used -= wire.CONNECTION_IDLE_TIMEOUT
-    channel.heard -= wire.CONNECTION_IDLE_TIMEOUT
+    channel.used -= connections.CONNECTION_IDLE_TIMEOUT
+    channel.heard -= connections.CONNECTION_IDLE_TIMEOUT
     assert answers(loop, address) and len(names.asked) == 2
 
 
@@ -84,7 +84,8 @@ def test_a_slow_name_server_does_not_make_a_node_uncallable(loop, names, address
 CALLER = """
 import asyncio, sys
 sys.path.append(sys.argv[1])
-import messages, runtime
+from core import messages
+from serving import runtime
 
 async def main():
     host = runtime.AsyncioHost()

@@ -10,13 +10,13 @@ import pytest
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab05.loop import Loop, codec, runtime, serving, wire
+from tests.lab05.loop import Loop, codec, connections, runtime, serving
 from tests.support.harness import LOSSY
 from tests.support.machine import needs_programs
 from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
 
-values = wire.messages
+values = connections.messages
 REGISTRY_PORT, NODE_PORT = 5000, 5001
 
 
@@ -64,7 +64,7 @@ def copies(size):
     [
         ("replicate", copies(100_000)),
         ("replicate", values.Copies(1, 1, copies(1000).records * 2)),
-        ("digest", values.DigestRequest(1, wire.chord.View(), 1, 1)),
+        ("digest", values.DigestRequest(1, connections.chord.View(), 1, 1)),
         ("route", values.Operation(values.Kind.GET, "key")),
     ],
 )
@@ -89,7 +89,7 @@ def test_a_refusal_is_never_an_old_one(loop):
 
 
 def test_a_connection_that_is_not_used_is_closed_and_comes_back_with_the_next_call(monkeypatch):
-    monkeypatch.setattr(wire, "CONNECTION_IDLE_TIMEOUT", 1.0)  # the least that gRPC takes
+    monkeypatch.setattr(connections, "CONNECTION_IDLE_TIMEOUT", 1.0)  # the least that gRPC takes
     with relayed() as (relay, call):
         for size in (1, 100_000):
             call("replicate", copies(size))
@@ -100,7 +100,7 @@ def test_a_connection_that_is_not_used_is_closed_and_comes_back_with_the_next_ca
 
 
 def test_a_channel_that_has_long_been_idle_is_closed_when_another_one_is_opened(monkeypatch):
-    monkeypatch.setattr(wire, "CHANNEL_IDLE_TIMEOUT", -1.0)
+    monkeypatch.setattr(connections, "CHANNEL_IDLE_TIMEOUT", -1.0)
     with relayed() as (relay, call):
         for size in (1, 100_000):
             call("replicate", copies(size))
@@ -108,7 +108,7 @@ def test_a_channel_that_has_long_been_idle_is_closed_when_another_one_is_opened(
 
 
 def test_after_a_silence_the_next_call_takes_a_new_connection(monkeypatch):
-    monkeypatch.setattr(wire, "ANSWER_TIMEOUT", 0.2)
+    monkeypatch.setattr(connections, "ANSWER_TIMEOUT", 0.2)
     with relayed() as (relay, call):
         call("replicate", copies(1))
         relay.hold()

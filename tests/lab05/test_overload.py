@@ -5,7 +5,7 @@ import math
 
 import pytest
 
-from lab05_chord.chord_client._window import Window
+from lab05_chord.chord_client.window import Window
 from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from tests.lab05.loop import codec, runtime
@@ -14,7 +14,7 @@ from tests.lab05.ring import Ring
 from tests.lab05.test_batches import until, with_node
 from tests.support.harness import load
 
-admission = load(ROOT / "lab05_chord/admission.py")
+admission = load(ROOT / "lab05_chord/serving/admission.py")
 SAVE = messages.Kind.SAVE
 FIND = messages.Kind.FIND
 DONE = messages.Outcome(node=chord.Node(16, "host:16"))
@@ -178,7 +178,7 @@ def test_a_call_on_the_stream_does_not_time_out_while_the_peer_answers_others():
 SLOW_STORE = f"""
 import sys, time
 sys.path.insert(0, {str(ROOT / "lab05_chord")!r})
-import store
+from core import store
 put = store.Store.put
 store.Store.put = lambda *arguments: time.sleep(0.01) or put(*arguments)
 """

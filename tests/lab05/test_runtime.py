@@ -156,9 +156,9 @@ def test_background_work_reports_all_but_an_unreachable_peer(loop, caplog, error
 @pytest.mark.parametrize(
     "file, line, ends",
     [
-        pytest.param("sync.py", "self.running = True", False, marks=NEXT_STAGE),  # a task
-        ("member.py", "messages.Ack(True, process=self.process)", False),  # a handler
-        pytest.param("member.py", "place.start_joining()", True, marks=NEXT_STAGE),
+        pytest.param("core/sync.py", "self.running = True", False, marks=NEXT_STAGE),  # a task
+        ("core/member.py", "messages.Ack(True, process=self.process)", False),  # a handler
+        pytest.param("core/member.py", "place.start_joining()", True, marks=NEXT_STAGE),
     ],
 )
 def test_a_node_prints_the_traceback_of_a_programming_error(spawn, tmp_path, file, line, ends):

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.lab05 import sim
-from tests.lab05.loop import runtime, wire
+from tests.lab05.loop import connections, runtime
 from tests.lab05.parts import (
     FOUR,
     NOW,
@@ -22,7 +22,7 @@ from tests.lab05.sim.scenarios import scenario
 from tests.support.harness import load
 from tests.support.marks import seeds
 
-host = load(ROOT / "lab05_chord/host.py")
+host = load(ROOT / "lab05_chord/core/host.py")
 KEYS = [key for key in map(str, range(1000)) if 2 < chord.key_id(key, 5) <= 16]  # of node 16
 REPLICAS = "host:24", "host:31"
 
@@ -110,7 +110,7 @@ def test_the_request_ids_of_busy_keys_count_for_the_size_of_a_batch(node):
 )
 def test_a_batch_takes_the_connection_on_which_no_transfer_holds_it_up(count, length, is_bulk):
     records = tuple(messages.Record(key, 1, "x" * length) for key in KEYS[:count])
-    assert wire.is_bulk(wire.messages.Copies(24, 1, records)) == is_bulk
+    assert connections.is_bulk(connections.messages.Copies(24, 1, records)) == is_bulk
 
 
 def test_a_batch_that_one_replica_misses_makes_each_of_its_keys_uncertain(node):

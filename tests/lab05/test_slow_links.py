@@ -14,7 +14,7 @@ from tests.lab05.ring import Ring
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
-codec = load(ROOT / "lab05_chord/codec.py")
+codec = load(ROOT / "lab05_chord/network/codec.py")
 SLOW = 12_500  # bytes/s
 FAST = 100_000_000  # bytes/s
 VIEW = view_of([2, 16])

@@ -29,7 +29,7 @@ def far_registry(local, spawn, network):
 def test_the_library_says_that_its_save_has_had_no_effect(local, far_registry, monkeypatch):
     # A timeout during an attempt rightly gives OutcomeUnknown. With attempts after 0.5 and 1.5 s
     # only, it comes in the pause that follows them.
-    monkeypatch.setattr("lab05_chord.chord_client._calls.RETRY_INTERVALS", (0.5, 2.0))
+    monkeypatch.setattr("lab05_chord.chord_client.calls.RETRY_INTERVALS", (0.5, 2.0))
     client = chord_client.Client(far_registry, timeout=3)
     with client, pytest.raises(ConnectionError, match="a node of another ring"):
         client.save("city", "far")

@@ -243,7 +243,7 @@ def test_a_taken_port_is_one_line_and_a_signal_ends_it_at_once(spawn):
 
 @pytest.mark.parametrize("lab", ["lab05_chord", "lab06_raft"])
 def test_the_page_takes_text_as_text_only(lab):
-    page = "".join(file.read_text() for file in (ROOT / lab / "page").iterdir())
+    page = "".join(file.read_text() for file in (ROOT / lab / "page/static").iterdir())
     for way in ("innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval("):
         assert way not in page
     # Nothing comes from elsewhere.

@@ -14,7 +14,7 @@ from tests.lab05.ring import Ring
 from tests.support.harness import load
 from tests.support.marks import next_stage
 
-WATCHING = ROOT / "lab05_chord/watching.py"
+WATCHING = ROOT / "lab05_chord/page/watching.py"
 
 
 class Rounds:

@@ -7,7 +7,7 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.support.harness import LOSSY, load
 
-rpc = load(ROOT / "lab06_raft/rpc.py")
+rpc = load(ROOT / "lab06_raft/network/rpc.py")
 messages, services = rpc.compile_proto("raft.proto")
 SERVER, CLIENT = "lab06_raft/server.py", "lab06_raft/client.py"
 TROUBLED = "tests/lab06/troubled.py"  # a server with a slow disk, or with many snapshots

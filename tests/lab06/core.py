@@ -5,10 +5,10 @@ import itertools
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-raft = load(ROOT / "lab06_raft/raft.py")
+raft = load(ROOT / "lab06_raft/core/raft.py")
 Role = raft.Role
-protocol = load(ROOT / "lab06_raft/protocol.py")
-commands = load(ROOT / "lab06_raft/_commands.py")
+protocol = load(ROOT / "lab06_raft/core/protocol.py")
+commands = load(ROOT / "lab06_raft/core/commands.py")
 Entry, SwapEntry = commands.Entry, commands.SwapEntry
 
 

@@ -3,8 +3,8 @@
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-storage = load(ROOT / "lab06_raft/storage.py")
-protocol = load(ROOT / "lab06_raft/protocol.py")
+storage = load(ROOT / "lab06_raft/disk/storage.py")
+protocol = load(ROOT / "lab06_raft/core/protocol.py")
 Disk, StorageError = storage.Disk, storage.StorageError
 Entry, Snapshot = protocol.Entry, protocol.Snapshot
 MEMBERS = (0, 1, 2)

@@ -5,9 +5,10 @@ import asyncio
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-core = load(ROOT / "lab06_raft/node.py")
-waiting = load(ROOT / "lab06_raft/waiting.py")
-protocol, replica = load(ROOT / "lab06_raft/protocol.py"), load(ROOT / "lab06_raft/replica.py")
+core = load(ROOT / "lab06_raft/serving/node.py")
+waiting = load(ROOT / "lab06_raft/serving/waiting.py")
+protocol = load(ROOT / "lab06_raft/core/protocol.py")
+replica = load(ROOT / "lab06_raft/core/replica.py")
 
 
 class Silent:

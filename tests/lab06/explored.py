@@ -6,7 +6,7 @@ from labtools.catalog import ROOT
 from tests.support.harness import load
 
 watch = load(ROOT / "lab06_raft/watch.py")
-reports = load(ROOT / "lab06_raft/reports.py")
+reports = load(ROOT / "lab06_raft/serving/reports.py")
 
 INTERVAL = 0.5  # s on the page between two events; an exploration knows only their order
 

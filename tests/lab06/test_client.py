@@ -12,7 +12,7 @@ from tests.lab06.cluster import CLIENT, messages, rpc
 from tests.support.harness import VirtualTime, load
 from tests.support.marks import next_stage, one_now
 
-read_config = load(ROOT / "lab06_raft/config.py").read_config
+read_config = load(ROOT / "lab06_raft/network/config.py").read_config
 
 
 def test_the_client_answers_every_line_with_one(spawn):

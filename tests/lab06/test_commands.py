@@ -18,9 +18,9 @@ from tests.support.harness import load
 from tests.support.marks import seeds
 from tests.support.releases import unpacked
 
-commands = load(ROOT / "lab06_raft/_commands.py")
-peers = load(ROOT / "lab06_raft/peers.py")
-replica = load(ROOT / "lab06_raft/replica.py")
+commands = load(ROOT / "lab06_raft/core/commands.py")
+peers = load(ROOT / "lab06_raft/network/peers.py")
+replica = load(ROOT / "lab06_raft/core/replica.py")
 TEXTS = ["", "0", "k", "\0'\"", "я\U0001fae8", "x" * 70_000]
 SAMPLES = {int: [0, 1, 2**63 - 1], bool: [False, True], str: TEXTS, str | None: [None, *TEXTS]}
 COUNTER = """
@@ -58,9 +58,9 @@ def lab(tmp_path):
     lab = copy_to_edit(ROOT / "lab06_raft", tmp_path / "counting")
     for file, old, new in [
         ("raft.proto", "bool deletes = 8;", "bool deletes = 8; bool counts = 9;"),
-        ("_commands.py", "\n# All kinds", f"{COUNTER}# All kinds"),
-        ("_commands.py", "= Entry | SwapEntry", "= Entry | SwapEntry | CountEntry"),
-        ("raft_client/_cluster.py", '""), deletes=True', '""), counts=True'),  # in `delete`
+        ("core/commands.py", "\n# All kinds", f"{COUNTER}# All kinds"),
+        ("core/commands.py", "= Entry | SwapEntry", "= Entry | SwapEntry | CountEntry"),
+        ("raft_client/cluster.py", '""), deletes=True', '""), counts=True'),  # in `delete`
     ]:
         change(lab / file, old, new)
     return lab
@@ -119,7 +119,7 @@ def test_a_command_that_raises_ends_the_servers_until_its_code_is_mended(start, 
         assert exception == "ValueError: invalid literal for int() with base 10: 'abc'"
         assert advice.startswith("server.py: cannot apply CountEntry to the key 'n'.")
     stop(cluster, 0, 1, 2)
-    change(lab / "_commands.py", "int(old or 0)", "int(old or '0', 16)")
+    change(lab / "core/commands.py", "int(old or 0)", "int(old or '0', 16)")
     for n in range(3):
         cluster.start(n)
     fill(cluster, dict.fromkeys("abcdef", "x" * 900_000))  # The log is compacted.

@@ -13,8 +13,8 @@ from tests.support.harness import load
 from tests.support.marks import next_stage
 from tests.support.relays import turn_away
 
-link = load(ROOT / "lab06_raft/_link.py")
-peers = load(ROOT / "lab06_raft/peers.py")
+link = load(ROOT / "lab06_raft/network/link.py")
+peers = load(ROOT / "lab06_raft/network/peers.py")
 
 
 @pytest.mark.slow

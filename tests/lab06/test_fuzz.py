@@ -12,7 +12,7 @@ from labtools.catalog import ROOT
 from tests.support.fuzzing import given, settings, st
 from tests.support.harness import load
 
-read_config = load(ROOT / "lab06_raft/config.py").read_config
+read_config = load(ROOT / "lab06_raft/network/config.py").read_config
 
 
 @pytest.mark.slow

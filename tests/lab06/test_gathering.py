@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from lab06_raft.raft_client import _gathering as gathering
+from lab06_raft.raft_client import gathering
 from labtools.clients import raft_client
 from tests.benchmarks.callers import in_threads
 from tests.support.relays import TcpRelay
@@ -94,7 +94,7 @@ def test_callers_that_pause_long_are_not_waited_for_however_slow_the_requests(cl
 def test_no_caller_is_waited_for_if_each_write_fills_a_request(one, monkeypatch):
     expected = []
     monkeypatch.setattr(
-        raft_client._gathering.Gathering,
+        raft_client.gathering.Gathering,
         "note_commit",
         lambda self, answered, queued, seconds: expected.append(answered),
     )
@@ -106,7 +106,7 @@ def test_no_caller_is_waited_for_if_each_write_fills_a_request(one, monkeypatch)
 @pytest.mark.slow
 @pytest.mark.ci
 def test_the_threads_of_a_client_come_to_share_each_request(one, monkeypatch):
-    session = raft_client._session.Session
+    session = raft_client.session.Session
     commit = session._commit
     sizes = []
 
@@ -120,8 +120,8 @@ def test_the_threads_of_a_client_come_to_share_each_request(one, monkeypatch):
 
     monkeypatch.setattr(session, "_commit", note_size)
     # A busy machine may hold up a thread for longer than the limits that suit an idle one.
-    monkeypatch.setattr(raft_client._gathering, "_LONGEST_WAIT", REQUEST)
-    monkeypatch.setattr(raft_client._gathering, "_MARGIN", 1000)
+    monkeypatch.setattr(raft_client.gathering, "_LONGEST_WAIT", REQUEST)
+    monkeypatch.setattr(raft_client.gathering, "_MARGIN", 1000)
     # The link makes a request take far longer than a thread needs to come back.
     with (
         TcpRelay(one.ports[0], delay=0.05) as link,

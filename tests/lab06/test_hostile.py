@@ -15,7 +15,7 @@ from tests.lab06.sim_servers.network import Context, grpc, server
 from tests.support.harness import load
 from tests.support.marks import one_now
 
-Peer = load(ROOT / "lab06_raft/peers.py").Peer
+Peer = load(ROOT / "lab06_raft/network/peers.py").Peer
 IMPOSSIBLE = [
     messages.RequestVoteRequest(term=2**62, candidate_id=1),
     messages.RequestVoteRequest(term=2**33, candidate_id=1),

@@ -16,7 +16,7 @@ from tests.support.harness import load
 from tests.support.readers import read_across
 from tests.support.releases import unpacked
 
-service = load(ROOT / "lab06_raft/service.py")
+service = load(ROOT / "lab06_raft/serving/client_service.py")
 
 
 def addresses(cluster, *numbers):
@@ -116,9 +116,9 @@ def test_a_leader_without_a_majority_leaves_a_write_unknown_and_answers_no_read(
 
 def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(three):
     async def check(state):
-        attempts = raft_client._calls.Attempts()
+        attempts = raft_client.calls.Attempts()
         slow, other = addresses(three, 0, 1)
-        error = raft_client._batches.failure(rpc.grpc.StatusCode.DEADLINE_EXCEEDED, "")
+        error = raft_client.batches.failure(rpc.grpc.StatusCode.DEADLINE_EXCEEDED, "")
         attempts.note(slow, error)
         for address, seconds in (slow, 5), (other, 2):
             async with state._connections.to(address, attempts):

@@ -78,7 +78,7 @@ def test_a_leader_without_a_majority_is_neither_gone_around_nor_blamed_on_a_tunn
 @pytest.fixture
 def endless_attempts(monkeypatch):
     """Let a client that waits for a hung server use up its whole timeout."""
-    monkeypatch.setattr(raft_client._calls, "ATTEMPT_TIMEOUT", 60)
+    monkeypatch.setattr(raft_client.calls, "ATTEMPT_TIMEOUT", 60)
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])

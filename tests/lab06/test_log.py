@@ -6,7 +6,7 @@ from labtools.catalog import ROOT
 from tests.lab06.core import Entry
 from tests.support.harness import load
 
-Log = load(ROOT / "lab06_raft/log.py").Log
+Log = load(ROOT / "lab06_raft/core/log.py").Log
 
 
 def test_a_batch_is_bounded_by_its_number_and_by_its_size():

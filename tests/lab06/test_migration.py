@@ -101,7 +101,8 @@ def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, n
 # child's exit status. The child opens the directory, and gets SIGKILL as SQLite begins statement
 # NUMBER. Queries do not count, and of the rows that go into one table only the first does.
 KILLED_STARTS = """
-import os, pathlib, signal, sys, data_format, storage
+import os, pathlib, signal, sys
+from disk import data_format, storage
 
 def count(statement, seen=set()):
     if not statement.startswith("SELECT"):
@@ -198,7 +199,8 @@ def test_a_kill_before_the_commit_leaves_the_old_format(tmp_path, monkeypatch):
 @pytest.mark.parametrize("name", one_now(*EARLIER_FORMATS))
 def test_a_full_disk_ends_the_migration_and_loses_nothing(name, tmp_path):
     code = (
-        "import pathlib, resource, storage, sys\n"
+        "import pathlib, resource, sys\n"
+        "from disk import storage\n"
         "resource.setrlimit(resource.RLIMIT_FSIZE, (5_000, 5_000))\n"
         "storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))"
     )

@@ -11,7 +11,7 @@ from tests.support.harness import load
 from tests.support.machine import needs_ipv6
 from tests.support.marks import next_stage
 
-Link = load(ROOT / "lab06_raft/peers.py").Link
+Link = load(ROOT / "lab06_raft/network/peers.py").Link
 grpc = rpc.grpc
 
 

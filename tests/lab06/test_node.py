@@ -10,7 +10,7 @@ from tests.lab06.driven import core, protocol, until, waiting
 from tests.lab06.sim_servers.network import Context, messages, server
 from tests.support.harness import load
 
-peers = load(ROOT / "lab06_raft/peers.py")
+peers = load(ROOT / "lab06_raft/network/peers.py")
 
 
 def test_a_command_that_was_given_up_is_committed_all_the_same(play, monkeypatch):

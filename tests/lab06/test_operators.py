@@ -128,8 +128,8 @@ def test_status_knows_a_peer_under_two_addresses(start, relay):
 def test_status_fails_for_two_leaders_of_one_term():
     first = messages.State(role="leader", term=3, leader_id=0)
     second = messages.State(role="leader", term=3, leader_id=1)
-    judge = raft_client._status._judge
-    member = raft_client._status.ServerStatus(0, "")
+    judge = raft_client.status._judge
+    member = raft_client.status.ServerStatus(0, "")
     replies = [messages.StatusReply(state=state) for state in (first, second)]
     assert [judge(member, reply, first).is_caught_up for reply in replies] == [True, False]
 

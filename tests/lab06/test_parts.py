@@ -11,8 +11,8 @@ from tests.lab06.sim_servers.scenes import followers, led
 from tests.support.harness import load
 from tests.support.marks import next_stage
 
-parts = load(ROOT / "lab06_raft/parts.py")
-protocol = load(ROOT / "lab06_raft/protocol.py")
+parts = load(ROOT / "lab06_raft/network/parts.py")
+protocol = load(ROOT / "lab06_raft/core/protocol.py")
 StatusCode = rpc.grpc.StatusCode
 
 

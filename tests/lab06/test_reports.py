@@ -11,7 +11,7 @@ from tests.lab06.driven import Driven, protocol, until
 from tests.lab06.sim_servers.loop import Loop, World
 from tests.support.harness import load
 
-reports = load(ROOT / "lab06_raft/reports.py")
+reports = load(ROOT / "lab06_raft/serving/reports.py")
 
 
 def test_a_watcher_is_told_each_state_and_message_between_two_reports(play):

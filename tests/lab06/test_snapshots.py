@@ -23,7 +23,7 @@ from tests.lab06.core import (
 from tests.lab06.sim_core.disk import write
 from tests.support.harness import load
 
-snapshots = load(ROOT / "lab06_raft/snapshots.py")
+snapshots = load(ROOT / "lab06_raft/core/snapshots.py")
 
 
 def piece(term, index, values, offset=0, done=True):

@@ -4,7 +4,7 @@ from labtools.catalog import ROOT
 from tests.lab06.core import Entry
 from tests.support.harness import load
 
-state_machine = load(ROOT / "lab06_raft/state_machine.py")
+state_machine = load(ROOT / "lab06_raft/core/state_machine.py")
 
 
 def machine_after(*commands):

@@ -5,7 +5,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-Timeline = load(ROOT / "lab06_raft/timeline.py").Timeline
+Timeline = load(ROOT / "lab06_raft/page/timeline.py").Timeline
 
 
 def state(time, role="follower", term=1, voted_for=None, **more):

@@ -8,10 +8,10 @@ from tests.support.edits import copy_to_edit
 from tests.support.marks import one_now
 
 PLACES = {
-    "an RPC": ("raft.py", "granted = self._may_vote(request)"),
-    "a task": ("raft.py", "self.votes.add(call.peer)"),
-    "a timer": ("raft.py", "self.current_term += 1"),
-    "the thread that saves": ("storage.py", 'self.db.execute("BEGIN")'),
+    "an RPC": ("core/raft.py", "granted = self._may_vote(request)"),
+    "a task": ("core/raft.py", "self.votes.add(call.peer)"),
+    "a timer": ("core/raft.py", "self.current_term += 1"),
+    "the thread that saves": ("disk/storage.py", 'self.db.execute("BEGIN")'),
 }
 
 

@@ -7,7 +7,7 @@ from tests.lab06.cluster import messages
 from tests.lab06.core import append, leader, server
 from tests.support.harness import load
 
-rules = load(ROOT / "lab06_raft/_trust.py")
+rules = load(ROOT / "lab06_raft/network/trust.py")
 Verdict, name_of = rules.Verdict, rules.name_of
 
 OWN, FIRST, SECOND, STRANGER = 100, 101, 102, 999  # processes; the first three are servers 0 to 2

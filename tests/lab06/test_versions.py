@@ -6,9 +6,9 @@ from labtools.catalog import ROOT
 from tests.lab06.core import answer, append, leader, server
 from tests.support.harness import load
 
-Versions = load(ROOT / "lab06_raft/_versions.py").Versions
-words = load(ROOT / "lab06_raft/_version_words.py")
-commands = load(ROOT / "lab06_raft/_commands.py")
+Versions = load(ROOT / "lab06_raft/core/versions.py").Versions
+words = load(ROOT / "lab06_raft/core/version_words.py")
+commands = load(ROOT / "lab06_raft/core/commands.py")
 DELETE = commands.SwapEntry(key="k", deletes=True)
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parents[2] / "lab06_raft"))
 
 import server  # noqa: E402
-import storage  # noqa: E402
-from replica import Limits  # noqa: E402
+from core.replica import Limits  # noqa: E402
+from disk import storage  # noqa: E402
 
 save = storage.Disk.save
 

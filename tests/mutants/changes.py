@@ -90,9 +90,16 @@ def _meaning(source: str) -> str:
 
 def own_files(lab: int) -> list[str]:
     """Return the files of a lab's full solution, without stubs and what other labs have as well."""
-    copies = Counter(path.read_text() for path in ROOT.glob("lab0*/*.py"))
-    paths = sorted(path for path in ROOT.glob(f"lab0{lab}_*/*.py") if "_pb2" not in path.name)
-    return [str(path.relative_to(ROOT)) for path in paths if copies[path.read_text()] == 1]
+    skipped = "plain", "_pb2", "windows.py"  # The tests that judge a change do not run the last.
+    paths = {path.relative_to(ROOT).as_posix(): path for path in ROOT.glob("lab0*/**/*.py")}
+    texts = {
+        name: path.read_text()
+        for name, path in paths.items()
+        if not any(part in name for part in skipped)
+    }
+    copies = Counter(texts.values())
+    own = [name for name in texts if name.startswith(f"lab0{lab}_") and copies[texts[name]] == 1]
+    return sorted(own)
 
 
 def diff(mutant: Mutant) -> list[str]:

@@ -18,7 +18,7 @@ CALL_TIMEOUT = 60.0  # s, for a call
 MAX_GROWTH = 32 << 20  # bytes of memory that a server may keep after a thousand streams
 TOO_LONG = "Too long: a text and its answer may have 4 MB each"
 END = 'message: "enod"\n\n'
-messages, services = load(ROOT / "lab04_grpc/rpc.py").compile_proto("service.proto")
+messages, services = load(ROOT / "lab04_grpc/network/rpc.py").compile_proto("service.proto")
 
 
 class Streams:

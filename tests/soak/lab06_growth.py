@@ -12,9 +12,9 @@ from labtools.catalog import ROOT
 from tests.support.harness import load
 from tests.support.processes import resident
 
-raft = load(ROOT / "lab06_raft/raft.py")
-protocol = load(ROOT / "lab06_raft/protocol.py")
-storage = load(ROOT / "lab06_raft/storage.py")
+raft = load(ROOT / "lab06_raft/core/raft.py")
+protocol = load(ROOT / "lab06_raft/core/protocol.py")
+storage = load(ROOT / "lab06_raft/disk/storage.py")
 BATCH = 100  # commands saved together
 CLIENTS = 50
 

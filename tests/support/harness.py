@@ -26,8 +26,10 @@ _loaded: dict[Path, dict[str, ModuleType]] = {}  # by folder and name
 
 
 def load(path: Path) -> ModuleType:
-    """Import a file of a lab by its path, once; it imports other files from its own folder."""
+    """Import a file of a lab by its path, once; it imports other files from its own lab."""
     folder, name = path.parent, path.stem
+    if (folder / "__init__.py").exists():  # a package of the lab, such as core/
+        folder, name = folder.parent, f"{folder.name}.{name}"
     loaded = _loaded.setdefault(folder, {})
     if name not in loaded:
         own = {file.stem for file in folder.glob("*.py")}

@@ -9,14 +9,14 @@ from tests.mutants import changes, judges
 
 
 def test_only_a_full_solution_s_own_files_are_changed(tmp_path, monkeypatch):
-    own = "lab04_grpc/server.py"
-    texts = {own: "a", "lab04_grpc/rpc.py": "b", "lab05_chord/rpc.py": "b"}
+    own = {"lab04_grpc/core/rules.py": "e", "lab04_grpc/server.py": "a"}
+    texts = own | {"lab04_grpc/network/rpc.py": "b", "lab05_chord/network/rpc.py": "b"}
     texts |= {"lab04_grpc/service_pb2_grpc.py": "c", "lab04_grpc/plain/server.py": "d"}
     for name, text in texts.items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     monkeypatch.setattr(changes, "ROOT", tmp_path)
-    assert changes.own_files(4) == [own]
+    assert changes.own_files(4) == list(own)
 
 
 @pytest.mark.parametrize("lab", judges.JUDGES)

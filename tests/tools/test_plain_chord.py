@@ -29,7 +29,7 @@ class Ring:
         self.folder = folder
         self.registry = f"127.0.0.1:{free_port()}"
         spawn(folder / "Registry.py", self.registry, 5).expect("Listening")
-        codec = load(ROOT / "lab05_chord/codec.py")
+        codec = load(ROOT / "lab05_chord/network/codec.py")
         self.messages = codec.protobuf
         self.services = codec.services
         self.saved = {}

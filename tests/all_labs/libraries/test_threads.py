@@ -10,8 +10,8 @@ from unittest import mock
 
 import pytest
 
-from lab05_chord.chord_client._inbox import BlockingCall, Inbox
-from lab05_chord.chord_client._process import Background
+from lab05_chord.chord_client.inbox import BlockingCall, Inbox
+from lab05_chord.chord_client.process import Background
 from tests.benchmarks.callers import in_threads
 
 

@@ -13,7 +13,7 @@ import threading
 
 import pytest
 
-from lab05_chord.chord_client._process import Background
+from lab05_chord.chord_client.process import Background
 from labtools.common.waiting import wait_until
 
 pytestmark = pytest.mark.filterwarnings(

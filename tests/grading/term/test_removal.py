@@ -303,7 +303,7 @@ def pairs():
 @next_stage
 @pytest.mark.parametrize("has_extra", [True, False])
 def test_a_lab_that_is_not_due_keeps_its_other_pairs(comparing, monkeypatch, has_extra):
-    hand_in_copies("lab06_raft/log.py", "ann", "zed")
+    hand_in_copies("lab06_raft/core/log.py", "ann", "zed")
     hand_in_copies("lab03_zmq/client.py", "bob", "cy")
     comparing.grade("alike", "--labs", "1")
     remove(comparing)
@@ -315,7 +315,7 @@ def test_a_lab_that_is_not_due_keeps_its_other_pairs(comparing, monkeypatch, has
 
 @next_stage
 def test_the_remaining_copies_are_paired_and_a_reviewed_one_stays_reviewed(comparing):
-    hand_in_copies("lab06_raft/log.py", "Zed", "ann", "bob")
+    hand_in_copies("lab06_raft/core/log.py", "Zed", "ann", "bob")
     comparing.grade("alike", "--labs", "1")
     comparing.decide("ann,1,,,Explained")
     comparing.grade("alike")
@@ -327,7 +327,7 @@ def test_the_remaining_copies_are_paired_and_a_reviewed_one_stays_reviewed(compa
 
 @next_stage
 def test_a_group_s_pair_passes_to_another_member(comparing, monkeypatch):
-    hand_in_copies("lab06_raft/log.py", "Red", "bob")
+    hand_in_copies("lab06_raft/core/log.py", "Red", "bob")
     comparing.write("teams.csv", "Name,Group\nZed,Red\nann,Red\nbob,\n")
     comparing.grade("alike", "--labs", "1", "--roster", "teams.csv")
     remove(comparing, "Zed")

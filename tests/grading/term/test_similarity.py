@@ -136,8 +136,8 @@ def test_two_copies_of_our_solution_are_also_paired_until_the_teacher_comments(t
 
 
 def test_equal_submissions_are_paired_though_a_third_has_a_part_of_them(teacher):
-    part = (ROOT / "lab06_raft/log.py").read_text("utf-8")
-    rest = (ROOT / "lab06_raft/raft.py").read_text("utf-8")
+    part = (ROOT / "lab06_raft/core/log.py").read_text("utf-8")
+    rest = (ROOT / "lab06_raft/core/raft.py").read_text("utf-8")
     whole = {"a.py": part, "b.py": rest}
     found = compared(teacher, 1, ann={"a.py": part}, bob=whole, cy=whole)
     assert {("bob", "cy"), ("cy", "bob")} <= found.keys()

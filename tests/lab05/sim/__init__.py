@@ -14,9 +14,9 @@ processes.py has one process, ring.py a ring, faults.py its faults, scenarios.py
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-chord = load(ROOT / "lab05_chord/chord.py")
-member = load(ROOT / "lab05_chord/member.py")
-membership = load(ROOT / "lab05_chord/membership.py")
-messages = load(ROOT / "lab05_chord/messages.py")
-store = load(ROOT / "lab05_chord/store.py")
-transfer = load(ROOT / "lab05_chord/transfer.py")
+chord = load(ROOT / "lab05_chord/core/chord.py")
+member = load(ROOT / "lab05_chord/core/member.py")
+membership = load(ROOT / "lab05_chord/core/membership.py")
+messages = load(ROOT / "lab05_chord/core/messages.py")
+store = load(ROOT / "lab05_chord/core/store.py")
+transfer = load(ROOT / "lab05_chord/core/transfer.py")

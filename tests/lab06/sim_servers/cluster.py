@@ -27,7 +27,7 @@ from tests.lab06.sim_servers.server import Process
 from tests.support.harness import load
 from tests.support.linearizability import is_linearizable
 
-replica = load(ROOT / "lab06_raft/replica.py")
+replica = load(ROOT / "lab06_raft/core/replica.py")
 SYNC_TIME = 0.002  # s that a save takes at most on a good disk
 
 

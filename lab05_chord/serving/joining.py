@@ -1,0 +1,94 @@
+"""A node's first contact with the registry: how long it waits, and when it asks again.
+
+If a script starts many nodes at once, the registry is slow, and the nodes queue for their turn. So
+a node gives up soon only if nothing listens. Otherwise it keeps asking while the ring grows.
+"""
+
+import asyncio
+import time
+
+import cli
+from core.member import Member
+from core.messages import NOT_OPEN, TOO_BUSY, WAITS_FOR_NODES, Unreachable
+from network import rpc
+from network.codec import protobuf
+from network.connections import Channels
+from network.rpc import grpc
+
+_SLOW_TIMEOUT = 30.0  # s for a registry that has accepted the connection to answer
+_STANDSTILL_TIMEOUT = 60.0  # s without a new node in the ring, after which this one stops asking
+_NOTICE_DELAY = 5.0  # s of waiting for an answer, after which the node says so
+_RETRY_INTERVAL = 0.1  # s
+
+
+class _NoRegistry(Exception):
+    """No registry answers; the text is the line for the user."""
+
+
+async def join(member: Member, channels: Channels, listen_timeout: float) -> str:
+    """Join the ring; return why that is not possible, or "".
+
+    Args:
+        listen_timeout: the seconds for which connections to the registry may fail.
+    """
+    most_nodes = -1
+    deadline = 0.0
+    problem = ""
+    has_told = False
+    while not member.place.told_to_leave:
+        try:
+            nodes = await _count_nodes(channels, member.registry, listen_timeout)
+        except _NoRegistry as reason:
+            return str(reason)
+        if nodes > most_nodes:
+            most_nodes = nodes
+            deadline = time.monotonic() + _STANDSTILL_TIMEOUT
+        elif time.monotonic() > deadline:
+            return problem
+        try:
+            problem = (await member.join()).reason
+            if problem == NOT_OPEN:
+                return (
+                    f"{problem}, which ran before the registry was started. Read the registry's"
+                    " stderr, or stop those nodes, and then start this node again"
+                )
+            if not problem.startswith((TOO_BUSY, WAITS_FOR_NODES)):
+                return problem
+        except Unreachable:
+            problem = f"the registry at {member.registry} does not answer the call `register`"
+        if not has_told:
+            has_told = True
+            cli.complain(cli.printable(f"{problem}; retrying"))
+        await asyncio.sleep(_RETRY_INTERVAL)
+    return ""
+
+
+async def _count_nodes(channels: Channels, address: str, listen_timeout: float) -> int:
+    """Connect to the registry, and return the size of its ring; raise _NoRegistry."""
+    deadline = time.monotonic() + min(listen_timeout, _SLOW_TIMEOUT)
+    patient_options: list[tuple[str, int]] = []
+    while True:
+        is_last_try = time.monotonic() >= deadline
+        channel = channels.reopen(address, *patient_options)  # An old one repeats its last error.
+        loop = asyncio.get_running_loop()
+        notice = loop.call_later(_NOTICE_DELAY, rpc.announce_wait, address, _SLOW_TIMEOUT)
+        try:
+            reply = await channel.registry.get_chord_info(protobuf.Empty(), timeout=_SLOW_TIMEOUT)
+            return len(reply.nodes)
+        except grpc.RpcError as error:
+            if rpc.is_slow(error) and not patient_options:
+                patient_options = [rpc.connect_timeout(_SLOW_TIMEOUT)]
+            elif is_last_try or rpc.is_slow(error) or error.code() != grpc.StatusCode.UNAVAILABLE:
+                raise _NoRegistry(_describe(error, address)) from None
+        finally:
+            notice.cancel()
+        await asyncio.sleep(_RETRY_INTERVAL)
+
+
+def _describe(error: grpc.RpcError, address: str) -> str:
+    problem = f"no registry answers at {address}"
+    if error.code() == grpc.StatusCode.UNIMPLEMENTED:
+        return f"{problem}: the server there is a node, or has another .proto than our chord.proto"
+    if rpc.is_slow(error) or error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
+        return f"{problem} within {_SLOW_TIMEOUT:g} s"
+    return problem

@@ -1,0 +1,19 @@
+"""Raft and the key-value store, as rules without a clock, socket, thread or disk.
+
+    raft.py            begins with the theory; roles, elections, votes, and a follower's rules
+    protocol.py        requests and replies, and what a server saves
+    leader.py          a leader replicates its log, and commits entries
+    log.py             the entries that follow the snapshot
+    replica.py         a server's log together with its state: applies entries, compacts the log
+    snapshots.py       snapshots for followers that are far behind
+    guard.py           keeps a server that has lost its disk from voting
+
+    commands.py        what each command does to a value; add your own here
+    state_machine.py   the values, and the sessions that make retries harmless
+    ordered.py         the keys in order, for listings
+    versions.py        keeps a command away from servers that do not know it
+    version_words.py   those versions as text
+    contract.py        limits that the servers share with raft_client/
+
+It imports no other folder. Time and random numbers come in as arguments.
+"""

@@ -1,0 +1,11 @@
+# Shared, so that each lab runs alone: edit lab06_raft/core/contract.py, then run `make copies`.
+"""What the servers and their clients agree on, beside raft.proto."""
+
+MAX_COMMAND = 1_000_000  # bytes of key and value; gRPC refuses messages of 4 MB
+MAX_RESULTS = 500  # commands in one request; a session keeps the results of as many
+PAGE_SIZE = 32_000  # bytes after which a page of a listing ends
+
+NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
+NEEDS_LATER = "this command needs an upgrade of all servers"  # for any later one
+THIS_ONE = ": this one is older, or has another .proto"  # follows either
+NOT_ANSWERED = ", or has not answered yet"  # By these words, clients know to retry a refusal.

@@ -1,0 +1,162 @@
+"""The values that servers exchange and keep: raft.proto's messages and the content of the disk.
+
+Names and fields are those of raft.proto and of Figures 2 and 13 of the Raft paper.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from .commands import Entry
+
+_ID = re.compile(r"([0-9]{1,9}):([0-9a-f]{1,8})")
+
+
+def text_size(key: str, value: str) -> int:
+    """Return how many bytes a command takes, as UTF-8."""
+    return len(key.encode()) + len(value.encode())
+
+
+class RequestVoteRequest(NamedTuple):
+    term: int
+    candidate_id: int
+    last_log_index: int
+    last_log_term: int
+
+
+class RequestVoteReply(NamedTuple):
+    term: int
+    result: bool
+
+
+class AppendEntriesRequest(NamedTuple):
+    term: int
+    leader_id: int
+    prev_log_index: int
+    prev_log_term: int
+    entries: tuple[Entry, ...]
+    leader_commit: int
+
+
+class AppendEntriesReply(NamedTuple):
+    term: int
+    success: bool
+    conflict_index: int = 0  # after a mismatch: the index that the leader should try next
+
+
+class InstallSnapshotRequest(NamedTuple):
+    """One piece of a snapshot (Figure 13). The last piece also carries the sessions."""
+
+    term: int
+    leader_id: int
+    last_included_index: int
+    last_included_term: int
+    offset: int  # values in the pieces before this one
+    values: tuple[tuple[str, str], ...]
+    # (client id, last sequence number), and its results if it has any
+    sessions: tuple[tuple[int, int] | tuple[int, int, bytes], ...]
+    done: bool
+
+
+class InstallSnapshotReply(NamedTuple):
+    term: int
+    offset: int  # values of this snapshot that the follower holds: where the next piece begins
+    installed: bool = False
+
+
+class Call(NamedTuple):
+    """A request for a peer."""
+
+    peer: int
+    request: RequestVoteRequest | AppendEntriesRequest | InstallSnapshotRequest
+    round: int = 0  # the leader's round of heartbeats that the request belongs to
+
+
+class Place(NamedTuple):
+    """Where a command is in the log. The same index with another term is another command."""
+
+    index: int
+    term: int
+
+
+class Read(NamedTuple):
+    """A read at the leader (ReadIndex: §8; §6.4 of Ongaro's dissertation).
+
+    It may be answered when a majority has answered `round` in `term`, and `index` is applied.
+    """
+
+    term: int
+    round: int
+    index: int
+
+
+@dataclass
+class Snapshot:
+    """The state machine after the entry at `index`, which is of the term `term` (§7)."""
+
+    index: int = 0
+    term: int = 0
+    values: dict[str, str] = field(default_factory=dict)
+    sessions: dict[int, int] = field(default_factory=dict)  # least recently used first
+    results: dict[int, bytes] = field(default_factory=dict)  # see state_machine.py
+
+
+class Unsaved(NamedTuple):
+    """A change of the persistent state: what to write, in the order of the fields."""
+
+    current_term: int
+    voted_for: int | None
+    installed: Snapshot | None  # replaces the whole snapshot and log
+    first_index: int  # the log from here on is replaced by `entries`
+    entries: Sequence[Entry]
+    # Not a whole snapshot, but what changes in the one on disk. Entries up to its index are deleted
+    # from the log. A deleted key has the value None.
+    compacted: Snapshot | None
+
+    @property
+    def starts_over(self) -> bool:
+        """Whether it erases committed entries, see Replica.contradicts."""
+        return self.installed is not None and self.installed.index == 0
+
+
+class UnsavedUpgrade(Unsaved):
+    """A change that also replaces `Saved.upgraded`. As a tuple it is an Unsaved, of six fields."""
+
+    upgraded: frozenset[int | str]
+
+
+class Record(NamedTuple):
+    """What a server saves so that a lost disk is noticed, see guard.py."""
+
+    directories: Mapping[int, int]  # the id of each server's data directory, as far as known
+    is_recovering: bool = False
+    committed: int = 0  # the commit index
+
+
+class UnsavedRecord(UnsavedUpgrade):
+    """A change that also replaces `Saved.record`."""
+
+    record: Record
+
+
+def ids_to_text(ids: Mapping[int, int]) -> str:
+    """Return the ids of directories as messages and disks have them: "0:5f3a91c2 2:7e44d1b0"."""
+    return " ".join(f"{member}:{it:x}" for member, it in sorted(ids.items()))
+
+
+def ids_from_text(text: str) -> dict[int, int]:
+    """Undo `ids_to_text`, skipping what is no id."""
+    return {int(member): int(it, 16) for member, it in _ID.findall(text)}
+
+
+@dataclass
+class Saved:
+    """The persistent state that a server finds on its disk at the start."""
+
+    current_term: int = 0
+    voted_for: int | None = None
+    snapshot: Snapshot = field(default_factory=Snapshot)
+    log: list[Entry] = field(default_factory=list)  # from snapshot.index + 1 on
+    upgraded: frozenset[int | str] = frozenset()  # the peers' versions, see version_words.py
+    record: Record = field(default_factory=lambda: Record({}))

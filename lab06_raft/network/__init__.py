@@ -1,0 +1,18 @@
+"""The way to the other servers.
+
+    config.py          config.conf: the id and address of each server
+    peers.py           the calls to a peer, and the core's values as messages
+    encoding.py        a log entry as a message, which is also its form on the disk
+    parts.py           splits a request that is too large for a slow link
+    link.py            the gRPC channels to one address
+    resolver.py        keeps a peer's IP addresses; names.py looks them up
+
+    trust.py           which process counts as which peer
+    peer_checks.py     asks the peers who they are
+    peer_warnings.py   reports wrong addresses; loopback.py one that other machines cannot reach
+
+    rpc.py             gRPC's options, and how to bind a port
+    proto_stubs.py     compiles raft.proto
+
+It may import core/ and cli/.
+"""

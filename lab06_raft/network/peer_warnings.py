@@ -1,0 +1,93 @@
+"""What a server tells its operator about the findings of trust.py: each problem once."""
+
+from collections.abc import Callable, Iterable
+
+from core.raft import Raft
+
+from .trust import LASTING, Message, StatusReply, Trust, Verdict
+
+_ONE_WAY = (
+    "server {id} at {address} cannot call this server at {own_address}. Check that this server"
+    " listens at that address, and that no firewall is in the way. As long as too few servers can"
+    " call this server, it becomes the leader only if no other server can be elected"
+)
+_WRONG_ID = (
+    "config.conf has server {id} at {address}, but server {found_id} answers there. Server {id}"
+    " does not count until that is corrected"
+)
+_FOREIGN = (
+    "ignoring server {id} at {address}, which seems to be in another cluster. Its config.conf has"
+    " the servers {servers}: check that no two clusters name the same address"
+)
+_UNCALLABLE = (
+    "server {id} calls this server, but cannot be called at {address}. Check that it listens"
+    " there, and that no firewall is in the way"
+)
+_IMPOSTOR = (
+    "a process calls this server as server {id}, but a different one answers at {address}. Perhaps"
+    " the config.conf of another cluster names this server"
+)
+_OTHER_IDS = (
+    "server {id} has the ids {theirs} in its config.conf, but this server has {ours}. They may"
+    " elect two leaders and lose writes, so correct the wrong file. To add or remove servers, see"
+    ' "Another size" in docs/labs/raft.md'
+)
+
+
+class Warnings:
+    """Warns only of what lasts, since addresses are wrong for a moment while servers restart.
+
+    Args:
+        raft: the core. trust: the findings. warn: prints a line.
+    """
+
+    def __init__(self, raft: Raft, trust: Trust, warn: Callable[[str], None]) -> None:
+        self._raft = raft
+        self._trust = trust
+        self._warn = warn
+        self._told: set[tuple[str, int | None]] = set()  # each text, and the peer that it was about
+        self._unreached: dict[int, tuple[int, float]] = {}  # by id: a caller's process, since when
+
+    def about_peer(self, peer_id: int, address: str, status: StatusReply) -> None:
+        """Warn of what a check has just found at a peer's address."""
+        finding = self._trust.findings[peer_id]
+        if finding.counts and status.addresses:
+            self.about_ids(peer_id, status.addresses)
+        if not finding.is_lasting:
+            return
+        if finding.verdict is Verdict.ONE_WAY:
+            own_address = status.addresses.get(self._raft.node_id)
+            self._once(_ONE_WAY, peer_id, address=address, own_address=own_address)
+        elif finding.verdict is Verdict.WRONG_ID:
+            self._once(_WRONG_ID, peer_id, address=address, found_id=status.id)
+        elif finding.verdict is Verdict.FOREIGN:
+            servers = ", ".join(status.addresses[member] for member in sorted(status.addresses))
+            self._once(_FOREIGN, peer_id, address=address, servers=servers)
+
+    def about_caller(self, check: Message, address: str, reached: int | None, now: float) -> None:
+        """Warn if the calls back for a peer's checks keep reaching no process, or another one."""
+        peer_id = check.peer_id
+        if reached in (0, check.process):
+            self._unreached.pop(peer_id, None)
+            return
+        process, since = self._unreached.get(peer_id, (0, now))
+        if process != check.process:
+            self._unreached[peer_id] = check.process, now
+        elif now - since >= LASTING:
+            self._once(_UNCALLABLE if reached is None else _IMPOSTOR, peer_id, address=address)
+
+    def about_ids(self, server_id: int, ids: Iterable[int]) -> None:
+        """Warn if another server's config.conf has these ids, and ours has others."""
+        own_ids = {self._raft.node_id, *self._raft.peers}
+        if set(ids) != own_ids and (_OTHER_IDS, None) not in self._told:
+            self._told.add((_OTHER_IDS, None))
+            self._warn(_OTHER_IDS.format(id=server_id, theirs=_listed(ids), ours=_listed(own_ids)))
+
+    def _once(self, text: str, peer_id: int, **fields: object) -> None:
+        if (text, peer_id) not in self._told:
+            self._told.add((text, peer_id))
+            self._warn(text.format(id=peer_id, **fields))
+
+
+def _listed(ids: Iterable[int]) -> str:
+    return " ".join(map(str, sorted(ids)))

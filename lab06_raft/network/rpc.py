@@ -1,0 +1,193 @@
+# Shared, so that each lab runs alone: edit lab05_chord/network/rpc.py, then run `make copies`.
+"""What the gRPC labs share: the options of gRPC, opening a channel, binding a port."""
+
+import contextlib
+import importlib
+import logging
+import os
+import socket
+import time
+from collections.abc import Callable
+
+# Without this gRPC's own log would add lines to the one that we print. gRPC reads the variable when
+# it is imported; so the scripts import grpc from here.
+os.environ.setdefault("GRPC_VERBOSITY", "NONE")
+# gRPC's own resolver waits for a silent name server even if /etc/hosts has the name.
+os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
+
+import grpc  # noqa: E402
+from cli import cannot_listen, complain, join_address  # noqa: E402
+from google.protobuf.message import DecodeError  # noqa: E402
+
+from . import proto_stubs  # noqa: E402
+
+KEEPALIVE_INTERVAL = 2000  # ms without a byte from the peer, then a ping asks for one
+KEEPALIVE_TIMEOUT = 2000  # ms from the ping until the connection counts as dead; see below
+RECONNECT_INTERVAL = 0.05  # s
+
+# A power cut, or a firewall that lost its state, ends a connection without a word, and TCP alone
+# notices after minutes or never. So both sides ping, also between calls. Any byte that arrives is a
+# sign of life: a large message on a slow link is no silence. But gRPC waits for 60 s if TCP at the
+# other end still confirms what it gets, as a tunnel without an end does. A server with gRPC's
+# default options allows far fewer pings: after some seconds without data it hangs up with "Too many
+# pings", also during a call. Give it SERVER_OPTIONS. See doc/keepalive.md of grpc/grpc.
+KEEPALIVE_OPTIONS = [
+    ("grpc.keepalive_time_ms", KEEPALIVE_INTERVAL),
+    ("grpc.keepalive_timeout_ms", KEEPALIVE_TIMEOUT),
+    ("grpc.keepalive_permit_without_calls", 1),
+    ("grpc.http2.max_pings_without_data", 0),  # any number
+]
+SERVER_OPTIONS = [
+    # Without it a second server on the same port starts silently and answers half the calls.
+    ("grpc.so_reuseport", 0),
+    *KEEPALIVE_OPTIONS,
+    # A client that pings more often gets ENHANCE_YOUR_CALM and loses its connection.
+    ("grpc.http2.min_ping_interval_without_data_ms", KEEPALIVE_INTERVAL // 2),
+    # Calls that wait for Python to take them. By default, gRPC cancels some from 1000 on.
+    ("grpc.server.max_pending_requests", 10_000),
+    ("grpc.server.max_pending_requests_hard_limit", 10_000),
+]
+CHANNEL_OPTIONS = [
+    ("grpc.enable_http_proxy", 0),
+    # Else channels to one address share a connection, and a new one may get that of a dead one.
+    ("grpc.use_local_subchannel_pool", 1),
+    # A restarted server is found again in 0.1 s; by default it takes 1 s, then up to 120.
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 100),
+    # A host may come back under the same name with another address; by default that takes 30 s.
+    ("grpc.dns_min_time_between_resolutions_ms", 500),
+    # In spite of its name this is how long one attempt to connect may take: two round trips.
+    ("grpc.min_reconnect_backoff_ms", 500),
+    *KEEPALIVE_OPTIONS,
+]
+# Before the others, because the first of two values counts: a client may be behind a satellite.
+PATIENT = ("grpc.min_reconnect_backoff_ms", 1500)
+
+
+def compile_proto(filename: str) -> tuple:
+    """Return (messages, services): the two stubs of a .proto in the folder of this file."""
+    module = filename.removesuffix(".proto").replace("/", ".") + "_pb2"
+    with proto_stubs.up_to_date(filename):
+        return importlib.import_module(module), importlib.import_module(f"{module}_grpc")
+
+
+def is_our_error(record: logging.LogRecord) -> bool:
+    """Tell whether gRPC logs more than that a peer has sent no message, or has not waited."""
+    error = record.exc_info and record.exc_info[1]
+    # grpc.aio raises the second if the caller gives up just as the reply is sent; it is not public.
+    return not (isinstance(error, DecodeError) or type(error).__name__ == "ExecuteBatchError")
+
+
+for name in ("grpc._common", "grpc._cython.cygrpc"):  # the loggers of grpc and grpc.aio
+    logging.getLogger(name).addFilter(is_our_error)
+
+
+def target(address: str) -> str:
+    """Return "host:port" as gRPC takes it, which may otherwise read the name "dns" as a scheme."""
+    return "dns:///" + address.replace("%", "%25")
+
+
+def open_channel(address: str, *options: tuple) -> grpc.Channel:
+    """Return a client's channel to "host:port"; it connects on first use and after every loss."""
+    return grpc.insecure_channel(target(address), options=[*options, PATIENT, *CHANNEL_OPTIONS])
+
+
+def is_refused(error: grpc.RpcError) -> bool:
+    """Tell whether a call failed because no process listens at its address."""
+    return "refused" in (error.details() or "").lower()
+
+
+def is_slow(error: grpc.RpcError) -> bool:
+    """Tell whether a call was not sent, since the peer accepted the connection and said nothing.
+
+    A process listens there, but it still starts, is overloaded, or hangs.
+    """
+    return "before receiving SETTINGS" in (error.details() or "")  # HTTP/2's first frame
+
+
+def connect_timeout(seconds: float) -> tuple[str, int]:
+    """Return the option that gives one attempt to connect so long; put it before the others."""
+    return "grpc.min_reconnect_backoff_ms", int(seconds * 1000)
+
+
+def announce_wait(address: str, seconds: float) -> None:
+    complain(f"{address} is slow to answer; waiting up to {seconds:g} s")
+
+
+def lacks_call(address: str, proto: str) -> str:
+    """Return the line for UNIMPLEMENTED: the server is there, but has no method of this name."""
+    return f"The server {address} lacks this call (UNIMPLEMENTED): is its .proto our {proto}?"
+
+
+def insist(method: Callable, request, timeout: float, unless_slow: bool = False):
+    """Call a method of a new channel; repeat the call while the attempt to connect fails.
+
+    TCP sends a lost SYN again after 1 s, and then after 2 s more. One attempt has no time for that.
+    With `unless_slow`, an error for which is_slow() holds is raised at once.
+
+    Raises:
+        grpc.RpcError: no answer came within the timeout, in seconds, or no process listens there.
+    """
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            return method(request, timeout=max(0.0, deadline - time.monotonic()))
+        except grpc.RpcError as error:
+            if unless_slow and is_slow(error):
+                raise
+            is_lost = "failed to connect" in (error.details() or "").lower()
+            if not is_lost or is_refused(error) or time.monotonic() > deadline:
+                raise
+        time.sleep(RECONNECT_INTERVAL)
+
+
+def bind(server: grpc.Server | grpc.aio.Server, host: str, port: int) -> int:
+    """Bind the server to all addresses of a host and return its real port.
+
+    A name may have several: localhost is often both ::1 and 127.0.0.1. gRPC itself is content with
+    one of them, and clients that use the other reach no server, or a different one.
+
+    Raises:
+        OSError: an address cannot be had; the message names host, port and cause.
+    """
+    bound = port
+    try:
+        for address in own_addresses(host):
+            bound = bind_address(server, address, bound)
+    except (OSError, UnicodeError) as error:
+        raise OSError(cannot_listen(host, port, error)) from None
+    return bound
+
+
+def own_addresses(host: str) -> list[tuple]:
+    """Return the addresses of a host that this machine has, as sockets take them, with port 0.
+
+    Where IPv6 is off, localhost may still resolve to ::1 too. Raise OSError if none is left.
+    """
+    own, problem = {}, None
+    for family, kind, _, _, address in socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM):
+        try:
+            with socket.socket(family, kind) as probe:
+                probe.bind(address)
+            own[address] = None
+        except OSError as error:
+            problem = error
+    if not own and problem:
+        raise problem
+    return list(own)
+
+
+def bind_address(server: grpc.Server | grpc.aio.Server, address: tuple, port: int) -> int:
+    """Bind the server to one address and return its real port; raise OSError with the cause."""
+    ip, _, *ipv6_fields = address
+    if any(ipv6_fields[1:]):  # the interface of a link-local address
+        ip = f"{ip}%{ipv6_fields[1]}"
+    bound = 0  # which older releases of grpcio return instead of raising
+    with contextlib.suppress(RuntimeError):
+        bound = server.add_insecure_port(join_address(ip, port))
+    if bound:
+        return bound
+    with socket.socket(socket.AF_INET6 if ipv6_fields else socket.AF_INET) as probe:
+        # It raises what the system says, which gRPC keeps to itself.
+        probe.bind((ip, port, *ipv6_fields))
+    raise OSError("is the port taken?")

@@ -1,0 +1,185 @@
+"""The clients of a whole cluster. Writes go through _session.py, and reads through _reader.py."""
+
+from types import SimpleNamespace
+
+from .calls import Connections, check_address, check_texts, compiled
+from .contract import MAX_COMMAND
+from .leader import Leader
+from .loops import Loops
+from .process import Background
+from .reader import Reader
+from .session import Session
+from .status import ServerStatus, survey
+
+TIMEOUT = 10.0  # s
+# A first attempt ends soon, to get past a server that hangs. An operation that comes back to that
+# server has found no other leader, so the server is probably overloaded and needs more time.
+RETRY_TIMEOUT = 5.0  # s
+UPGRADE_TIMEOUT = 2.0  # s for which a refusal is retried: a server may just be starting
+
+
+def _size(key: str, value: str) -> int:
+    """Return the bytes of a key and its value; raise TypeError or ValueError for invalid ones."""
+    size = check_texts(key, value)
+    if size > MAX_COMMAND:
+        raise ValueError(f"a key and its value together have at most {MAX_COMMAND} bytes")
+    return size
+
+
+class _LoopState:
+    """All that a client has in one event loop; see _loops.py."""
+
+    def __init__(self, addresses: list[str], messages: SimpleNamespace, timeout: float) -> None:
+        self._addresses = addresses
+        self._connections = Connections(messages, timeout, RETRY_TIMEOUT)
+        self._leader = Leader(addresses, self._connections)
+        # Plain writes that are queued behind a refused one must have time left.
+        upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
+        self.session = Session(self._leader, self._connections, upgrade_timeout)
+        self.reader = Reader(self._leader, self._connections, upgrade_timeout)
+
+    async def status(self, retries: bool) -> list[ServerStatus]:
+        return await survey(self._connections, self._leader.addresses, retries)
+
+    def successor(self, has_ended: bool) -> "_LoopState":
+        state = _LoopState(self._addresses, self._connections.messages, self._connections.timeout)
+        state._leader.learn_from(self._leader)
+        if has_ended:
+            state.session.resume(self.session)
+        return state
+
+    async def close(self) -> None:
+        self._connections.is_closed = True
+        await self.session.close()
+        await self._leader.close()
+        await self._connections.close()
+
+
+class AsyncClient:
+    """A client of a Raft cluster, for any number of tasks and event loops.
+
+    Args:
+        addresses: "host:port" of the servers. One is enough for as long as it runs.
+        timeout: s for which an operation is retried.
+    """
+
+    def __init__(self, *addresses: str, timeout: float = TIMEOUT) -> None:
+        if not addresses:
+            raise ValueError("expected the address of at least one server")
+        checked = [check_address(address) for address in addresses]
+        distinct = list(dict.fromkeys(checked))
+        self._loops = Loops(_LoopState(distinct, compiled("raft.proto"), timeout))
+
+    async def set(self, key: str, value: str) -> None:
+        """Give a key a value, once; return when that is committed.
+
+        A client's writes from one event loop take effect in the order in which they begin.
+
+        Raises:
+            ConnectionError: no leader has got the write. OutcomeUnknown: one may have got it.
+        """
+        await self._queue_write(key, value, _size(key, value))
+
+    async def compare_and_set(self, key: str, expected: str | None, value: str | None) -> bool:
+        """Give a key a value if it has the expected one; tell whether it had. See `set`.
+
+        None means absent: as `expected` it asks for a free key, and as `value` it deletes the key.
+        """
+        size = _size(key, "" if expected is None else expected)
+        size += _size(key, "" if value is None else value)
+        return await self._queue_write(
+            key, value or "", size, compares=True, expected=expected, deletes=value is None
+        )
+
+    async def delete(self, key: str) -> bool:
+        """Remove a key; tell whether it was there. See `set`."""
+        return await self._queue_write(key, "", _size(key, ""), deletes=True)
+
+    async def get(self, key: str) -> str | None:
+        """Return the value of a key, or None; the read is linearizable.
+
+        Raises:
+            ConnectionError: no leader has confirmed the read with a majority.
+        """
+        if check_texts(key) > MAX_COMMAND:
+            return None
+        return await self._loops.run(lambda state: state.reader.get(key))
+
+    async def status(self) -> list[ServerStatus]:
+        """Return the state of each server of the cluster.
+
+        Raises:
+            ConnectionError: no server has answered in time.
+        """
+        return await self._loops.run(lambda state: state.status(retries=True))
+
+    async def _status_now(self) -> list[ServerStatus]:
+        """Do as `status`, but without retries: at the prompt, a dead server is an answer."""
+        return await self._loops.run(lambda state: state.status(retries=False))
+
+    async def list(self, prefix: str = "") -> dict[str, str]:
+        """Return the keys that begin with a prefix, sorted, and their values, all of one instant.
+
+        Raises:
+            ConnectionError: no leader has confirmed the read with a majority.
+        """
+        if prefix != "" and check_texts(prefix) > MAX_COMMAND:
+            return {}
+        return await self._loops.run(lambda state: state.reader.list(prefix))
+
+    async def _queue_write(self, key: str, value: str, size: int, **more: object) -> bool:
+        return await self._loops.run(lambda state: state.session.write(key, value, size, **more))
+
+    async def close(self) -> None:
+        """Close the connections; operations that are in flight fail."""
+        await self._loops.close()
+
+    async def __aenter__(self) -> "AsyncClient":
+        self._loops.expect_close()
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+class Client:
+    """The blocking form of AsyncClient, for any number of threads."""
+
+    def __init__(self, *addresses: str, timeout: float = TIMEOUT) -> None:
+        self._client = AsyncClient(*addresses, timeout=timeout)
+        self._background = Background()
+        self._background.close_with(self, self._client.close)
+
+    def set(self, key: str, value: str) -> None:
+        """Give a key a value, once; see AsyncClient.set."""
+        self._background.wait_for(self._client.set(key, value))
+
+    def compare_and_set(self, key: str, expected: str | None, value: str | None) -> bool:
+        """Give a key a value if it has the expected one; see AsyncClient.compare_and_set."""
+        return self._background.wait_for(self._client.compare_and_set(key, expected, value))
+
+    def delete(self, key: str) -> bool:
+        """Remove a key; tell whether it was there. See AsyncClient.delete."""
+        return self._background.wait_for(self._client.delete(key))
+
+    def get(self, key: str) -> str | None:
+        """Return the value of a key, or None; see AsyncClient.get."""
+        return self._background.wait_for(self._client.get(key))
+
+    def status(self) -> list[ServerStatus]:
+        """Return the state of each server of the cluster; see AsyncClient.status."""
+        return self._background.wait_for(self._client.status())
+
+    def list(self, prefix: str = "") -> dict[str, str]:
+        """Return the keys that begin with a prefix, and their values; see AsyncClient.list."""
+        return self._background.wait_for(self._client.list(prefix))
+
+    def close(self) -> None:
+        """Close the connections; operations that are in flight fail."""
+        self._background.close(self._client.close)
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()

@@ -1,0 +1,95 @@
+"""The reads of a client. Each counts only if the leader has confirmed it with a majority."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Any, TypeVar
+
+import grpc
+
+from .batches import Message
+from .calls import Attempts, Connection, Connections, within
+from .contract import NOT_ANSWERED, PAGE_SIZE
+from .leader import Leader
+from .process import now
+from .session import Refused, refusals
+
+T = TypeVar("T")
+
+MAX_LISTINGS = 4  # in flight: the leader keeps a list of the keys of each
+
+
+class Reader:
+    """Asks the leader for one value, or for a listing."""
+
+    def __init__(self, leader: Leader, connections: Connections, upgrade_timeout: float) -> None:
+        self._leader = leader
+        self._connections = connections
+        self._messages = connections.messages
+        self._upgrade_timeout = upgrade_timeout
+        self._listings = asyncio.Semaphore(MAX_LISTINGS)
+
+    async def get(self, key: str) -> str | None:
+        ask = partial(self._get, key)
+        reply = await self._connections.retry(partial(self._read, ask))
+        return reply.value if reply.success else None
+
+    async def list(self, prefix: str) -> dict[str, str]:
+        ask = partial(self._list, prefix)
+        values = await self._connections.retry(partial(self._read, ask))
+        return {key: values[key] for key in sorted(values)}
+
+    async def _read(
+        self, ask: Callable[[Connection, Attempts], Awaitable[T | None]], attempts: Attempts
+    ) -> T | None:
+        """Make one attempt at a read; `ask` returns None unless a majority has confirmed it."""
+        address = self._leader.address
+        try:
+            async with self._connections.to(address, attempts) as server:
+                answer = await ask(server, attempts)
+        except grpc.aio.AioRpcError:
+            await self._leader.replace(address, attempts, has_answered=False)
+            return None
+        except Refused as reason:
+            attempts.problem = f"{address}: {reason}"
+            is_late = now() - attempts.queued >= self._upgrade_timeout
+            if is_late or NOT_ANSWERED not in attempts.problem:
+                raise ConnectionError(attempts.problem) from None
+            await attempts.pause()
+            return None
+        if answer is None:
+            await self._leader.replace(address, attempts, has_answered=True)
+        return answer
+
+    async def _get(self, key: str, server: Connection, attempts: Attempts) -> Message:
+        reply = await server.call("GetVal", self._messages.GetValRequest(key=key), attempts)
+        return reply if reply.confirmed else None
+
+    async def _list(
+        self, prefix: str, server: Connection, attempts: Attempts
+    ) -> dict[str, str] | None:
+        request = self._messages.ListRequest
+        page = self._messages.ListPage
+        async with self._listings:
+            if server.is_closed:
+                return None
+            begin: Any = server.channel.unary_stream(
+                "/raft.Raft/List", request.SerializeToString, page.FromString
+            )
+            pages = begin(request(prefix=prefix))
+            since = attempts.since
+            try:
+                with refusals():
+                    is_confirmed = await within(attempts.countdown(), pages.read())
+                return await self._collect(pages, attempts) if is_confirmed else None
+            finally:
+                pages.cancel()
+                attempts.since = since  # Else one that always breaks off would be retried for ever.
+
+    async def _collect(self, pages: Any, attempts: Attempts) -> dict[str, str]:
+        """Read a listing to its end. Each page restarts the timeout, as there may be any number."""
+        values: dict[str, str] = {}
+        while page := await within(attempts.countdown(PAGE_SIZE), pages.read()):
+            values.update((pair.key, pair.value) for pair in page.values)
+            self._connections.note_progress(attempts)
+        return values

@@ -1,0 +1,406 @@
+"""Connects the core with the network, the clock and the disk.
+
+All steps run one after the other in the thread of asyncio's event loop, so nothing is locked. A
+step changes the core, then saves the change, announces it, and sends calls and replies. A save runs
+in a thread of its own, one at a time. Announcements, replies and the calls for votes wait for it;
+the event loop and a leader's calls do not.
+"""
+
+import asyncio
+import math
+import os
+import sqlite3
+import sys
+import traceback
+from collections import deque
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Executor
+from functools import cache, partial
+from typing import Any, NamedTuple
+
+import cli
+from core.commands import CommandFailed
+from core.guard import Guard, OtherCluster, OtherHistory
+from core.protocol import Call, InstallSnapshotReply, RequestVoteReply, RequestVoteRequest, Unsaved
+from core.raft import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL, Raft, Role
+from core.version_words import older_words, read_older, read_upgraded, upgraded_words
+from core.versions import Versions
+from disk.storage import StorageError
+from network.peer_checks import PeerChecks
+
+from .waiting import Waiting
+
+STALL_TIMEOUT = 0.02  # s: a timer that is so late shows that this process was not running
+# s by which timers may be late without overload. Other systems have coarser timers than Linux.
+_USUAL_LATENESS = 0.005 if sys.platform == "linux" else STALL_TIMEOUT
+_MAX_SLOWDOWN = 10.0
+LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for another
+MAX_TERM_STEP = 2**32  # more elections than any server can have missed
+_RECOVERING = (
+    "this server has lost its data, and will not vote until a leader has sent it a copy;"
+    ' see "A new disk" in docs/labs/raft.md. If no server has the data any more, start over:'
+    " stop all servers, empty all their data directories, and start them again"
+)
+_OTHER_CLUSTER = (
+    "ignoring calls from a server that has the files of another cluster. Either that cluster's"
+    " config.conf names this server, or the servers have files from different runs of recover.py;"
+    ' see "One good directory" in docs/labs/raft.md'
+)
+_OTHER_HISTORY = (
+    "the leader, server {}, lacks entries that count as committed here; perhaps a majority has"
+    ' forgotten them. The files are kept: see "Two histories" in docs/labs/raft.md'
+)
+_COMMAND_FAILED = (
+    "{}. The command is committed, so no server can get past it: mend its `apply` in"
+    " core/commands.py, and restart all servers, also those that still run"
+)
+
+
+def _call_core(action: Callable, *args: object) -> Any:
+    """Call a method of the core that may commit entries; end the process if a command raises."""
+    try:
+        return action(*args)
+    except CommandFailed as failure:
+        traceback.print_exception(failure.__cause__)
+        os._exit(cli.complain(_COMMAND_FAILED.format(failure)))
+
+
+class Announced(NamedTuple):
+    """The part of a server's state that is announced."""
+
+    role: Role | None
+    term: int
+    voted_for: int | None
+
+
+class Node:
+    """One server without its RPC methods.
+
+    Args:
+        raft: the core. peers: the channels to the other servers, by id.
+        save: writes a change to the disk. executor: runs it; None if it takes no time.
+        announce: is called with the state before and after each step that has changed it.
+        guard: against lost disks; None without a disk.
+    """
+
+    def __init__(
+        self,
+        raft: Raft,
+        peers: dict,
+        save: Callable[[Unsaved], None],
+        executor: Executor | None,
+        announce: Callable[[Announced, Announced], None],
+        guard: Guard | None = None,
+    ):
+        self.loop = asyncio.get_running_loop()
+        self.raft = raft
+        self.peers = peers
+        self.waiting = Waiting(raft, self.step)
+        self.versions = Versions(raft)
+        self.checks = PeerChecks(raft, peers)
+        self.suspended = False
+        self.watchers: tuple = ()  # see reports.py
+        self._guard = guard
+        self._warn = cache(cli.complain)  # Each warning is printed once.
+        self._has_had_leader = False
+        self._save = save
+        self._executor = executor
+        self._announce = announce
+        self._tasks: set[asyncio.Task] = set()
+        self._timer: asyncio.TimerHandle | None = None
+        self._earliest_election = 0.0  # after a stall, no election begins before this time
+        self._put_off: float | None = None  # the deadline that a stall has put off, once
+        self._lateness = deque([0.0] * 20, maxlen=20)  # of the latest timers, about a second's
+        self._slowdown = 1.0  # see `_note_lateness`
+        self._is_saving = False
+        self._save_began = self._save_ended = 0.0
+        # What waits for the save under way, and what waits for the one that follows it; in order.
+        self._after_save: dict[Callable, None] = {}
+        self._after_next: dict[Callable, None] = {}
+
+    def start(self) -> None:
+        """Apply what is known to be committed, announce the first state, and let the timer run."""
+        if self._guard:
+            _call_core(self._guard.restore_commit_index)
+        state = self._announced()
+        self._announce(state._replace(role=None), state)
+        self.raft.restart_timer(self.loop.time())
+        self._arm_timer()
+        self.checks.tick()
+
+    def step(self, action: Callable, *args):
+        """Call a method of the core; save and announce the change, and make the core's calls."""
+        before = self._announced()
+        result = _call_core(action, *args)
+        self._begin_save()
+        if (after := self._announced()) != before:
+            self._when_saved(partial(self._announce, before, after))
+        for call in self.raft.take_outbox():
+            if isinstance(call.request, RequestVoteRequest):
+                self._when_saved(partial(self._ask_for_vote, call))
+            else:
+                self._make(call)
+        self.waiting.settle()
+        self.raft.compact()
+        self._arm_timer()
+        for watcher in self.watchers:
+            watcher.look()
+        return result
+
+    async def answer(self, receive: Callable, request):
+        """Return the core's reply to a peer's request, once all that it relies on is on disk."""
+        call = Call(self.raft.node_id, request)  # as its sender has made it
+        self._tell_watchers(True, call)
+        reply = self.step(receive, request, self.loop.time())
+        if self.is_recovering:
+            self.step(self._guard.note_copied, request)
+        await self.saved()
+        self._tell_watchers(False, call, reply)
+        return reply
+
+    async def saved(self) -> None:
+        """Wait until all changes so far are on disk."""
+        if self._is_saving:
+            saved = asyncio.Event()
+            self._when_saved(saved.set)
+            try:
+                await saved.wait()
+            finally:  # a disk may hang for days, and its peers give up each call after a moment
+                self._after_save.pop(saved.set, None)
+                self._after_next.pop(saved.set, None)
+
+    def _tell_watchers(self, received: bool, call: Call, reply=None) -> None:
+        for watcher in self.watchers:
+            watcher.note(received, call, reply)
+
+    def is_plausible(self, term: int) -> bool:
+        """Tell whether elections can have reached a term."""
+        return term <= self.raft.current_term + MAX_TERM_STEP
+
+    def _announced(self) -> Announced:
+        return Announced(self.raft.role, self.raft.current_term, self.raft.voted_for)
+
+    # Lost disks, see core/guard.py
+
+    @property
+    def is_recovering(self) -> bool:
+        return bool(self._guard and self._guard.is_recovering)
+
+    def directories(self) -> str:
+        """Return the ids of data directories that go with a message."""
+        return self._guard.tell() if self._guard else ""
+
+    def admits(self, request: tuple, directories: str, digest: str) -> bool:
+        """Tell whether a peer's request may be answered; end the process if it would do harm."""
+        try:
+            return not self._guard or self._guard.admits_request(request, directories, digest)
+        except OtherHistory as error:
+            # A wrong address in another cluster's config.conf must not end a server of this one.
+            goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
+            if not (isinstance(error, OtherCluster) and goes_on):
+                os._exit(cli.complain(_OTHER_HISTORY.format(request.leader_id)))
+            self._warn(_OTHER_CLUSTER)
+            return False
+
+    def _tick(self, now: float) -> None:
+        if self.is_recovering:
+            self._warn(_RECOVERING)
+        if self.checks.trust.should_stand_back():
+            self.raft.resign(now)
+            self.raft.restart_timer(now)
+            return
+        for call in (self._guard or self.raft).tick(now) or ():
+            self._make(call)
+
+    # The disk
+
+    def _is_unsaved(self, is_idle: bool = False) -> bool:
+        return self.raft.is_unsaved or bool(self._guard and self._guard.is_unsaved(is_idle))
+
+    def _begin_save(self, is_idle: bool = False) -> None:
+        """Save what has changed; if a save is under way, the next one follows it."""
+        if self._is_saving or not self._is_unsaved(is_idle):
+            return
+        unsaved = self.raft.take_unsaved()
+        if self._guard:
+            unsaved = self._guard.add_record(unsaved)
+        if self._executor is None:
+            self._save(unsaved)
+            _call_core(self.raft.mark_saved, unsaved)
+        else:
+            self._is_saving, self._save_began = True, self.loop.time()
+            saved = self.loop.run_in_executor(self._executor, self._save, unsaved)
+            saved.add_done_callback(partial(self._end_save, unsaved))
+
+    def _end_save(self, unsaved: Unsaved, saved: asyncio.Future) -> None:
+        if error := saved.exception():
+            self._fail(error)
+        self._is_saving, self._save_ended = False, self.loop.time()
+        released, self._after_save, self._after_next = self._after_save, self._after_next, {}
+        self.step(self.raft.mark_saved, unsaved)
+        for effect in released:
+            effect()
+
+    def _fail(self, error: BaseException) -> None:
+        # The vote or entry is in memory but not on disk: after a restart it would be forgotten.
+        if not isinstance(error, OSError | sqlite3.OperationalError | StorageError):
+            traceback.print_exception(error)  # not the disk's fault, but the program's
+        os._exit(cli.complain(f"cannot save: {error}"))
+
+    def _when_saved(self, effect: Callable) -> None:
+        """Call `effect` when all changes so far are on disk."""
+        if not self._is_saving:
+            effect()
+        elif self._is_unsaved():
+            self._after_next[effect] = None
+        else:
+            self._after_save[effect] = None
+
+    # Time
+
+    def _due(self) -> float:
+        """Return when to act: at the core's deadline, or later.
+
+        Later under overload or after a stall, and no election while something is being saved: it
+        could not save its own vote, and would not follow a leader that has been briefly silent.
+        """
+        if self._is_saving and not self.raft.leadership:
+            return math.inf
+        if self.raft.leadership:
+            return self.raft.deadline
+        return max(self.raft.deadline + self.slack, self._earliest_election)
+
+    @property
+    def slack(self) -> float:
+        """The seconds that overload adds to the election timeout."""
+        return (self._slowdown - 1) * self.raft.timeout
+
+    def _note_lateness(self, late: float) -> None:
+        """Measure the factor by which overload slows this process, and stretch its timeouts by it.
+
+        A message waits for the processor as long as a timer does, and many times on its way. With
+        fixed timeouts the server would take that for a dead leader or a lost call, and elections
+        and retries would add to the load. The upper quartile ignores single stalls, so the timeouts
+        stay as assigned on a machine that has time to spare.
+        """
+        self._lateness.append(late)
+        usual = sorted(self._lateness)[len(self._lateness) * 3 // 4]
+        self._slowdown = min(max(1.0, usual / _USUAL_LATENESS), _MAX_SLOWDOWN)
+        for peer in self.peers.values():
+            peer.slowdown = self._slowdown
+
+    def _arm_timer(self) -> None:
+        """Plan the next `_on_timer`: when the core is due, or after 50 ms, to notice a stall."""
+        if self._timer and self._timer.when() > self._due():
+            self._disarm_timer()
+        if not self._timer and not self.suspended:
+            now = self.loop.time()
+            when = max(now, min(self._due(), now + HEARTBEAT_INTERVAL))  # earlier would be a stall
+            self._timer = self.loop.call_at(when, self._on_timer)
+
+    def _disarm_timer(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+            self._timer = None
+
+    def _on_timer(self) -> None:
+        """Do what is due, but put an election off if this process was not running for a while.
+
+        The leader's heartbeats may then wait in the sockets, and are read first. After a long stop
+        there are none: the leader has closed the connection, and first has to open a new one.
+        """
+        now = self.loop.time()
+        late = now - self._timer.when()
+        self._note_lateness(late)
+        if late > STALL_TIMEOUT:
+            self._save_began += late  # the disk could not report either
+            if self._put_off != self.raft.deadline:
+                self._put_off = self.raft.deadline
+                longest = ELECTION_TIMEOUT_RANGE[1]
+                self._earliest_election = now + (HEARTBEAT_INTERVAL if late < longest else longest)
+        self._timer = None
+        self._has_had_leader |= self.raft.leader_id is not None
+        self.checks.tick()
+        hangs = self._is_saving and now - self._save_began > LONGEST_SAVE
+        if hangs and self.raft.leadership and self.peers:  # alone, none could take over
+            self.step(self.raft.resign, now)
+        elif now >= self._due():
+            self.step(self._tick, now)
+        else:
+            self._arm_timer()
+        self._begin_save(is_idle=now - self._save_ended > HEARTBEAT_INTERVAL)
+
+    def suspend(self, period: float) -> None:
+        """Send nothing, receive nothing and let no timer run, for `period` seconds."""
+        self._set_suspended(True)
+        self._disarm_timer()
+        self.waiting.give_up()
+        self.loop.call_later(period, self._resume)
+
+    def _resume(self) -> None:
+        self.raft.restart_timer(self.loop.time())
+        self._set_suspended(False)
+        self._arm_timer()
+
+    def _set_suspended(self, suspended: bool) -> None:
+        self.suspended = suspended
+        for peer in self.peers.values():
+            peer.is_muted = suspended
+        for watcher in self.watchers:
+            watcher.look()
+
+    # Calls to the peers: each in a task of its own, so that none waits for another
+
+    def _ask_for_vote(self, call: Call) -> None:
+        """Ask when the own vote is on disk; only then the time for an answer begins."""
+        if self.raft.role is Role.CANDIDATE:
+            self.raft.restart_timer(self.loop.time())
+        self._make(call)
+
+    def _make(self, call: Call) -> None:
+        if self.suspended:
+            return self.raft.call_lost(call)
+        peer = self.peers[call.peer]
+        self._tell_versions(call.peer)
+        more = (self._guard.tell(), self._guard.digest(call.request)) if self._guard else ()
+        self._tell_watchers(False, call)
+        task = self.loop.create_task(self._receive(call, peer.ask(call.request, *more)))
+        self._tasks.add(task)  # the loop holds its tasks weakly
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(cli.report_crash)
+
+    async def _receive(self, call: Call, answer: Awaitable) -> None:
+        """Wait for the reply to a call, and give it to the core."""
+        reply, raft, peer = await answer, self.raft, self.peers[call.peer]
+        is_lost = reply is None or self.suspended or not self.is_plausible(reply.term)
+        if is_lost or (self._guard and not self._guard.admits_reply(call, peer.its_directories)):
+            return raft.call_lost(call)
+        self._tell_watchers(True, call, reply)
+        receive = raft.request_vote_reply
+        if not isinstance(reply, RequestVoteReply):
+            self._note_reply_versions(call.peer)
+            is_piece = isinstance(reply, InstallSnapshotReply)
+            receive = raft.install_snapshot_reply if is_piece else raft.append_entries_reply
+        self.step(receive, call, reply, self.loop.time())
+
+    # The versions of the servers, between core/versions.py and the messages
+
+    def _tell_versions(self, peer_id: int) -> None:
+        """Give a peer's channel the versions that go with its next AppendEntries."""
+        peer = self.peers[peer_id]
+        peer.all_upgraded = upgraded_words(self.versions.known())
+        peer.all_older = older_words(self.versions.older_followers())
+
+    def note_releases(self, leader: int, upgraded: str, older: str) -> None:
+        """Learn the versions in these fields of an AppendEntries."""
+        self.versions.learn_from_leader(leader, read_upgraded(upgraded), read_older(older))
+
+    def _note_reply_versions(self, peer_id: int) -> None:
+        """Learn the versions in the last reply that a peer's channel has received."""
+        peer = self.peers[peer_id]
+        # A program written against an earlier release may have its own channels, which lack these.
+        is_upgraded = getattr(peer, "is_upgraded", False)
+        known = read_upgraded(getattr(peer, "its_upgraded", ""))
+        # Releases 1.5.0 and 1.6.0 have version 1. They set the flag, but do not list themselves.
+        version = known.get(peer_id, 1) if is_upgraded else 0
+        self.versions.learn_from_follower(peer_id, version, known)
