@@ -2,7 +2,6 @@
 """What the gRPC labs share: the options of gRPC, opening a channel, binding a port."""
 
 import contextlib
-import importlib
 import logging
 import os
 import socket
@@ -18,8 +17,6 @@ os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
 import grpc  # noqa: E402
 from cli import cannot_listen, complain, join_address  # noqa: E402
 from google.protobuf.message import DecodeError  # noqa: E402
-
-from . import proto_stubs  # noqa: E402
 
 KEEPALIVE_INTERVAL = 2000  # ms without a byte from the peer, then a ping asks for one
 KEEPALIVE_TIMEOUT = 2000  # ms from the ping until the connection counts as dead; see below
@@ -62,13 +59,6 @@ CHANNEL_OPTIONS = [
 ]
 # Before the others, because the first of two values counts: a client may be behind a satellite.
 PATIENT = ("grpc.min_reconnect_backoff_ms", 1500)
-
-
-def compile_proto(filename: str) -> tuple:
-    """Return (messages, services): the two stubs of a .proto in the folder of this file."""
-    module = filename.removesuffix(".proto").replace("/", ".") + "_pb2"
-    with proto_stubs.up_to_date(filename):
-        return importlib.import_module(module), importlib.import_module(f"{module}_grpc")
 
 
 def is_our_error(record: logging.LogRecord) -> bool:

@@ -118,7 +118,7 @@ def test_a_stub_that_is_cut_short_or_edited_is_made_anew(compiled_folder, stub):
 def test_stubs_that_another_script_has_written_within_the_same_second_are_found(folder):
     code = """if True:
         import os, subprocess, sys
-        import proto_stubs  # Python lists the folder, which has no stubs yet.
+        from network import proto_stubs  # Python lists the folder, which has no stubs yet.
         before = os.stat(".")
         subprocess.run([sys.executable, "-c", "import server"], check=True)
         os.utime(".", ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -145,7 +145,7 @@ def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
             import "more/clock.proto";
             service Clock { rpc now (google.protobuf.Empty) returns (Time); }
         """)
-    code = "from network import rpc; print(*rpc.compile_proto('service.proto')[0].DESCRIPTOR.pool"
+    code = "import server; print(*server.messages.DESCRIPTOR.pool"
     code += ".FindMessageTypeByName('Time').fields_by_name)"
     assert output(folder, code) == "hour"
     change(folder / "more/clock.proto", "hour", "minute")
@@ -221,9 +221,13 @@ def test_threads_that_compile_at_once_keep_the_working_directory(folder):
     temporary = folder / "a:b"
     temporary.mkdir()
     code = """if True:
-        import concurrent.futures, os, rpc
+        import concurrent.futures, os
+        from network import proto_stubs
+        def import_stub(proto):
+            with proto_stubs.up_to_date(proto):
+                import service_pb2
         os.chdir("cli")
-        list(concurrent.futures.ThreadPoolExecutor(6).map(rpc.compile_proto, ["service.proto"] * 6))
+        list(concurrent.futures.ThreadPoolExecutor(6).map(import_stub, ["service.proto"] * 6))
         print(os.getcwd())
     """
     assert output(folder, code, TMPDIR=str(temporary)) == str(folder / "cli")

@@ -12,6 +12,7 @@ from labtools.catalog import ROOT
 from tests.all_labs.scripts import INTERACTIVE_CLIENTS, labs_now
 from tests.support.harness import load
 from tests.support.marks import next_stage
+from tests.support.stubs import compile_proto
 
 CLIENT = "lab04_grpc/client.py", "localhost:1"  # no server is there
 # "Clear the screen" in both its forms, a new line, and a switch to writing from right to left.
@@ -110,8 +111,7 @@ def hostile():
     servers, pool = [], ThreadPoolExecutor(4)
 
     def start(lab, proto, service, **answers):
-        rpc = load(ROOT / lab / "network/rpc.py")
-        messages, services = rpc.compile_proto(proto)
+        messages, services = compile_proto(ROOT / lab / proto)
         servicer = getattr(services, f"{service}Servicer")()
         for name, answer in answers.items():
             setattr(servicer, name, partial(answer, messages))

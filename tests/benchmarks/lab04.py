@@ -10,6 +10,7 @@ from tests.benchmarks.callers import in_threads
 from tests.benchmarks.measure import Goal, Lazy, Row
 from tests.benchmarks.processes import BARE_GRPC, serving
 from tests.support.harness import load
+from tests.support.stubs import compile_proto
 
 COUNT = 1000  # calls in a round
 MESSAGES = 5000  # in a round's streams
@@ -18,7 +19,7 @@ TIMEOUT = 60.0  # s
 BARE_NAME = "grpc, echoing"
 
 rpc = load(ROOT / "lab04_grpc/network/rpc.py")
-messages, services = rpc.compile_proto("service.proto")
+messages, services = compile_proto(ROOT / "lab04_grpc/service.proto")
 
 
 def rows(stack: contextlib.ExitStack) -> Iterator[Row]:

@@ -24,6 +24,7 @@ from tests.benchmarks.measure import Goal, Lazy, Peer, Row
 from tests.benchmarks.processes import BARE_GRPC, watching
 from tests.support.harness import load
 from tests.support.processes import running
+from tests.support.stubs import compile_proto
 
 NODES = 16
 MANY_NODES = 64
@@ -39,7 +40,7 @@ codec = load(ROOT / "lab05_chord/network/codec.py")
 REPLICAS = connections.chord.REPLICAS
 messages, services = codec.protobuf, codec.services
 text_rpc = load(ROOT / "lab04_grpc/network/rpc.py")
-text_messages, text_services = text_rpc.compile_proto("service.proto")
+text_messages, text_services = compile_proto(ROOT / "lab04_grpc/service.proto")
 DONE = 0  # the status of an outcome
 numbers = itertools.count()
 

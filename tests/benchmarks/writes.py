@@ -20,6 +20,7 @@ from tests.benchmarks.processes import BARE_GRPC, MEMORY, folder, library, watch
 from tests.lab06.cluster import messages, rpc, services
 from tests.support.harness import load
 from tests.support.processes import resident, running
+from tests.support.stubs import compile_proto
 
 grpc = rpc.grpc
 CLIENTS = 16
@@ -38,7 +39,7 @@ SNAPSHOT_AFTER = 500  # entries
 SERVER = Path(__file__).parent / "raft_server.py"
 
 text_rpc = load(ROOT / "lab04_grpc/network/rpc.py")
-text_messages, text_services = text_rpc.compile_proto("service.proto")
+text_messages, text_services = compile_proto(ROOT / "lab04_grpc/service.proto")
 
 
 def rows() -> Iterator[Row]:

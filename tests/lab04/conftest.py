@@ -8,7 +8,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.lab04.scripts import SERVER
-from tests.support.harness import load
+from tests.support.stubs import compile_proto
 
 
 def start_server(spawn):
@@ -31,7 +31,7 @@ def shared_server(shared):
 @pytest.fixture(scope="session")
 def proto():
     """(messages, services) of our service.proto."""
-    return load(ROOT / "lab04_grpc/network/rpc.py").compile_proto("service.proto")
+    return compile_proto(ROOT / "lab04_grpc/service.proto")
 
 
 @pytest.fixture

@@ -8,6 +8,7 @@ from labtools.catalog import ROOT
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from tests.support import harness
+from tests.support.stubs import compile_proto
 
 # A channel option: calls wait for the connection, even if the first attempt is lost.
 PATIENT = ("grpc.service_config", '{"methodConfig": [{"name": [{}], "waitForReady": true}]}')
@@ -71,7 +72,7 @@ class Rpc:
 
     def __init__(self):
         self._module = harness.load(ROOT / "lab05_chord/network/rpc.py")
-        self._messages, self._services = self._module.compile_proto("chord.proto")
+        self._messages, self._services = compile_proto(ROOT / "lab05_chord/chord.proto")
         self._channels = {}
         self.error = self._module.grpc.RpcError
 

@@ -6,9 +6,10 @@ from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.support.harness import LOSSY, load
+from tests.support.stubs import compile_proto
 
 rpc = load(ROOT / "lab06_raft/network/rpc.py")
-messages, services = rpc.compile_proto("raft.proto")
+messages, services = compile_proto(ROOT / "lab06_raft/raft.proto")
 SERVER, CLIENT = "lab06_raft/server.py", "lab06_raft/client.py"
 TROUBLED = "tests/lab06/troubled.py"  # a server with a slow disk, or with many snapshots
 

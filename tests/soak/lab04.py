@@ -9,16 +9,16 @@ import grpc
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.support.harness import load
 from tests.support.processes import resident, running
 from tests.support.relays import TcpRelay
+from tests.support.stubs import compile_proto
 
 LIMIT = 4 << 20  # bytes of a message, gRPC's own
 CALL_TIMEOUT = 60.0  # s, for a call
 MAX_GROWTH = 32 << 20  # bytes of memory that a server may keep after a thousand streams
 TOO_LONG = "Too long: a text and its answer may have 4 MB each"
 END = 'message: "enod"\n\n'
-messages, services = load(ROOT / "lab04_grpc/network/rpc.py").compile_proto("service.proto")
+messages, services = compile_proto(ROOT / "lab04_grpc/service.proto")
 
 
 class Streams:
