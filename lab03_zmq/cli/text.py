@@ -5,18 +5,12 @@ from __future__ import annotations
 
 import codecs
 import io
+import json
 import re
 import unicodedata
 from collections.abc import Iterator
 from typing import BinaryIO
 
-BYTE_ORDER_MARKS = {  # that of UTF-32 begins with that of UTF-16, so it comes first
-    codecs.BOM_UTF32_LE: "utf-32",
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-    codecs.BOM_UTF8: "utf-8-sig",
-}
 SURROGATE = re.compile("[\ud800-\udfff]")  # valid text has none
 
 
@@ -30,17 +24,22 @@ codecs.register_error("mark", mark_error)
 
 
 def detect_encoding(file: io.TextIOWrapper) -> None:
-    """Let an unread file follow its byte order mark, if it has one, and accept any line ends.
+    """Let an unread file be in UTF-16 or have a byte order mark, and accept any line ends.
+
+    Without a mark, a zero among the first two bytes means UTF-16. Only the bytes of the first read
+    count, so that a slow pipe is not kept waiting for more.
 
     Bad bytes raise no exception, so that they affect only their own line: see undecodable().
     """
     head = file.buffer.peek() if isinstance(file.buffer, io.BufferedReader) else b""
-    marked = (name for mark, name in BYTE_ORDER_MARKS.items() if head.startswith(mark))
-    file.reconfigure(encoding=next(marked, file.encoding), errors="mark", newline=None)
+    detected = json.detect_encoding(head)
+    # Plain "utf-8" means that it has found no sign: then the locale or PYTHONIOENCODING decides.
+    encoding = file.encoding if detected == "utf-8" else detected
+    file.reconfigure(encoding=encoding, errors="mark", newline=None)
 
 
 def read_lines(file: BinaryIO) -> Iterator[str]:
-    """Yield the lines of a file without their ends; it is UTF-8 unless it has a byte order mark."""
+    """Yield the lines of a file without their ends; it is in UTF-8 or UTF-16."""
     with io.TextIOWrapper(io.BufferedReader(io.BytesIO(file.read())), "utf-8") as text:
         detect_encoding(text)
         for line in text:
@@ -51,7 +50,7 @@ def undecodable(line: str, encoding: str = "utf-8") -> str | None:
     """Return why a line could not be decoded, or None if it could."""
     if SURROGATE.search(line):
         return f"not valid {encoding.upper().removesuffix('-SIG')} (save the text as UTF-8)"
-    if "\0" in line[:2]:
+    if "\0" in line[:2]:  # Windows PowerShell's >> appends UTF-16 even to a file in UTF-8.
         return "probably UTF-16 without a byte order mark (save the text as UTF-8)"
     return None
 

@@ -8,6 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
+cli = load(ROOT / "lab04_grpc/cli")
 shell = load(ROOT / "lab04_grpc/cli/shell.py")
 LINES = ["echo Москва 111", "", "echo Казань 222"]
 C_LOCALE = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
@@ -37,7 +38,7 @@ def pipe(monkeypatch, capsys):
 def test_any_byte_order_mark_and_line_end_give_the_same_commands(pipe, encoding, end):
     data = ("\ufeff" + end.join(LINES)).encode(encoding)
     assert pipe(data) == ["Москва 111", "Казань 222"]
-    assert list(shell.cli.read_lines(io.BytesIO(data))) == LINES
+    assert list(cli.read_lines(io.BytesIO(data))) == LINES
 
 
 @pytest.mark.parametrize(
@@ -53,9 +54,29 @@ def test_only_the_line_that_cannot_be_decoded_is_refused(pipe, data, name):
     assert refusal.startswith(f"The line is not valid {name} ")
 
 
-def test_utf_16_without_its_mark_is_named(pipe):
-    (refusal,) = pipe("echo a".encode("utf-16-le"))
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
+def test_utf_16_is_read_without_its_mark_too(pipe, encoding):
+    data = "\r\n".join(LINES).encode(encoding)
+    assert pipe(data) == ["Москва 111", "Казань 222"]
+    assert list(cli.read_lines(io.BytesIO(data))) == LINES
+
+
+def test_utf_16_that_is_appended_to_utf_8_is_named(pipe):
+    answer, refusal = pipe(b"echo a\n" + "echo b".encode("utf-16-le"))
+    assert answer == "a"
     assert "UTF-16 without a byte order mark" in refusal
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("text", ["", "\n", "?", "?\n", "ab", "ab\n"])
+def test_a_file_of_a_few_characters_is_read(text, encoding):
+    assert list(cli.read_lines(io.BytesIO(text.encode(encoding)))) == text.splitlines()
+
+
+def test_a_short_first_line_in_a_pipe_is_answered_before_more_comes(spawn):
+    client = spawn("lab04_grpc/client.py", "localhost:1")
+    client.send("?")
+    client.expect("commands: reverse")
 
 
 def test_text_in_the_encoding_of_the_locale_is_read(pipe):
