@@ -41,7 +41,6 @@ QUIET = 0.05  # s of silence that end a number if the client sends no white spac
 LONG_QUIET = 1.0  # s for one that does: more than TCP needs to send a lost segment again
 SWITCH_INTERVAL = 0.001  # s for which one thread computes before another may; as long as a turn
 ACCEPT_PAUSE = 0.05  # s until the next attempt if no file descriptor is free
-QUEUE_POLL = 0.01  # s between two looks into a plain Queue; see Worker.polls
 # If a client's machine vanishes, the system ends the connection after 30 s: an idle one after three
 # probes without an answer, one with unacknowledged data by TCP_USER_TIMEOUT. This also ends the
 # connection of a client that takes so few of its answers that none can be sent for 30 s.
@@ -68,11 +67,7 @@ class Worker(Thread):
         self.stopping = False
         self.quiet_at: dict[Connection, float] = {}  # when silence ends its partial number
         self.selector = system.Selector()
-        # Never true in this server. A program written against an earlier version may pass a plain
-        # multiprocessing.Queue, for which select() cannot wait: then the worker polls it.
-        self.polls = not isinstance(queue, SelectableQueue)
-        if not self.polls:
-            self.selector.register(queue, READ)
+        self.selector.register(queue, READ)
 
     def run(self) -> None:
         with self.selector:
@@ -81,11 +76,11 @@ class Worker(Thread):
 
     def serve_ready(self) -> None:
         """Wait for the queue and for all clients, and serve those that are ready."""
-        if len(self.selector.get_map()) == (0 if self.polls else 1):  # no client
+        if len(self.selector.get_map()) == 1:  # only the queue, no client
             # A new connection wakes one worker in get(); in select() it would wake them all.
             return self.begin(self.queue.get())
         timeout, now = self.timeout(), time.monotonic()
-        ready = self.selector.select(QUEUE_POLL if self.polls else timeout)
+        ready = self.selector.select(timeout)
         for key, events in ready:
             if self.stopping:
                 return
@@ -95,8 +90,6 @@ class Worker(Thread):
                 self.serve(key.data, events)
         if self.quiet_at:
             self.end_quiet_numbers(now)
-        if self.polls:
-            self.take(BACKLOG)
 
     def timeout(self) -> float | None:
         """Return the seconds until silence ends the next partial number; None if there is none."""

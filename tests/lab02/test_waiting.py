@@ -1,7 +1,6 @@
 """How lab 2's workers wait for the queue and for sockets, also as on Windows and macOS."""
 
 import contextlib
-import multiprocessing
 import queue
 import select
 import selectors
@@ -39,9 +38,8 @@ def test_the_queue_is_readable_exactly_while_it_has_items(module, count):
             items.get(block=False)
 
 
-@pytest.mark.parametrize("is_plain", [False, True])
-def test_a_worker_that_has_clients_takes_more_from_either_kind_of_queue(module, pairs, is_plain):
-    items = multiprocessing.get_context("fork").Queue() if is_plain else module.SelectableQueue()
+def test_a_worker_that_has_clients_takes_more_from_the_queue(module, pairs):
+    items = module.SelectableQueue()
     connections = {ours.fileno(): module.Connection(ours, ("host", 1)) for ours, _ in pairs}
     lane = module.SlowLane(items)
     worker = module.Worker(items, connections, lane)
