@@ -9,9 +9,10 @@ import os
 import sys
 from collections.abc import Iterable, Iterator
 
-import cli
-
 from . import editing
+from .printing import output
+from .stopping import end_on_signal
+from .text import detect_encoding, printable, undecodable
 
 
 class Shell(cmd.Cmd):
@@ -46,15 +47,15 @@ class Shell(cmd.Cmd):
     def piped_lines(self) -> Iterable[str]:
         if isinstance(sys.stdin, io.TextIOWrapper) and not sys.stdin.isatty():
             with contextlib.suppress(OSError):  # see read_line()
-                cli.detect_encoding(sys.stdin)
+                detect_encoding(sys.stdin)
             self.encoding = sys.stdin.encoding
         return iter(read_line, "")
 
     def obey(self, line: str) -> bool:
         """Carry out one line; return whether it ends the loop."""
         self.exiting = False
-        if reason := cli.undecodable(line, self.encoding):
-            self.fail(f"The line is {reason}: {cli.printable(line.strip())}")
+        if reason := undecodable(line, self.encoding):
+            self.fail(f"The line is {reason}: {printable(line.strip())}")
         elif line.strip():
             super().onecmd(line)
         return self.exiting
@@ -79,7 +80,7 @@ class Shell(cmd.Cmd):
 
     def default(self, line: str) -> None:
         """Handle a line whose first word is no command of this class."""
-        self.fail(f"Unknown command: {cli.printable(line.split()[0])}; {self.help()}")
+        self.fail(f"Unknown command: {printable(line.split()[0])}; {self.help()}")
 
     def show(self, text: str) -> None:
         write_line(text)
@@ -158,8 +159,8 @@ def console(goodbye: str = "") -> Iterator[bool]:
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
     # On a terminal an empty line comes first: it ends the line with the prompt.
     last_words = ([""] if terminal else []) + ([goodbye] if goodbye else [])
-    cli.end_on_signal(*last_words, tidy=editing.save_mode())
-    with cli.output():
+    end_on_signal(*last_words, tidy=editing.save_mode())
+    with output():
         yield terminal
         if goodbye:
             print(goodbye)

@@ -25,27 +25,10 @@ from .arguments import (
     parser,
     wrong_argument,
 )
-from .logs import LONGEST_LOG_LINE, add_verbose, log, report_crash, start_log
-from .printing import complain, output, report_ready, report_unwritten, say, script, show, write
-from .startup import (
-    MAX_OPEN_FILES,
-    OLDEST_PYTHON,
-    PACKAGES,
-    allow_open_files,
-    check_requirements,
-    explain,
-    start,
-    start_delay,
-)
-from .stopping import (
-    STOP_SIGNALS,
-    end_on_signal,
-    interruptible,
-    on_signal,
-    stop_repeated,
-    stop_requested,
-    wait_for_stop,
-)
-from .text import detect_encoding, is_control, printable, read_lines, undecodable
+from .logs import add_verbose, report_crash, start_log
+from .printing import complain, report_ready, report_unwritten, say, show, write
+from .startup import allow_open_files, check_requirements, start, start_delay
+from .stopping import end_on_signal, interruptible, on_signal, stop_repeated
+from .text import is_control, printable, read_lines, undecodable
 
 check_requirements()  # here, because the script's next import may be the one that fails

@@ -115,13 +115,6 @@ def on_signal(act: Callable[[], object]) -> None:
     catch_signals().on_next(act)
 
 
-def wait_for_stop() -> None:
-    """Return at the next stop signal."""
-    stop = threading.Event()
-    on_signal(stop.set)
-    stop.wait()
-
-
 async def stop_requested() -> None:
     """Return at the next stop signal; the event loop runs meanwhile."""
     import asyncio  # only here: it is slow to import, and labs 1 and 2 do not need it

@@ -19,8 +19,8 @@ def program(spawn, tmp_path):
     return start
 
 
-@pytest.mark.parametrize("wait", ["cli.wait_for_stop()", "asyncio.run(cli.stop_requested())"])
-def test_each_wait_takes_one_signal_also_one_that_came_before(program, wait):
+def test_each_wait_takes_one_signal_also_one_that_came_before(program):
+    wait = "asyncio.run(cli.stopping.stop_requested())"
     script = program("cli.start()", "signal.raise_signal(signal.SIGTERM)", wait, "print(1)", wait)
     script.expect("1")
     script.interrupt()
