@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 
 # Without this gRPC's own log would add lines to the one that we print. gRPC reads the variable when
-# it is imported; so the scripts import grpc from here.
+# it is imported; so each script imports this module before anything else that imports gRPC.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 # gRPC's own resolver waits for a silent name server even if /etc/hosts has the name.
 os.environ.setdefault("GRPC_DNS_RESOLVER", "native")

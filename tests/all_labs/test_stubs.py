@@ -15,6 +15,7 @@ from tests.support.marks import next_stage, one_now
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
 WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
+WITH_A_LIBRARY_FIRST = "lab05_chord/Client.py", "lab05_chord/Node.py", "lab06_raft/client.py"
 NO_COMPILER = "import sys; sys.modules['grpc_tools.protoc'] = None"
 FIELDS = "import server; print(*server.messages.SplitReply.DESCRIPTOR.fields_by_name)"
 
@@ -270,7 +271,7 @@ def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
     code += "tools.VERSION = '1.14.1'; del factory.GetMessageClass"
     process = spawn(script, "--help", env=patched(code))
     assert process.wait() == 1 and process.err.count("\n") == 1
-    if script in ("lab05_chord/Client.py", "lab06_raft/client.py"):  # They import a library first.
+    if script in WITH_A_LIBRARY_FIRST:
         assert "needs protobuf 5.29.1 or later" in process.err
     else:
         assert "needs grpcio-tools 1.66 or later, not 1.14.1" in process.err
