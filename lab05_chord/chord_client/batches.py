@@ -12,9 +12,9 @@ queued while one message is written share the next:
 
 The .proto says which methods may go this way: `Call` and `Reply` have a field of each one's name.
 A call is still made alone, as a unary one, if its request or its reply is large, if no stream is
-open, or if the server is of a release without the stream. The libraries open the stream at once.
-A Chord node opens one only when two of its calls to the same peer overlap, so a ring with one user
-at the prompt makes only unary calls.
+open, or if the server lacks the stream, as the plain solutions and the launcher's relay do. The
+libraries open the stream at once. A Chord node opens one only when two of its calls to the same
+peer overlap, so a ring with one user at the prompt makes only unary calls.
 
 Neither side's queue grows without bound when the other does not read. A caller takes its call out
 of the queue when it gives up, and a server stops reading while too many replies are unsent.
@@ -52,7 +52,8 @@ MAX_UNSENT = 1000  # calls of one stream whose replies a server has not sent yet
 BURST = 8  # calls; a message with at least so many waits for its turn: see serve_batches()
 SHARE = 64  # calls of such a message that begin in one turn
 IDLE_TIMEOUT = 2.0  # s without a call until a stream is closed, so that its connection is idle
-UPGRADE_INTERVAL = 10.0  # s until a server without the stream is asked for it again
+# s until a server without the stream is asked again: a full one may have replaced a plain one.
+RECHECK_INTERVAL = 10.0
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 _log = logging.getLogger(__name__)
@@ -276,7 +277,7 @@ class Stream:
         if not isinstance(error, grpc.aio.AioRpcError):
             error = failure(grpc.StatusCode.UNAVAILABLE, str(error or "the stream has ended"))
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
-            self._missing_until = time.monotonic() + UPGRADE_INTERVAL
+            self._missing_until = time.monotonic() + RECHECK_INTERVAL
         self._task = None
         self._error = _copy(error)
         self._greeted.set()
@@ -406,7 +407,7 @@ class _ServerStream:
         fields: dict[str, object]
         try:
             method = call.WhichOneof("request")
-            if not method:  # one of a later release
+            if not method:  # The caller's .proto has a method that ours lacks.
                 await self.abort(grpc.StatusCode.UNIMPLEMENTED, "no such method on the stream")
             handler = getattr(self._servicer, method)
             request = getattr(call, method)

@@ -1,7 +1,7 @@
 # Shared, so that each lab runs alone: edit lab05_chord/page/web_server.py, then run `make copies`.
 """The web server of a live page; it needs the standard library only.
 
-    GET  /           the page: page/watch.html
+    GET  /           watch.html, from the page's folder
     GET  /NAME       a style or script of the page, from the same folder
     GET  /events     what happens, as server-sent events: each page gets the same ones
     POST /do/NAME    an action: a JSON object comes in, a JSON object goes out
