@@ -192,18 +192,16 @@ class Client(pipeline.Shell):
         if not key or rest:
             return self.fail(f'{method} needs one key: {method} "some key"')
         if self.need_node():
-            return self._operate(method, protobuf.KeyRequest(key=key), CALL_TIMEOUT, done)
+            self._operate(method, protobuf.KeyRequest(key=key), CALL_TIMEOUT, done)
 
     def _operate(self, method: str, request, timeout: float, done: str = "is saved in"):
-        """Have the node carry out an operation, and print the result; return it if it is there."""
-
+        """Have the node carry out an operation, and print the result."""
         call = partial(self._call, method, request, timeout)
 
         def tell(reply):
             self.tell(reply, request.key, done)
             if reply.success and method == "get":
                 self.show(cli.printable(reply.text))
-            return reply
 
         def tell_later(work: Future) -> None:
             try:

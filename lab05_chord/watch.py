@@ -78,14 +78,6 @@ class Walk:
         reason = f"its successor list has node {node.id}" if node else "it knows no other way"
         return self._step(me, node, f"node {me}: no finger before id {k} is left; {reason}")
 
-    def end(self, start: Node, owner: int) -> None:
-        """Add the last steps if the operation ended at another node, as the ring has changed."""
-        last = self.steps[-1]["node"]
-        if last != owner:
-            text = f"node {start.id} tried again until the ring had changed"
-            self._step(last, Node(owner, ""), text)
-            self._step(owner, None, f"node {owner} owns id {self.k} now")
-
     def correct(self, path: list[int], remembered: bool) -> None:
         """Replace the steps by the path that an operation really took, if that was another one."""
         by_fingers = [step["node"] for step in self.steps if not step["lost"]]
@@ -165,8 +157,6 @@ class Actions:
                 reply = protobuf.Result(message=describe(error, node))
         if reply.path:
             walk.correct(list(reply.path), reply.remembered)
-        elif reply.success:  # a node of an earlier release does not tell its path
-            walk.end(node, reply.node_id)
         message = f"{key} is {done} node {reply.node_id}" if reply.success else reply.message
         return {
             "steps": walk.steps,

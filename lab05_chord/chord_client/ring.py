@@ -257,7 +257,7 @@ class _Operation:
 
 
 class _LoopState:
-    """All that a client has in one event loop; see _loops.py."""
+    """All that a client has in one event loop; see loops.py."""
 
     def __init__(self, registry: str, messages: SimpleNamespace, timeout: float) -> None:
         self._registry = registry

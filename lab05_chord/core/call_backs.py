@@ -37,8 +37,6 @@ class CallBacks:
 
     def tick(self) -> None:
         """Begin the next test of each member whose last one has ended."""
-        if not hasattr(self._host, "can_connect"):  # that of a program for an earlier release
-            return
         self.uncallable = {node for node in self.uncallable if self._is_member(node)}
         for node in self._detector.view.members:
             if node not in self._being_tested:

@@ -1,6 +1,7 @@
 """All that the rules need of the world: time, randomness, calls and tasks.
 
-The scripts give them runtime.AsyncioHost; the tests give them a simulation in virtual time.
+The scripts give them the AsyncioHost of serving/runtime.py. The tests give them a simulation in
+virtual time.
 """
 
 from collections.abc import Awaitable
@@ -54,37 +55,22 @@ class Host(Protocol):
 
         It runs to its end, even if those that await it are cancelled.
         """
-        # The host of a program for an earlier release may inherit this body; see share() below.
-        return work
 
     def joined(self, id: int, view: View) -> None:
         """Take note that this node has got its place in the ring."""
 
 
-def reconnect(host: Host, address: str) -> None:
-    """Call Host.reconnect, which the host of a program for an earlier release lacks."""
-    if hasattr(host, "reconnect"):
-        host.reconnect(address)
-
-
-def share(host: Host, work: Awaitable[T]) -> Awaitable[T]:
-    """Call Host.share, which the host of a program for an earlier release lacks.
-
-    With such a host the work begins as soon as it is awaited, so no other rule can have joined it.
-    """
-    return host.share(work) if hasattr(host, "share") else work
-
-
 async def call_node(
     host: Host, node: Node, method: str, request: Any, timeout: float = CALL_TIMEOUT
 ) -> Any:
-    """Call a node; raise Unreachable unless the reply comes from that very node.
+    """Call a node; raise Unreachable if the reply comes from another node.
 
     When containers swap their IP addresses, a connection under one's name leads to the other.
+    An overloaded node's refusal names no sender: it has no effect, whichever node has sent it.
     """
     reply = await host.call(node.address, method, request, timeout)
-    if getattr(reply, "sender", "") not in ("", node.address):
-        reconnect(host, node.address)
+    if reply.sender not in ("", node.address):
+        host.reconnect(node.address)
         raise WrongNode(node.address)
     return reply
 

@@ -132,11 +132,6 @@ class Member:
 
     async def _register(self, request: messages.Registration) -> messages.Registered:
         reply = await self.host.call(self.registry, "register", request, REGISTER_TIMEOUT)
-        if reply.view and not reply.view.ring:  # release a784c89, whose registry admits at once
-            departure = messages.Departure(reply.id, self.place.address)
-            await self.host.call(self.registry, "deregister", departure, messages.CALL_TIMEOUT)
-            reason = "the ring is too old to exchange keys with this node: update all its scripts"
-            return messages.Registered(-1, reason=reason)
         if reply.view and self.place.view.ring not in (0, reply.view.ring):
             return messages.Registered(-1, reason="the registry has another ring now")
         return reply

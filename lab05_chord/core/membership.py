@@ -25,7 +25,7 @@ from . import messages
 from .call_backs import CallBacks
 from .chord import MAX_EPOCH, Node, View
 from .failure_detector import FailureDetector
-from .host import Host, reconnect, try_call
+from .host import Host
 from .reachability import Reachability
 
 RESERVATION_TIMEOUT = 60.0  # s for which an id is kept for a newcomer that copies its records
@@ -87,10 +87,7 @@ class Membership:
         """Admit a node, after all that came before it, into a ring that is in sync."""
         address = f"{request.ipaddr}:{request.port}"
         if request.prepare:
-            reconnect(self.host, address)  # Its name may have had another IP address before.
-        if not request.process and await self._is_outdated(address):
-            reason = "this Node.py is too old to exchange keys with this ring: update it"
-            return messages.Registered(-1, reason=reason)
+            self.host.reconnect(address)  # Its name may have had another IP address before.
         links = Reachability(self.host, address)
         if request.prepare:
             problem = await self._find_problem(address, request.process)
@@ -129,23 +126,10 @@ class Membership:
         finally:
             self.waiting = [other for other in self.waiting if other is not ticket]
 
-    async def _is_outdated(self, address: str) -> bool:
-        """Tell whether a newcomer is of release a784c89, whose records have another format.
-
-        Such a node has the RPC install, but not grant_lease. Neither call here changes a node. A
-        ring of that release has no identity, and still takes its own nodes.
-        """
-        if not self.view.ring:
-            return False
-        node = Node(-1, address)
-        if await try_call(self.host, node, "install", View()) is None:
-            return False
-        return await try_call(self.host, node, "grant_lease", messages.LeaseRequest(-1)) is None
-
     async def _find_problem(self, address: str, process: int) -> messages.Registered | None:
         """Refuse a newcomer that does not answer at its address: no other node would reach it.
 
-        A node of another program may not say which process it is; it need not answer.
+        A plain node does not say which process it is; it need not answer.
         """
         if not process:
             return None

@@ -146,7 +146,7 @@ class Operation(NamedTuple):
     avoid: tuple[int, ...] = ()  # ids of nodes that do not answer
     ring: int = 0
     fresh: bool = False  # no earlier attempt has taken effect, or still can
-    ticket: int | None = None  # 0, or that of an Outcome; None before 1.5.0 (see store.py)
+    ticket: int | None = 0  # 0, or that of an Outcome (see store.py); only a read may have None
 
 
 class Outcome(NamedTuple):
@@ -160,7 +160,7 @@ class Outcome(NamedTuple):
     untouched: bool = False  # with RETRY: this attempt has had no effect
     ticket: int | None = None  # with RETRY: the owner may have forgotten an earlier attempt
     busy: bool = False  # with `untouched`: the owner works, but has too many operations
-    sender: str = ""  # as in Ack
+    sender: str = ""  # as in Ack; empty if an overloaded node refuses the operation
 
 
 class Record(NamedTuple):
@@ -222,7 +222,7 @@ class Ack(NamedTuple):
     accepted: bool = False
     view: View | None = None
     process: int = 0  # in the reply to install: that of the node
-    sender: str = ""  # the address of the node that replies; empty before 1.13.0
+    sender: str = ""  # the address of the node that replies
 
 
 class LeaseRequest(NamedTuple):

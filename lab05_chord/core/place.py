@@ -193,7 +193,7 @@ class Place:
         """Let a predecessor serve, if no registry answers and this node knows no newer view."""
         granted = self.registry_lost and self.served_after is not None
         granted = granted and self.view.epoch <= request.epoch
-        granted = granted and request.addressee in ("", self.address)
+        granted = granted and request.addressee == self.address
         if granted:
             now = self.now()
             self.granted = {epoch: end for epoch, end in self.granted.items() if end > now}

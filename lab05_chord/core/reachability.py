@@ -5,7 +5,7 @@ between them, or one has the address 127.0.0.1 and the other is on another machi
 would own keys that it can never serve. So the registry lets each of the two call the other.
 
 Only a node that the registry reaches meanwhile counts against the newcomer. A member that has just
-died must not keep it out, nor one of an earlier release, which lacks the RPC `probe`.
+died must not keep it out, nor a plain node, which lacks the RPC `probe`.
 """
 
 from collections.abc import Iterable

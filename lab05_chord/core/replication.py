@@ -24,7 +24,7 @@ from collections.abc import Sequence
 
 from . import messages
 from .chord import Node, View
-from .host import share, try_call
+from .host import try_call
 from .store import is_over, refusal, remember, tickets
 from .transfer import RETRY_INTERVAL, transfer_time
 from .write_batch import Batch
@@ -69,7 +69,7 @@ class Replication:
         if operation.key in self.writing:
             return messages.Outcome(messages.Status.RETRY, untouched=True)
         request, (oldest, newest) = operation.request_id, tickets(done)
-        if operation.ticket is None or oldest <= operation.ticket <= newest:
+        if oldest <= operation.ticket <= newest:
             return None
         if request in done or refusal(request) in done:
             return None
@@ -119,7 +119,7 @@ class Replication:
             return self._open_batch
         batch = Batch(view, record)
         self._open_batch = batch
-        batch.written = share(self.host, self._send(batch))
+        batch.written = self.host.share(self._send(batch))
         return batch
 
     async def _send(self, batch: Batch) -> set[str]:

@@ -26,7 +26,7 @@ Tickets
     Otherwise the owner answers with the present count. A fresh request tries again with that
     ticket; the outcome of any other is unknown.
 
-    Refusals and the count have the form of request ids, so that nodes before 1.5.0 copy them.
+    Refusals and the count have the form of request ids, so a record needs no field for them.
 """
 
 from bisect import bisect_left

@@ -3,13 +3,12 @@
 A repeated field is a tuple in a value, and an optional field that is not set is None. A message
 that no correct peer sends is a ValueError before any rule sees it.
 
-To add a field, append it to the message and to its class. A new message also needs a line in the
-table at the end.
+To add a field, append it to the message and to its class. A new message needs a class of its
+name, and a line in the table at the end.
 """
 
 import itertools
 import operator
-from collections import namedtuple
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
@@ -60,15 +59,8 @@ class Layout:
             if field.message_type
         }
         self.optional = [i for i, field in enumerate(fields) if field.has_presence]
-        self.value: Callable = value or getattr(messages, name, None) or self._plain_class(name)
+        self.value: Callable = value or getattr(messages, name)
         self.fields_of = fields_of or self.read
-
-    def _plain_class(self, name: str) -> type:
-        """Return a named tuple for a message that has no class in core/messages.py."""
-        unset = [field.default_value for field in self.message.DESCRIPTOR.fields]
-        for i in self.lists + self.optional:
-            unset[i] = () if i in self.lists else None
-        return namedtuple(name, self.names, defaults=unset)
 
     def to_dict(self, value: object) -> dict[str, Any]:
         """Return the fields of a value as the message's class takes them: so are those within."""
@@ -99,13 +91,13 @@ class Layout:
         return value
 
 
-def value_of(
+def add_layout(
     name: str,
     is_valid: Callable[[Any], object] = lambda _: True,
     value: Callable | None = None,
     fields_of: Callable[[Any], Iterable] | None = None,
-) -> Callable:
-    """Make a message known to the codec; return the class of its values.
+) -> None:
+    """Make a message known to the codec.
 
     Args:
         is_valid: tells whether a correct peer sends a value.
@@ -113,7 +105,6 @@ def value_of(
             named tuple of them.
     """
     layouts[name] = Layout(name, is_valid, value, fields_of)
-    return layouts[name].value
 
 
 def to_columns(records: Sequence[Record]) -> tuple[Sequence, ...]:
@@ -152,23 +143,30 @@ def _has_valid_address(registration: messages.Registration) -> bool:
     return bool(ipaddr) and ipaddr.isprintable() and 0 < registration.port < 2**16
 
 
+def _is_complete(operation: messages.Operation) -> bool:
+    """Tell whether an operation has what its kind needs; raise ValueError for an unknown kind."""
+    if Kind(operation.kind) not in messages.WRITES:
+        return True
+    return operation.request_id is not None and operation.ticket is not None
+
+
 # Each message stands after those that it contains.
-value_of("Node", value=Node)
-value_of("View", value=View)  # which checks itself
-value_of("Registration", _has_valid_address)
-value_of("Registered", lambda reply: reply.id < 0 or reply.view)
-value_of("Departure")
-value_of("Departed")
-value_of("Heartbeat")
-value_of("HeartbeatReply")
-value_of("Probe", lambda probe: probe.address and probe.address.isprintable())
-value_of("RequestId")
-value_of("Operation", lambda operation: Kind(operation.kind) < Kind.SAVE or operation.request_id)
-value_of("Outcome", lambda outcome: Status(outcome.status) is Status.RETRY or outcome.node)
-value_of("DigestRequest", lambda request: request.view)
-value_of("Digest", lambda digest: len(digest.keys) == len(digest.versions))
-value_of("FetchRequest")
-value_of("Records", value=to_records, fields_of=to_columns)
-value_of("Copies", lambda copies: copies.records is not None)
-value_of("Ack")
-value_of("LeaseRequest")
+add_layout("Node", value=Node)
+add_layout("View", value=View)  # which checks itself
+add_layout("Registration", _has_valid_address)
+add_layout("Registered", lambda reply: reply.id < 0 or reply.view)
+add_layout("Departure")
+add_layout("Departed")
+add_layout("Heartbeat")
+add_layout("HeartbeatReply")
+add_layout("Probe", lambda probe: probe.address and probe.address.isprintable())
+add_layout("RequestId")
+add_layout("Operation", _is_complete)
+add_layout("Outcome", lambda outcome: Status(outcome.status) is Status.RETRY or outcome.node)
+add_layout("DigestRequest", lambda request: request.view)
+add_layout("Digest", lambda digest: len(digest.keys) == len(digest.versions))
+add_layout("FetchRequest")
+add_layout("Records", value=to_records, fields_of=to_columns)
+add_layout("Copies", lambda copies: copies.records is not None)
+add_layout("Ack")
+add_layout("LeaseRequest")

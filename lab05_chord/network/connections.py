@@ -1,6 +1,5 @@
 """The connections between nodes: which calls share one, and when it is replaced."""
 
-import threading
 import time
 from collections.abc import Callable
 
@@ -63,19 +62,12 @@ class Channel:
     With `resolved`, a target of names.py, it leads to these IP addresses and looks no name up.
     """
 
-    def __init__(
-        self,
-        address: str,
-        bulk: bool,
-        connect: Callable = grpc.insecure_channel,
-        *more: tuple,
-        resolved: str = "",
-    ):
+    def __init__(self, address: str, bulk: bool, *more: tuple, resolved: str = ""):
         idle = "grpc.client_idle_timeout_ms", int(CONNECTION_IDLE_TIMEOUT * 1000)
         options = [*more, *(BULK_OPTIONS if bulk else ()), *CHANNEL_OPTIONS, ANY_LENGTH, idle]
         if resolved:
             options.append(("grpc.default_authority", address))  # A proxy may route by the name.
-        channel = connect(resolved or target(address), options=options)
+        channel = grpc.aio.insecure_channel(resolved or target(address), options=options)
         self.close = channel.close
         self.registry = services.RegistryServiceStub(channel)
         self.node = services.NodeServiceStub(channel)
@@ -90,29 +82,22 @@ class Channels:
     """Channels to all others: one to each for prompt calls, one for bulk.
 
     Args:
-        connect: opens a channel, of grpc or of grpc.aio.
-        retire: gets each channel that is forgotten here. One of grpc.aio does not close by itself.
+        retire: gets each channel that is forgotten here, since none closes by itself.
     """
 
-    def __init__(
-        self,
-        connect: Callable = grpc.insecure_channel,
-        retire: Callable[[Channel], None] = lambda channel: None,
-    ):
-        self._connect, self._retire = connect, retire
-        self._lock = threading.Lock()
+    def __init__(self, retire: Callable[[Channel], None]):
+        self._retire = retire
         self._current: dict[tuple[str, bool], Channel] = {}
 
     def to(self, address: str, bulk: bool = False, resolved: str = "") -> Channel:
         """Return the channel to take now; `resolved` is for a new one."""
-        with self._lock:
-            now, current = time.monotonic(), self._current
-            if (address, bulk) not in current:
-                for key in [k for k in current if now - current[k].used > CHANNEL_IDLE_TIMEOUT]:
-                    self._retire(current.pop(key))
-                current[address, bulk] = Channel(address, bulk, self._connect, resolved=resolved)
-            current[address, bulk].used = now
-            return current[address, bulk]
+        now, current = time.monotonic(), self._current
+        if (address, bulk) not in current:
+            for key in [k for k in current if now - current[k].used > CHANNEL_IDLE_TIMEOUT]:
+                self._retire(current.pop(key))
+            current[address, bulk] = Channel(address, bulk, resolved=resolved)
+        current[address, bulk].used = now
+        return current[address, bulk]
 
     def in_use(self, address: str, bulk: bool) -> Channel | None:
         """Do as `to`, but open none. An idle one is forgotten, as its host may have moved since."""
@@ -127,18 +112,16 @@ class Channels:
 
     def reopen(self, address: str, *options: tuple) -> Channel:
         """Replace the channel for prompt calls by one with further options, and return it."""
-        channel = Channel(address, False, self._connect, *options)
-        with self._lock:
-            if channel.key in self._current:
-                self._retire(self._current[channel.key])
-            self._current[channel.key] = channel
+        channel = Channel(address, False, *options)
+        if channel.key in self._current:
+            self._retire(self._current[channel.key])
+        self._current[channel.key] = channel
         return channel
 
     def forget(self, channel: Channel) -> None:
         """Take another channel for the next call: this one would repeat an old refusal."""
-        with self._lock:
-            if self._current.get(channel.key) is channel:
-                self._retire(self._current.pop(channel.key))
+        if self._current.get(channel.key) is channel:
+            self._retire(self._current.pop(channel.key))
 
     def forget_all_to(self, address: str) -> None:
         """Take other channels for the next calls to an address."""

@@ -61,7 +61,7 @@ class AsyncioHost:
     def __init__(self, joined: Callable[[int, View], None] = lambda id, view: None) -> None:
         self.joined = joined
         self.view: Callable[[], View] = View  # returns the node's present view
-        self.channels = Channels(grpc.aio.insecure_channel, lambda old: self.spawn(close(old)))
+        self.channels = Channels(retire=lambda old: self.spawn(close(old)))
         self._opener = Opener(self.channels)
         self.tasks: set[asyncio.Future] = set()  # the event loop keeps only weak references
 
@@ -173,7 +173,7 @@ class AsyncioHost:
             if not resolved:
                 return False
         option = connect_timeout(timeout)
-        channel = Channel(address, False, grpc.aio.insecure_channel, option, resolved=resolved)
+        channel = Channel(address, False, option, resolved=resolved)
         try:
             # It outlasts the attempt to connect, so it times out only on a connection that stands.
             await channel.node.get_finger_table(protobuf.Empty(), timeout=timeout + CALL_TIMEOUT)
@@ -225,17 +225,6 @@ class AsyncioHost:
                 deadline = self.now() + interval + PROBE_TIMEOUT
             except Unreachable:
                 pause = RETRY_INTERVAL
-
-    async def find_registry(self, address: str, timeout: float) -> None:
-        """Wait until there is a registry at an address; raise Unreachable if there is none.
-
-        Not used here: programs written against earlier versions call it.
-        """
-        registry = self.channels.to(address).registry
-        try:
-            await registry.get_chord_info(protobuf.Empty(), timeout=timeout, wait_for_ready=True)
-        except grpc.RpcError:
-            raise Unreachable(address) from None
 
 
 async def _call_small(

@@ -61,6 +61,15 @@ class FakeHost:
             raise messages.Refused
         return messages.Ack(True, process=self.processes.get(address, 0))
 
+    def reconnect(self, address):
+        pass
+
+    async def can_connect(self, address, timeout):
+        return self.reached.get(address, True)
+
+    def share(self, work):
+        return work  # It begins when it is awaited, so each write has a batch of its own.
+
     async def gather(self, *awaitables):
         return [await awaitable for awaitable in awaitables]
 

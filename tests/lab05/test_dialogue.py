@@ -190,9 +190,14 @@ def test_a_view_of_another_size_is_not_taken(node):
 def test_a_leaving_node_tells_its_neighbours_of_the_view_without_it(node):
     without = view_of([2, 24, 31], epoch=2)
     installed = []
+
+    def install(address):
+        installed.append((address, node.host.request))
+        return messages.Ack(True)
+
     node.host.answers = {
         "deregister": lambda address: messages.Departed(True, "", without),
-        "install": lambda address: installed.append((address, node.host.request)),
+        "install": install,
     }
     assert asyncio.run(node.deregister(node.place.view))
     assert installed == [(f"host:{id}", without) for id in (2, 24, 31)]

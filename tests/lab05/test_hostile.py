@@ -17,10 +17,11 @@ from tests.support.marks import next_stage, one_now
 LARGEST = 2**63 - 1
 
 
-@pytest.mark.parametrize("kind, needs_id", [(0, False), (1, False), (2, True), (3, True)])
-def test_a_write_without_a_request_id_is_refused(kind, needs_id):
-    message = codec.protobuf.Operation(kind=kind, key="k")
-    with pytest.raises(ValueError) if needs_id else contextlib.nullcontext():
+@pytest.mark.parametrize("fields", [{}, {"ticket": 0}, {"request_id": {"counter": 1}}])
+@pytest.mark.parametrize("kind, is_write", [(0, False), (1, False), (2, True), (3, True)])
+def test_a_write_without_a_request_id_or_a_ticket_is_refused(kind, is_write, fields):
+    message = codec.protobuf.Operation(kind=kind, key="k", **fields)
+    with pytest.raises(ValueError) if is_write else contextlib.nullcontext():
         codec.from_message(message)
 
 

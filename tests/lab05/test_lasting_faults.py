@@ -2,13 +2,11 @@
 
 import pytest
 
-from tests.lab05.sim import messages
-from tests.lab05.sim.scenarios import scenario
+from tests.lab05.sim import member, membership, messages
+from tests.lab05.sim.scenarios import run, scenario
 from tests.lab05.test_simulation import assert_all_are, outcome_of, settled_ring
 from tests.support.marks import seeds
-from tests.support.releases import run_on_labs_of
 
-WITHOUT_SENDERS = "ba208116"
 # The scenarios, and how a ring fails in each if it trusts every address.
 FINDINGS = {
     "misdelivered calls": "two own an id",
@@ -25,9 +23,15 @@ def test_a_ring_keeps_its_keys_and_goes_on_whatever_its_addresses_lead_to(seed, 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FINDINGS)
-def test_nodes_that_trust_every_address_fail_in_these_scenarios(tmp_path, name):
-    done = run_on_labs_of(WITHOUT_SENDERS, tmp_path, "-m", "tests.lab05.sim", "5", "--only", name)
-    assert FINDINGS[name] in done.stdout, done.stderr
+def test_nodes_that_trust_every_address_fail_in_these_scenarios(monkeypatch, capsys, name):
+    def grant_to_any(place, request, grant=member.Place.grant_lease):
+        return grant(place, request._replace(addressee=place.address))
+
+    monkeypatch.setattr(member.Place, "grant_lease", grant_to_any)
+    monkeypatch.setattr(member.Member, "_signed", lambda node, reply: reply)
+    monkeypatch.setattr(membership.CallBacks, "tick", lambda checks: None)
+    run([name], range(5))
+    assert FINDINGS[name] in capsys.readouterr().out
 
 
 @pytest.fixture

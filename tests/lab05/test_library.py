@@ -7,7 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
@@ -16,7 +15,6 @@ from tests.support.balancers import Balancer
 from tests.support.marks import next_stage
 from tests.support.readers import read_across
 from tests.support.relays import TcpRelay
-from tests.support.releases import unpacked
 
 KEYS = [f"key {number}" for number in range(40)]
 
@@ -82,11 +80,10 @@ def test_a_save_at_a_node_that_hangs_is_retried_and_applied_once_or_else_unknown
 
 
 @pytest.mark.slow
-def test_a_client_follows_joins_leaves_and_deaths_also_among_nodes_of_1_3_0(spawn):
-    ring = Ring(lambda script, *arguments: spawn(unpacked("4223893") / script, *arguments), 2)
+def test_a_client_follows_joins_leaves_and_deaths(spawn):
+    ring = Ring(spawn, 2)
     with chord_client.Client(ring.address, timeout=30) as client:
         assert all(client.save(key, key) for key in KEYS)
-        ring.spawn = spawn
         changes = [ring.join, ring.join, ring.nodes[0].interrupt, lambda: ring.nodes[2].kill()]
         for number, change in enumerate(changes):
             change()
@@ -139,10 +136,8 @@ def typed(spawn, node, lines, *options):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [None, "4223893"])
-def test_with_pipeline_the_client_prints_what_it_prints_without(spawn, release):
-    root = unpacked(release) if release else ROOT
-    ring = Ring(lambda script, *arguments: spawn(root / script, *arguments), 3)
+def test_with_pipeline_the_client_prints_what_it_prints_without(spawn):
+    ring = Ring(spawn, 3)
     lines = [f"save large {'x' * 20_000}", "get large", "remove large"]
     for n in range(50):
         key = f"k{n % 7}"
@@ -207,11 +202,12 @@ def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
         removal = pool.submit(ring.remove, "key")
         wait_until(lambda: not node.find(key, 5).success, "the first attempt to arrive")
         view = ring._client._loops._first_state._ring.view
-        save = rpc.Operation(kind=2, key="key", text="new", ring=view.ring)
+        save = rpc.Operation(kind=2, key="key", text="new", ring=view.ring, ticket=0)
         for process in range(1, 111):
             save.request_id.process = process
             save.request_id.counter = 1
-            node.route(save, 5)
+            while (outcome := node.route(save, 5)).HasField("ticket"):
+                save.ticket = outcome.ticket
         relay.cut()
         relay.release()
         with pytest.raises(chord_client.OutcomeUnknown, match="no longer recognise"):

@@ -135,17 +135,3 @@ def test_the_id_of_a_newcomer_that_died_is_free_again(registry):
     registry.host.limit = registry.host.time = membership.RESERVATION_TIMEOUT + 5
     registry.host.limit += 60
     assert admit(registry, 33).id >= 0
-
-
-@pytest.mark.parametrize(
-    "rpcs, admitted", [((), True), (("install",), False), (("install", "grant_lease"), True)]
-)
-def test_only_a_node_with_the_rpcs_of_the_first_release_is_too_old(registry, rpcs, admitted):
-    async def call(address, method, request, timeout):
-        if method not in rpcs:
-            raise messages.Unreachable
-        return messages.Ack(True)
-
-    registry.host.call = call
-    reply = admit(registry, 1)
-    assert bool(registry.view.members) == admitted == ("too old" not in reply.reason)

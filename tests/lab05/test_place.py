@@ -24,6 +24,7 @@ from tests.lab05.parts import (
     view_of,
 )
 
+LEASE_REQUEST = messages.LeaseRequest(1, 1, "host:16")
 STRANGE = view_of([2, 16, 24], epoch=2, ring=9)
 
 
@@ -62,13 +63,13 @@ def test_an_answer_of_another_ring_changes_no_view():
 def test_a_node_that_gave_a_lease_agrees_to_no_newer_view_while_it_runs():
     node = node_in(view_of([2, 16, 24]), 16)
     newer = messages.DigestRequest(16, view_of([16, 24], epoch=2), 16, 24)
-    assert not node.grant_lease(messages.LeaseRequest(1, 1)).accepted  # the registry answers
+    assert not node.grant_lease(LEASE_REQUEST).accepted  # the registry answers
     node.place.contact = Contact.GONE
-    assert node.grant_lease(messages.LeaseRequest(1, 1)).accepted
+    assert node.grant_lease(LEASE_REQUEST).accepted
     assert not node.digest(newer).accepted
     node.host.time += messages.LEASE_TIMEOUT
     assert node.digest(newer).accepted
-    assert not node.grant_lease(messages.LeaseRequest(1, 1)).accepted  # it knows better now
+    assert not node.grant_lease(LEASE_REQUEST).accepted  # it knows better now
 
 
 def test_a_node_that_is_refused_a_lease_learns_that_it_was_dropped(node):
@@ -84,7 +85,7 @@ def test_a_node_that_is_refused_a_lease_learns_that_it_was_dropped(node):
 
 def test_a_node_leaves_when_the_leases_that_it_gave_have_run_out(node):
     node.place.contact = Contact.GONE
-    node.grant_lease(messages.LeaseRequest(1, 1))
+    node.grant_lease(LEASE_REQUEST)
     node.place.contact = Contact.ANSWERS
     left_at = []
 
@@ -101,7 +102,7 @@ def test_a_node_leaves_when_the_leases_that_it_gave_have_run_out(node):
 def test_a_node_that_was_dropped_gives_no_lease():
     node = node_in(view_of([2, 16, 24]), 16)
     node.place.contact, node.place.served_after = Contact.GONE, None
-    assert not node.grant_lease(messages.LeaseRequest(1, 1)).accepted
+    assert not node.grant_lease(LEASE_REQUEST).accepted
 
 
 @pytest.mark.parametrize(
@@ -251,7 +252,7 @@ def test_a_node_serves_until_its_lease_has_run_out(node, seconds, serves):
 def test_a_node_agrees_to_no_newer_view_while_a_lease_that_it_gave_runs(node):
     node.host.answers = {"digest": lambda address: messages.Digest(True)}
     node.place.contact = Contact.GONE
-    assert node.grant_lease(messages.LeaseRequest(1, 1)).accepted
+    assert node.grant_lease(LEASE_REQUEST).accepted
     node.install(view_of(FOUR[1:], epoch=2))
     newer = messages.DigestRequest(16, node.place.view, 24, 31)
     node.host.time += messages.LEASE_TIMEOUT - 0.01

@@ -112,9 +112,9 @@ def test_a_member_that_is_late_is_not_called(registry, nodes):
     assert not any("far:1" in link for link in nodes.probed)
 
 
-@pytest.mark.parametrize("older", [[NEWCOMER], MEMBERS])
-def test_nodes_of_an_earlier_release_are_taken_on_trust(registry, nodes, older):
-    nodes.without_probe.update(older)
+@pytest.mark.parametrize("addresses", [[NEWCOMER], MEMBERS])
+def test_nodes_that_answer_no_probe_keep_no_newcomer_out(registry, nodes, addresses):
+    nodes.without_probe.update(addresses)
     assert register(registry, nodes).id >= 0
 
 

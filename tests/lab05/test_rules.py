@@ -132,17 +132,23 @@ def test_the_refusal_of_a_fresh_request_needs_no_replica(node):
     assert execute(node, REMOVE._replace(fresh=True)) is False and not node.host.asked
 
 
+def with_ticket(node, operation):
+    """Return a write with the ticket that its owner gives out now."""
+    refusal = asyncio.run(node.replication.execute(operation._replace(ticket=-1)))
+    return operation._replace(ticket=refusal.ticket)
+
+
 @pytest.mark.parametrize("before", [0, 150])
 @pytest.mark.parametrize("others, result", [(99, True), (100, None)])
 def test_a_retry_is_recognised_or_else_not_carried_out(node, before, others, result):
     node.host.answers = {"replicate": lambda address: messages.Ack(True)}
     for process in range(1000, 1000 + before):
-        execute(node, by(process, REMOVE))
-    ticket = asyncio.run(node.replication.execute(SAVE._replace(ticket=-1))).ticket
-    assert execute(node, SAVE._replace(ticket=ticket)) is True
+        execute(node, with_ticket(node, by(process, REMOVE)))
+    save = with_ticket(node, SAVE)
+    assert execute(node, save) is True
     for process in range(2000, 2000 + others):
-        execute(node, by(process, REMOVE))
-    assert execute(node, SAVE._replace(ticket=ticket)) is result
+        execute(node, with_ticket(node, by(process, REMOVE)))
+    assert execute(node, save) is result
     assert node.store.records[KEY].text is None
 
 

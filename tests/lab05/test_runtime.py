@@ -27,12 +27,6 @@ def test_a_class_has_the_fields_of_its_message_in_their_order(name):
     assert getattr(messages, name)._fields == tuple(field.name for field in fields)
 
 
-def test_a_message_without_a_class_gets_a_named_tuple(monkeypatch):
-    monkeypatch.setattr(codec, "layouts", dict(codec.layouts))
-    table = codec.value_of("FingerTable")(id=3)
-    assert codec.from_message(codec.to_message(table)) == table == (3, ())
-
-
 def test_two_processes_draw_different_identities_from_one_seed():
     """Each registry has the same one."""
     seed = random.getstate()
@@ -88,7 +82,7 @@ def test_a_write_runs_to_its_end_when_its_caller_gives_up(loop, rpc, caplog, met
     request = {
         "save": rpc.SaveRequest(key="k"),
         "remove": rpc.KeyRequest(key="k"),
-        "route": rpc.Operation(kind=messages.Kind.SAVE, request_id={"counter": 1}),
+        "route": rpc.Operation(kind=messages.Kind.SAVE, request_id={"counter": 1}, ticket=0),
     }
     call = getattr(stub, method).future(request[method], timeout=20)
     wait_until(lambda: member.begun, "the rule to begin")

@@ -5,13 +5,11 @@ from collections import Counter
 
 import pytest
 
-from labtools.catalog import ROOT
 from tests.lab05 import sim
 from tests.lab05.loop import connections, runtime
 from tests.lab05.parts import (
     FOUR,
     NOW,
-    ScriptedHost,
     chord,
     messages,
     serving_node,
@@ -19,10 +17,8 @@ from tests.lab05.parts import (
     view_of,
 )
 from tests.lab05.sim.scenarios import scenario
-from tests.support.harness import load
 from tests.support.marks import seeds
 
-host = load(ROOT / "lab05_chord/core/host.py")
 KEYS = [key for key in map(str, range(1000)) if 2 < chord.key_id(key, 5) <= 16]  # of node 16
 REPLICAS = "host:24", "host:31"
 
@@ -199,18 +195,6 @@ def test_a_programming_error_in_a_batch_reaches_each_caller_and_locks_no_key(nod
     node.host.gather = runtime.AsyncioHost().gather
     assert [type(error) for error in asyncio.run(scene())] == [KeyError, KeyError]
     assert not node.replication.writing
-
-
-class InheritingHost(ScriptedHost, host.Host):
-    pass
-
-
-@pytest.mark.parametrize("kind", [ScriptedHost, InheritingHost])
-def test_with_the_host_of_an_earlier_release_each_write_has_calls_of_its_own(node, kind):
-    del node.host.share
-    node.host.__class__ = kind
-    assert save_together(node, KEYS[:3]) == [True] * 3
-    assert batch_sizes(node) == [1, 1, 1]
 
 
 @pytest.mark.parametrize("seed", seeds(8))

@@ -23,9 +23,8 @@ VIEW = view_of([2, 16])
 class Link:
     """Two nodes; a call from `near` to `far` takes the virtual time that its real bytes need."""
 
-    def __init__(self, rate, respects_size=True):
+    def __init__(self, rate):
         self.rate = rate
-        self.respects_size = respects_size
         self.near = node_in(VIEW, 2)
         self.far = node_in(VIEW, 16)
         self.far.place.serve_nothing()  # so it takes copies of any key
@@ -35,8 +34,6 @@ class Link:
 
     async def call(self, address, method, request, timeout):
         assert self.timeouts < 50, "it makes no progress"
-        if hasattr(request, "size") and not self.respects_size:
-            request = request._replace(size=0)
         sent = self.carry(request, timeout)
         reply = getattr(self.far, method)(request)
         self.times.append(sent + self.carry(reply, timeout - sent))
@@ -93,12 +90,6 @@ def test_a_large_record_among_small_ones_gets_the_time_that_it_needs(move):
     records = records_of([10, 990_000, 10, 5_000_000, 10])
     assert move(link, records) == records
     assert link.near.host.time < 3 * 5_990_000 / SLOW
-
-
-def test_a_peer_that_knows_no_piece_size_gets_more_time():
-    link = Link(SLOW, respects_size=False)
-    records = records_of([20_000] * 100)
-    assert link.get(records) == records
 
 
 def test_a_link_that_becomes_slow_costs_one_timeout():

@@ -217,11 +217,10 @@ def test_a_walk_names_the_node_that_has_answered_in_the_end():
     members = tuple(watch.Node(id, f"host:{id}") for id in (2, 16, 25))
     walk = watch.Walk(watch.View(7, 5, members), "Kazan")
     walk.steps = [{"node": 16, "next": None, "lost": False, "text": "its successor is dropped"}]
-    walk.end(members[0], 25)
-    assert [(step["node"], step["next"]) for step in walk.steps[1:]] == [(16, 25), (25, None)]
+    walk.correct([16, 25], remembered=False)
+    way = [(step["node"], step["next"]) for step in walk.steps[1:]]
+    assert way == [(16, None), (16, 25), (25, None)]
     assert walk.steps[-1]["text"] == "node 25 owns id 22 now"
-    walk.end(members[0], 25)
-    assert len(walk.steps) == 3
 
 
 def test_a_walk_goes_on_however_many_of_its_ways_are_dead(monkeypatch):

@@ -17,18 +17,27 @@ from tests.support.relays import TcpRelay
 NODE, REGISTRY, CLIENT = (f"lab05_chord/{name}.py" for name in ("Node", "Registry", "Client"))
 
 
-def test_a_node_grants_no_lease_that_was_asked_of_another(node):
+@pytest.mark.parametrize("addressee", ["host:24", ""])
+def test_a_node_grants_no_lease_that_was_not_asked_of_it(node, addressee):
     node.place.contact = Contact.SILENT
-    assert not node.grant_lease(messages.LeaseRequest(1, 1, "host:24")).accepted
+    assert not node.grant_lease(messages.LeaseRequest(1, 1, addressee)).accepted
     assert not node.place.is_bound(2)
-    for addressee in "host:16", "":  # An older node names none.
-        assert node.grant_lease(messages.LeaseRequest(1, 1, addressee)).accepted
+    assert node.grant_lease(messages.LeaseRequest(1, 1, "host:16")).accepted
 
 
-@pytest.mark.parametrize("sender, grants", [("host:31", None), ("", 2)])
-def test_a_lease_counts_only_from_the_successor_that_was_asked(node, sender, grants):
-    node.host.answers["grant_lease"] = lambda address: messages.Ack(True, sender=sender)
+@pytest.mark.parametrize("senders, grants", [({"host:24": "host:31"}, None), ({}, 2)])
+def test_a_lease_counts_only_from_the_successor_that_was_asked(node, senders, grants):
+    def grant(address):
+        return messages.Ack(True, sender=senders.get(address, address))
+
+    node.host.answers["grant_lease"] = grant
     assert asyncio.run(node.ask_successors()) == grants
+
+
+def test_the_refusal_of_an_overloaded_owner_counts_although_it_names_no_sender(node):
+    busy = messages.Outcome(messages.Status.RETRY, untouched=True, busy=True)
+    node.host.answers["route"] = lambda address: busy
+    assert asyncio.run(node.operate(messages.Kind.SAVE, "Kazan", "a city")) == busy
 
 
 def test_every_reply_to_another_node_names_its_sender(node):

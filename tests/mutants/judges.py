@@ -37,7 +37,7 @@ JUDGES = {
     "chord": """
         core registry fuzz newcomers registry_restarts place rules node dialogue joining slow_links
         shared_copies runtime watching hostile clients assignment scripts library overload watch
-        leaving simulation faults network reachability releases absences names
+        leaving simulation faults network reachability upgrade absences names
     """,
     "raft": """
         core replication fuzz storage damage migration snapshots sending forgetting state_machine

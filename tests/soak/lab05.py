@@ -1,14 +1,12 @@
 """Attacks on lab 5: churn under load, a ring of sixty-four, and thousands of simulated rings."""
 
 import contextlib
-import itertools
 import random
 import re
 import time
 from collections import Counter, defaultdict
 from types import SimpleNamespace
 
-from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.processes import spawning
@@ -20,7 +18,6 @@ from tests.lab05.sim.oracle import WRITES, Operation
 from tests.lab05.sim.scenarios import SCENARIOS, run
 from tests.soak import clients
 from tests.support.relays import TcpRelay
-from tests.support.releases import unpacked
 
 HEALING = 60.0  # s for a ring to be whole again, on a busy machine
 KEYS = 12  # in use at a time
@@ -90,18 +87,17 @@ class LibraryClient(Client):
 
 
 class RelayedRing(Ring):
-    """A ring whose nodes take turns in their release, each behind relays that can cut it off."""
+    """A ring in which each node is behind relays that can cut it off."""
 
-    def __init__(self, spawn, stack, roots, count, m):
-        self.stack, self.roots = stack, itertools.cycle(roots)
+    def __init__(self, spawn, stack, count, m):
+        self.stack = stack
         super().__init__(spawn, count, m)
 
     def start_node(self, port=None):
         port = free_port()
         inward, outward = (self.stack.enter_context(TcpRelay(to)) for to in (port, self.port))
-        addresses = [f"127.0.0.1:{it}" for it in (outward.port, port, inward.port)]
-        script = next(self.roots) / "lab05_chord/Node.py"
-        node = self.spawn(script, *addresses[:2], "--announce", addresses[2])
+        addresses = [f"127.0.0.1:{number}" for number in (outward.port, port, inward.port)]
+        node = self.spawn("lab05_chord/Node.py", *addresses[:2], "--announce", addresses[2])
         node.port, node.id, node.relays = inward.port, None, (inward, outward)
         self.nodes.append(node)
         return node
@@ -181,13 +177,13 @@ class Churn:
         self.ring.start_registry()
 
 
-def churn(scale, roots=(), seed=5):
-    """With `roots`, the folders of releases, links are cut too, and clients use the library."""
+def churn(scale, relayed=False, seed=5):
+    """If `relayed`, links are cut too, and clients use the library."""
     with contextlib.ExitStack() as stack, spawning() as spawn, contextlib.closing(Rpc()) as rpc:
-        ring = RelayedRing(spawn, stack, roots, 6, m=8) if roots else Ring(spawn, 6, m=8)
+        ring = RelayedRing(spawn, stack, 6, m=8) if relayed else Ring(spawn, 6, m=8)
         churn = Churn(rpc, ring, seed)
-        eight = [Client(rpc, ring, number) for number in range(2 if roots else 8)]
-        for timeout in (10, 1) if roots else ():  # the second often gives up
+        eight = [Client(rpc, ring, number) for number in range(2 if relayed else 8)]
+        for timeout in (10, 1) if relayed else ():  # the second often gives up
             library = stack.enter_context(chord_client.Client(ring.address, timeout=timeout))
             eight += [LibraryClient(library, ring, len(eight) + n) for n in range(3)]
         end = time.monotonic() + 600 * scale
@@ -259,8 +255,7 @@ def simulation(scale):
 
 ATTACKS = {
     "churn": churn,
-    "library": lambda scale: churn(scale, [ROOT], seed=1),
-    "releases": lambda scale: churn(scale, [ROOT, unpacked("4223893")], seed=2),
+    "library": lambda scale: churn(scale, relayed=True, seed=1),
     "sixty_four": sixty_four,
     "simulation": simulation,
 }
