@@ -13,15 +13,12 @@ import secrets
 import sys
 import time
 from concurrent.futures import Future
-from contextlib import closing, suppress
+from contextlib import closing
 
 import cli
 import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
-import raft_client
 from cli import pipeline, shell
-from core.contract import NEEDS_UPGRADE, THIS_ONE
 from network import proto_stubs, rpc
-from network.config import find_config, read_config
 from network.rpc import grpc
 from raft_client import AsyncClient, OutcomeUnknown
 from raft_client.leader import TUNNEL_ADVICE
@@ -178,25 +175,10 @@ class Client(pipeline.Shell):
             return self.fail("usage: status" if line else _NOT_CONNECTED)
         try:
             servers = self._submit("_status_now").result()
-            if servers[0].id is None:
-                servers = self._status_by_config() or servers
         except (ConnectionError, ValueError) as error:
             return self.fail(self._why_failed(error))
         for server in servers:
             (self.show if server.is_caught_up else self.fail)(cli.printable(_describe(server)))
-        if servers[0].id is None:
-            self.fail("This server is too old to name the others: use its address in ./config.conf")
-
-    def _status_by_config(self) -> list[ServerStatus] | None:
-        """Ask the servers of config.conf, if the connected one is among them."""
-        ids = {}
-        with suppress(OSError, ValueError):
-            ids = {cli.join_address(*it): id for id, it in read_config(find_config()).items()}
-        if self.target not in ids:
-            return None
-        with raft_client.Client(*ids) as cluster:
-            servers = [it._replace(id=ids.get(it.address, it.id)) for it in cluster.status()]
-        return sorted(servers, key=lambda it: it.id)
 
     def _submit(self, command: str, *arguments: str) -> Future:
         """Begin an operation of the library, which finds the leader."""
@@ -257,8 +239,6 @@ class Client(pipeline.Shell):
         is_swap, code = method in ("CompareAndSet", "Delete"), errors[-1].code()
         if is_swap and any(map(_may_have_run, errors)):
             self.fail(f"The server {self.target} has not answered: {_UNKNOWN}")
-        elif is_swap and code is grpc.StatusCode.UNIMPLEMENTED:
-            self.fail(NEEDS_UPGRADE + THIS_ONE)
         elif code is grpc.StatusCode.UNIMPLEMENTED:
             self.fail(rpc.lacks_call(self.target, "raft.proto"))
         elif code in REFUSALS:
@@ -286,7 +266,7 @@ def _may_have_run(error: grpc.RpcError) -> bool:
 
 
 def _describe(server: ServerStatus) -> str:
-    name = f"{'?' if server.id is None else server.id} {server.address}"
+    name = f"{server.id} {server.address}"
     if server.role == "foreign":
         return f"{name} seems to belong to another cluster: check each config.conf, and any tunnel"
     if not server.answers:

@@ -19,8 +19,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import cli
-from core.protocol import Record, Saved, UnsavedRecord
-from core.version_words import upgraded_words
+from core.protocol import Record, Saved, Unsaved
 from disk import data_dir
 from disk.storage import Disk, StorageError
 from network.config import add_config, members_of, parse_id
@@ -71,16 +70,14 @@ def _write(saved: Saved, directory: Path, members: list[int], interruption: _Int
     """Write a file for each server; the directory appears only when all are complete."""
     index = saved.snapshot.index
     snapshot = saved.snapshot if index else None
-    copy = UnsavedRecord(saved.current_term, None, snapshot, index + 1, saved.log, None)
     ids = {member: data_dir.new_id() for member in members}
-    copy.record = Record(ids, committed=index + len(saved.log))
+    record = Record(ids, committed=index + len(saved.log))
+    copy = Unsaved(saved.current_term, None, snapshot, index + 1, saved.log, None, record=record)
     directory.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=directory.parent) as temporary:
         interruption.temporary = temporary
         unfinished = Path(temporary, "unfinished")
         for member in members:
-            # Every server that can open these files has version 1 at least.
-            copy.upgraded = upgraded_words({peer: 1 for peer in members if peer != member})
             with closing(Disk(unfinished, member, members)) as disk, interruption.allowed():
                 disk.save(copy)
         unfinished.rename(directory)

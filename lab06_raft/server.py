@@ -67,9 +67,7 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     await server.wait_for_termination()
 
 
-async def look_after(
-    disk: Disk, saver: ThreadPoolExecutor, printer: Printer, raft: Raft | None = None
-) -> None:
+async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer, raft: Raft) -> None:
     """End the process when its files are gone or overwritten, even if it has nothing to save.
 
     Meanwhile, shrink them after deletes. At a stop, save the commit index. Also empty the
@@ -86,8 +84,7 @@ async def look_after(
         threading.Event().wait()  # The node still runs, and its next save would refill the file.
 
     def tidy() -> None:
-        if raft:
-            saver.submit(lambda: disk.save_commit(*raft.replica.last_place()))
+        saver.submit(lambda: disk.save_commit(*raft.replica.last_place()))
         saver.submit(empty_for_good)
         emptied.wait(CHECKPOINT_TIMEOUT)
         printer.close()

@@ -12,7 +12,6 @@
     state_machine.py   the values, and the sessions that make retries harmless
     ordered.py         the keys in order, for listings
     versions.py        keeps a command away from servers that do not know it
-    version_words.py   those versions as text
     contract.py        limits that the servers share with raft_client/
 
 It imports no other folder. Time and random numbers come in as arguments.

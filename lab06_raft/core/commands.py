@@ -53,6 +53,8 @@ VERSIONS: dict[type[AnyEntry], int] = {
     kind: version for version, kind in enumerate(get_args(AnyEntry))
 }
 OWN_VERSION = max(VERSIONS.values())
+PLAIN_VERSION = VERSIONS[Entry]  # of a plain solution
+FULL_VERSION = VERSIONS[SwapEntry]  # of the full solution, before you add a command
 _FIELDS = {kind: set(kind._fields) for kind in VERSIONS}
 _COMMON_FIELDS = len(Entry._fields)  # with which every kind begins
 

@@ -5,7 +5,6 @@ MAX_COMMAND = 1_000_000  # bytes of key and value; gRPC refuses messages of 4 MB
 MAX_RESULTS = 500  # commands in one request; a session keeps the results of as many
 PAGE_SIZE = 32_000  # bytes after which a page of a listing ends
 
-NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
-NEEDS_LATER = "this command needs an upgrade of all servers"  # for any later one
-THIS_ONE = ": this one is older, or has another .proto"  # follows either
+NEEDS_UPGRADE = "this command needs an upgrade of all servers"
+UNKNOWN_COMMAND = f"{NEEDS_UPGRADE}: this one is older, or has another .proto"
 NOT_ANSWERED = ", or has not answered yet"  # By these words, clients know to retry a refusal.

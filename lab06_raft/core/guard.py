@@ -15,12 +15,12 @@ it has every committed entry that it can have acknowledged before the loss.
 This assumes that no call or election lasts from before the loss until after the new start.
 
 A loss goes unnoticed if no running peer knows the old id: the peers are emptied too, have been down
-since before that server got its first entry, have no data directory, or are older than 1.6.0. The
+since before that server got its first entry, have no data directory, or are plain solutions. The
 servers may then begin a second history. One that has the first history refuses their leader, so
 that its entries survive. It recognises an emptied majority by the new ids. Otherwise it compares
 the logs, and can miss three cases:
   * It was killed within 0.1 s of a commit, and only those last writes are missing.
-  * Its file was just migrated from 1.5.0 or earlier, so it does not know what is committed.
+  * Its file was just migrated from format 4 or earlier, so it does not know what is committed.
   * It gets a snapshot, which shows only the number of each client's last command. That says nothing
     about writes without a client id, or once the cluster has had MAX_SESSIONS clients.
 
@@ -38,7 +38,6 @@ from .protocol import (
     Record,
     RequestVoteRequest,
     Unsaved,
-    UnsavedRecord,
     ids_from_text,
     ids_to_text,
 )
@@ -46,7 +45,7 @@ from .raft import Raft
 from .state_machine import MAX_SESSIONS
 
 _Request = RequestVoteRequest | AppendEntriesRequest | InstallSnapshotRequest
-_UNKNOWN = 0  # in place of an id: the server has had entries, under a release without ids
+_UNKNOWN = 0  # in place of an id: the server has had entries, but has told no id
 
 
 class OtherHistory(Exception):
@@ -152,7 +151,7 @@ class Guard:
         silent = [peer for peer in raft.peers if peer not in self._answered]
         if len(silent) + 1 < raft.quorum:  # These and this server were no majority.
             return []
-        # No server is elected in term 0, and servers of every release reply with their own term.
+        # No server is elected in term 0, and even a plain solution replies with their own term.
         question = RequestVoteRequest(0, raft.node_id, 0, 0)
         return [Call(peer, question) for peer in silent]
 
@@ -172,7 +171,7 @@ class Guard:
         if not self._log.last_index and ids.get(own) not in (None, self._ids[own]):
             self.is_recovering = True
             self._ids[own] = ids[own] or self._ids[own]
-        # A server that has come back through an older release has two ids. Either will do.
+        # Any id replaces _UNKNOWN. If a loss went unnoticed, a server has two, and either will do.
         for member in ids.keys() & {own, *self._raft.peers}:
             self._ids[member] = max(ids[member], self._ids.get(member, _UNKNOWN))
         self._text = ids_to_text(self._ids)
@@ -237,11 +236,8 @@ class Guard:
 
     def add_record(self, unsaved: Unsaved) -> Unsaved:
         """Return the core's change together with the present record."""
-        whole = UnsavedRecord(*unsaved)
-        whole.upgraded = self._raft.replica.upgraded
-        whole.record = Record(dict(self._ids), self.is_recovering, self._commit_index)
-        self._taken = whole.record
-        return whole
+        self._taken = Record(dict(self._ids), self.is_recovering, self._commit_index)
+        return unsaved._replace(record=self._taken)
 
 
 def _are_unrelated(first: dict[int, int], second: dict[int, int]) -> bool:

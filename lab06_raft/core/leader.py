@@ -134,7 +134,7 @@ class Leadership:
         if first <= self.log.snapshot_index:
             return ()
         batch = self.log.batch(first, self.released_index, limits.batch_entries, limits.batch_size)
-        return self.replica.applicable_at(peer, first, batch)
+        return self.replica.applicable_at(peer, batch)
 
     def _send_entries(self, peer: int, entries: tuple[Entry, ...]) -> Call:
         prev = max(self.followers[peer].next_index - 1, self.log.snapshot_index)

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from .commands import Entry
 
 _ID = re.compile(r"([0-9]{1,9}):([0-9a-f]{1,8})")
+_VERSION = re.compile(r"\b([0-9]{1,9})(?::([0-9]{1,9}))?\b")
 
 
 def text_size(key: str, value: str) -> int:
@@ -102,6 +103,14 @@ class Snapshot:
     results: dict[int, bytes] = field(default_factory=dict)  # see state_machine.py
 
 
+class Record(NamedTuple):
+    """What a server saves so that a lost disk is noticed, see guard.py."""
+
+    directories: Mapping[int, int]  # the id of each server's data directory, as far as known
+    is_recovering: bool = False
+    committed: int = 0  # the commit index
+
+
 class Unsaved(NamedTuple):
     """A change of the persistent state: what to write, in the order of the fields."""
 
@@ -113,31 +122,13 @@ class Unsaved(NamedTuple):
     # Not a whole snapshot, but what changes in the one on disk. Entries up to its index are deleted
     # from the log. A deleted key has the value None.
     compacted: Snapshot | None
+    versions: Mapping[int, int] | None = None  # None leaves those on disk as they are
+    record: Record | None = None  # likewise
 
     @property
     def starts_over(self) -> bool:
         """Whether it erases committed entries, see Replica.contradicts."""
         return self.installed is not None and self.installed.index == 0
-
-
-class UnsavedUpgrade(Unsaved):
-    """A change that also replaces `Saved.upgraded`. As a tuple it is an Unsaved, of six fields."""
-
-    upgraded: frozenset[int | str]
-
-
-class Record(NamedTuple):
-    """What a server saves so that a lost disk is noticed, see guard.py."""
-
-    directories: Mapping[int, int]  # the id of each server's data directory, as far as known
-    is_recovering: bool = False
-    committed: int = 0  # the commit index
-
-
-class UnsavedRecord(UnsavedUpgrade):
-    """A change that also replaces `Saved.record`."""
-
-    record: Record
 
 
 def ids_to_text(ids: Mapping[int, int]) -> str:
@@ -150,6 +141,23 @@ def ids_from_text(text: str) -> dict[int, int]:
     return {int(member): int(it, 16) for member, it in _ID.findall(text)}
 
 
+def versions_to_text(versions: Mapping[int, int]) -> str:
+    """Return the versions of servers (versions.py) as messages and disks have them: "0:1 2:3"."""
+    return " ".join(f"{member}:{version}" for member, version in versions.items())
+
+
+def versions_from_text(text: str) -> dict[int, int]:
+    """Undo `versions_to_text`, skipping what is no version.
+
+    Stored files may also have a bare id, which means at least version 1.
+    """
+    versions: dict[int, int] = {}
+    for id_digits, version_digits in _VERSION.findall(text):
+        member = int(id_digits)
+        versions[member] = max(int(version_digits or 1), versions.get(member, 0))
+    return versions
+
+
 @dataclass
 class Saved:
     """The persistent state that a server finds on its disk at the start."""
@@ -158,5 +166,5 @@ class Saved:
     voted_for: int | None = None
     snapshot: Snapshot = field(default_factory=Snapshot)
     log: list[Entry] = field(default_factory=list)  # from snapshot.index + 1 on
-    upgraded: frozenset[int | str] = frozenset()  # the peers' versions, see version_words.py
+    versions: Mapping[int, int] = field(default_factory=dict)  # of the peers, see versions.py
     record: Record = field(default_factory=lambda: Record({}))

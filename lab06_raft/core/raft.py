@@ -134,7 +134,7 @@ class Raft:
     def take_unsaved(self) -> Unsaved:
         """Return how the persistent state has changed since the last time."""
         self._taken_state = (self.current_term, self.voted_for)
-        return self.replica.unsaved_with(*self._taken_state)
+        return self.replica.take_unsaved(*self._taken_state)
 
     def mark_saved(self, unsaved: Unsaved) -> None:
         """Note that a change is on disk."""

@@ -18,11 +18,10 @@ entries that leave the log have changed.
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from .commands import OWN_VERSION, CommandFailed, version_of
+from .commands import OWN_VERSION, PLAIN_VERSION, CommandFailed, version_of
 from .log import Log
-from .protocol import Entry, Place, Saved, Snapshot, UnsavedUpgrade
+from .protocol import Entry, Place, Saved, Snapshot, Unsaved
 from .state_machine import MAX_SESSIONS, StateMachine
-from .version_words import Word, as_text, read_upgraded, upgraded_words
 
 
 class Limits(NamedTuple):
@@ -48,8 +47,8 @@ class Replica:
         self.log = Log(snapshot.index, snapshot.term, saved.log)
         self.commit_index = snapshot.index
         self.machine = StateMachine(snapshot.values, snapshot.sessions, snapshot.results)
-        # versions.py replaces this mapping, and never changes it. A peer of version 0 is left out.
-        self.peer_versions: Mapping[int, int] = read_upgraded(as_text(saved.upgraded))
+        # versions.py replaces this mapping, and never changes it. It lacks unknown peers.
+        self.peer_versions: Mapping[int, int] = saved.versions
         self._taken_versions = self.peer_versions  # by the last `take_unsaved`
         self._installed: Snapshot | None = None
         self._compacted: Snapshot | None = None
@@ -122,14 +121,9 @@ class Replica:
         """Return the place of the last committed entry."""
         return Place(self.commit_index, self.log.term(self.commit_index))
 
-    def applicable_at(self, peer: int, first: int, entries: tuple[Entry, ...]) -> tuple[Entry, ...]:
-        """Return the entries, which begin at the index `first`, as far as a peer can apply them."""
-        version = self.peer_versions.get(peer, 0)
-        if first == 1:
-            # The peer may have been downgraded since its last reply. Release 1.7.0 and later refuse
-            # a command that they do not know, but releases before it would apply one wrongly. Those
-            # cannot open today's files, so they start empty, and take only entries from index 1 on.
-            version = 0
+    def applicable_at(self, peer: int, entries: tuple[Entry, ...]) -> tuple[Entry, ...]:
+        """Return the first entries, up to one that a peer is not known to be able to apply."""
+        version = self.peer_versions.get(peer, PLAIN_VERSION)
         if version >= OWN_VERSION:
             return entries
         for count, entry in enumerate(entries):
@@ -196,31 +190,16 @@ class Replica:
     # The disk
 
     @property
-    def upgraded(self) -> frozenset[Word]:
-        """`peer_versions` in the form that the disk has."""
-        return upgraded_words(self.peer_versions)
-
-    @upgraded.setter
-    def upgraded(self, words: frozenset[Word]) -> None:
-        """Not used here: programs written against 1.5.0 to 1.7.0 assign to it."""
-        self.peer_versions = read_upgraded(as_text(words))
-
-    @property
     def is_unsaved(self) -> bool:
         """Tell whether there are changes that no save has taken yet."""
         has_snapshot = bool(self._installed or self._compacted)
         return has_snapshot or self.log.is_unsaved or self.peer_versions != self._taken_versions
 
-    def take_unsaved(self) -> tuple:
-        """Return the fields of `Unsaved` from `installed` on."""
-        changes = (self._installed, *self.log.take_unsaved(), self._compacted)
+    def take_unsaved(self, current_term: int, voted_for: int | None) -> Unsaved:
+        """Take the changes, and return them with the rest of the persistent state."""
+        first_index, entries = self.log.take_unsaved()
+        changes = self._installed, first_index, entries, self._compacted
         self._installed = None
         self._compacted = None
         self._taken_versions = self.peer_versions
-        return changes
-
-    def unsaved_with(self, current_term: int, voted_for: int | None) -> UnsavedUpgrade:
-        """Take the changes, and return them with the rest of the persistent state."""
-        unsaved = UnsavedUpgrade(current_term, voted_for, *self.take_unsaved())
-        unsaved.upgraded = self.upgraded
-        return unsaved
+        return Unsaved(current_term, voted_for, *changes, self.peer_versions)

@@ -1,30 +1,32 @@
-"""Keeps a command away from servers that are too old for it, and would take it for a plain write.
+"""Keeps a command away from servers that do not know it.
 
 Each kind of command needs a version (commands.py), and a server's version is the highest one that
-it can apply. Releases before 1.5.0 announce no version, which counts as version 0.
+it can apply. The full solution has version 1, and each command that you add raises that. A plain
+solution announces none, which means 0: it would take a compare-and-set for a plain write.
 
-A command is refused until every server is known to have the version that it needs. So each server
-keeps the versions of its peers, in `replica.peer_versions`, and saves them: as the next leader it
-must know them also for a server that is down by then. It learns them by three rules:
+A command is refused unless every server has the version that it needs. A server of which nothing is
+known counts as version 1. So compare-and-set needs only a majority, while an added command has to
+wait until every server has run with it. Each server keeps the versions of its peers, in
+`replica.peer_versions`, and saves them: as the next leader it must know them also for a server that
+is down by then. It learns them by three rules:
 
   1. A server sends all versions that it knows: as the leader with each AppendEntries, and as a
      follower with each reply to the leader.
   2. A server may be downgraded, so a version may fall. But it falls only on a first-hand report.
      That comes from the server itself, or from the leader while that server answers its calls.
-  3. Any other report is second-hand and may be out of date, so it can only raise a version. The
-     leader ignores it altogether for a server that has answered in this term.
+  3. Any other report is second-hand and may be out of date, so it cannot lower a known version.
+     The leader ignores it altogether for a server that has answered in this term.
 
-A follower may be downgraded after a command was accepted. `Replica.applicable_at` then holds back
-the entries that it cannot apply, and once they are committed the leader sends it a snapshot.
-
-Here versions are a mapping from a server's id to a number. version_words.py converts it to the
-form that messages and the disk have.
+A follower may turn out to lack a command that was accepted. It still applies nothing wrong: a
+leader sends commands only to a follower that has answered, and so has told its version. Then
+`Replica.applicable_at` holds back the entries that the follower cannot apply, and once they are
+committed the leader offers it a snapshot.
 """
 
 from collections.abc import Mapping, Sequence
 
-from .commands import OWN_VERSION, AnyEntry, version_of
-from .contract import NEEDS_LATER, NEEDS_UPGRADE, NOT_ANSWERED
+from .commands import FULL_VERSION, OWN_VERSION, PLAIN_VERSION, AnyEntry, version_of
+from .contract import NEEDS_UPGRADE, NOT_ANSWERED
 from .raft import Raft
 
 
@@ -38,8 +40,7 @@ class Versions:
         self._reported_by_leader: dict[int, int] = {}
 
     def _version_of(self, peer: int) -> int:
-        """Return a peer's version. An unknown one counts as 0, which is safe."""
-        return self._replica.peer_versions.get(peer, 0)
+        return self._replica.peer_versions.get(peer, FULL_VERSION)
 
     # Commands
 
@@ -51,12 +52,14 @@ class Versions:
             return ""
         if self._raft.leader_id is None:  # Nothing can be appended now; a later leader checks.
             return ""
+        if plain := [peer for peer in lacking if self._version_of(peer) == PLAIN_VERSION]:
+            return _advise_upgrade(plain, "a plain solution")
         # A server that is down may have been upgraded, so only a running one is surely too old.
         running = self._answering_followers() if self._raft.leadership else self._reported_by_leader
         too_old = [peer for peer in lacking if peer in running]
         if too_old:
-            return _advise_upgrade(too_old, needed)
-        return _advise_start(lacking, needed)
+            return _advise_upgrade(too_old, "older")
+        return _advise_start(lacking)
 
     # Telling
 
@@ -86,40 +89,36 @@ class Versions:
     ) -> None:
         """Take what an AppendEntries has brought: the leader's `known` and `older_followers`."""
         first_hand = dict(older_followers)
-        first_hand[leader] = known.get(leader, 0)
+        first_hand[leader] = known.get(leader, PLAIN_VERSION)
         self._reported_by_leader = first_hand
         self._learn(first_hand, second_hand=known)
 
-    def learn_from_follower(self, follower: int, version: int, known: Mapping[int, int]) -> None:
-        """Take what a reply has brought: the follower's own version, and its `known`."""
+    def learn_from_follower(self, follower: int, known: Mapping[int, int]) -> None:
+        """Take what a reply has brought: the follower's `known`."""
         second_hand = {}
         if self._raft.leadership:
             for peer, state in self._raft.leadership.followers.items():
-                if not state.answered_round:  # rule 3: it has not answered in this term
-                    second_hand[peer] = known.get(peer, 0)
-        self._learn({follower: version}, second_hand)
+                if peer in known and not state.answered_round:  # rule 3
+                    second_hand[peer] = known[peer]
+        self._learn({follower: known.get(follower, PLAIN_VERSION)}, second_hand)
 
     def _learn(self, first_hand: Mapping[int, int], second_hand: Mapping[int, int]) -> None:
-        versions = {}
+        versions = dict(self._replica.peer_versions)
         for peer in self._raft.peers:
             if peer in first_hand:
-                version = first_hand[peer]  # rule 2
-            else:
-                version = max(self._version_of(peer), second_hand.get(peer, 0))  # rule 3
-            if version > 0:  # 0 is the same as unknown, so that learning it needs no save.
-                versions[peer] = version
+                versions[peer] = first_hand[peer]  # rule 2
+            elif peer in second_hand:
+                versions[peer] = max(versions.get(peer, 0), second_hand[peer])  # rule 3
         self._replica.peer_versions = versions
 
 
-def _advise_upgrade(servers: list[int], needed: int) -> str:
-    """Return the refusal of a command that these running servers are too old for."""
-    demand = NEEDS_UPGRADE if needed == 1 else NEEDS_LATER
-    reasons = [f"server {server} is older" for server in servers]
-    return f"{demand}: {'; '.join(reasons)}"
+def _advise_upgrade(servers: list[int], kind: str) -> str:
+    """Return the refusal of a command that these servers do not know."""
+    reasons = [f"server {server} is {kind}" for server in servers]
+    return f"{NEEDS_UPGRADE}: {'; '.join(reasons)}"
 
 
-def _advise_start(servers: list[int], needed: int) -> str:
+def _advise_start(servers: list[int]) -> str:
     """Return the refusal of a command that has to wait until these servers tell their versions."""
-    works = "compare-and-set and delete work" if needed == 1 else "this command works"
     steps = [f"start server {server} once: it is down{NOT_ANSWERED}" for server in servers]
-    return f"{works} only after every server has answered a leader; {'; '.join(steps)}"
+    return f"this command works only after every server has answered a leader; {'; '.join(steps)}"

@@ -12,7 +12,7 @@ Today's format is 6, which `PRAGMA user_version` shows. Each row has a `checksum
               then its SHA-256.
     session   `client_id`, its last `sequence`, its `position` in the order of use, and the
               `results` of its last 500 commands (core/state_machine.py).
-    versions  Each `word` says which commands a peer knows (core/version_words.py).
+    versions  Each `word` says which commands a peer knows (core/versions.py).
 
 SCHEMA is format 3, and each later format changes it:
 

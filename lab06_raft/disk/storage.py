@@ -16,7 +16,7 @@ import contextlib
 import logging
 import os
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from core.protocol import (
@@ -24,9 +24,10 @@ from core.protocol import (
     Saved,
     Snapshot,
     Unsaved,
-    UnsavedRecord,
     ids_from_text,
     ids_to_text,
+    versions_from_text,
+    versions_to_text,
 )
 from core.state_machine import MAX_SESSIONS
 
@@ -90,7 +91,7 @@ class Disk:
         self._wal = Path(f"{self.path.resolve() if is_link else self.path}-wal")
         self._left: dict[Path, os.stat_result] = {}  # each file after this server's last write
         self._noted = b""  # what this server has last written to the counter
-        self._versions: frozenset[int | str] | None = None  # and to the table of this name
+        self._versions: Mapping[int, int] | None = None  # and to the table of this name
         with in_words(self.path), contextlib.ExitStack() as files:
             self.db = files.enter_context(contextlib.closing(data_format.connect(self.path)))
             version = data_format.format_of(self.db)
@@ -194,7 +195,8 @@ class Disk:
             sessions = {client_id: sequence for client_id, sequence, *_ in rows}
             results = {client_id: added[0] for client_id, _, _, *added in rows if added}
             snapshot = Snapshot(snapshot_index, snapshot_term, dict(values), sessions, results)
-            versions = frozenset(word for (word,) in read_rows(self.db, "word", "versions"))
+            words = [str(word) for (word,) in read_rows(self.db, "word", "versions")]
+        versions = versions_from_text(" ".join(words))
         return Saved(term, vote, snapshot, [*log.values()], versions, _record(*self._state[9:]))
 
     def _read_state(self, owner: tuple[int, str]) -> tuple:
@@ -243,12 +245,12 @@ class Disk:
             index, term = unsaved.compacted.index, unsaved.compacted.term
             self.db.execute("DELETE FROM log WHERE position <= ?", (index,))
             total = self._write_snapshot(unsaved.compacted, total)
-        if (versions := getattr(unsaved, "upgraded", self._versions)) != self._versions:
-            self._versions = versions
+        if unsaved.versions not in (None, self._versions):
+            self._versions = unsaved.versions
             self.db.execute("DELETE FROM versions")
-            rows = (checked((word,)) for word in versions)
+            rows = (checked((word,)) for word in versions_to_text(unsaved.versions).split())
             self.db.executemany("INSERT INTO versions VALUES (?, ?)", rows)
-        if isinstance(unsaved, UnsavedRecord):
+        if unsaved.record:
             ids, is_recovering, committed = unsaved.record
             record = ids_to_text(ids), int(is_recovering), committed
         changed = unsaved.current_term, unsaved.voted_for, index, term, last_index, total, saves + 1
@@ -265,9 +267,8 @@ class Disk:
         record = _record(*self._state[9:])
         found = data_format.read_log(self.db, f"WHERE position = {index:d}").values()
         if [entry.term for entry in found] == [term] and index > record.committed:
-            unsaved = UnsavedRecord(*self._state[2:4], None, self._state[6] + 1, (), None)
-            unsaved.record = record._replace(committed=index)
-            self.save(unsaved)
+            no_change = Unsaved(*self._state[2:4], None, self._state[6] + 1, (), None)
+            self.save(no_change._replace(record=record._replace(committed=index)))
 
     def _note_save(self, number: int) -> None:
         """Write the number of a save to the counter; raise StorageError if that has changed.

@@ -209,16 +209,13 @@ class PeerChecks:
 
     def __init__(self, raft: Raft, peers: dict[int, Any]) -> None:
         self._raft = raft
-        self._peers = peers
         self._now = asyncio.get_running_loop().time
         self.trust = Trust(raft, process=secrets.randbits(62) + 1)
         self.warnings = Warnings(raft, self.trust, _complain)
         self._links: dict[int, CheckedLink] = {}
         for peer_id, peer in peers.items():
-            # A program written against an earlier release may have its own channels.
-            if isinstance(getattr(peer, "link", None), Link):
-                peer.link = CheckedLink(self, peer_id, peer)
-                self._links[peer_id] = peer.link
+            peer.link = CheckedLink(self, peer_id, peer)
+            self._links[peer_id] = peer.link
 
     def question(self) -> Message:
         """Return the StatusRequest of a check."""
@@ -242,7 +239,7 @@ class PeerChecks:
     def admits(self, peer_id: int, sender: bytes) -> bool:
         """Tell whether a request may come from a peer. If not, check whether that has restarted."""
         is_admitted = self.trust.admits(peer_id, sender)
-        if not is_admitted and peer_id in self._links:
+        if not is_admitted:
             self._links[peer_id].begin_check()
         return is_admitted
 
@@ -263,8 +260,6 @@ class PeerChecks:
         peer_id = request.peer_id
         link = self._links.get(peer_id)
         if not link:
-            if peer_id in self._peers:
-                reply.peer_process = await self._peers[peer_id].get_process(_CALL_BACK_TIMEOUT)
             return
         process = await link.call_back()
         if request.process:

@@ -9,7 +9,6 @@ from typing import Any
 
 from core import protocol
 from core.raft import ELECTION_TIMEOUT_RANGE
-from core.version_words import as_text
 
 from . import rpc
 from .encoding import decode, encode
@@ -34,9 +33,9 @@ class Peer:
         self.link: Any = Link(address)  # A node replaces it by a checked one, see peer_checks.py.
         self.is_muted = False  # while this server is suspended, no further part goes out
         self.slowdown = 1.0  # of this server: it stretches the calls' timeouts, see serving/node.py
-        # Versions: Node sets all_* for each AppendEntries, and reads is_upgraded, its_upgraded.
-        self.all_upgraded = self.all_older = frozenset()
-        self.is_upgraded, self.its_upgraded, self.its_directories = False, "", ""  # as it replies
+        # For the next AppendEntries: `known` and `older_followers` of core/versions.py.
+        self.own_versions: tuple[dict[int, int], ...] = {}, {}
+        self.its_versions, self.its_directories = "", ""  # as it replies
         self._pace = Pace()
         self._request_ids = itertools.count()
         self._address = address
@@ -48,7 +47,7 @@ class Peer:
         The other arguments come from core/guard.py.
         """
         if is_append := isinstance(request, protocol.AppendEntriesRequest):
-            versions = self.all_upgraded, self.all_older
+            versions = tuple(map(protocol.versions_to_text, self.own_versions))
             message = _copy(_append_message(request, versions, directories, digest))
         else:
             message = to_message(request)
@@ -62,7 +61,7 @@ class Peer:
 
     def _read_reply(self, reply: Any) -> tuple:
         if not isinstance(reply, messages.RequestVoteReply):
-            self.is_upgraded, self.its_upgraded = reply.upgraded, reply.others_upgraded
+            self.its_versions = reply.others_upgraded
         if isinstance(reply, messages.AppendEntriesReply):
             self._pace.slack = reply.slack
         self.its_directories = reply.directories
@@ -79,14 +78,6 @@ class Peer:
     async def get_value(self, request: Any, timeout: float) -> Any:
         """Pass a client's GetVal on; return the reply, which may be large, or None."""
         return await self._answer(self.link.call("GetVal", _copy(request), timeout, is_large=True))
-
-    async def get_process(self, timeout: float) -> int:
-        """Return the id of the peer's process, or 0 if it tells none."""
-        request = messages.StatusRequest(at_once=True)
-        reply = None
-        with contextlib.suppress(grpc.aio.AioRpcError):
-            reply = await self.link.call("Status", request, timeout)
-        return reply.process if reply else 0
 
     async def _send(self, method: str, message):
         """Make one of a leader's calls, and let the pace learn from it; None if it is muted."""
@@ -120,7 +111,7 @@ class Peer:
             except grpc.aio.AioRpcError as error:
                 if error.code() is not grpc.StatusCode.UNIMPLEMENTED:
                     raise
-                return await self._send(method, message)  # to a server of an earlier release
+                return await self._send(method, message)  # A plain solution lacks SendPart.
             if reply is None:
                 return None
             part.offset = end
@@ -165,9 +156,7 @@ def from_message(message):
 @functools.lru_cache(maxsize=1)  # Followers that keep up get the same request, one after the other.
 def _append_message(request: tuple, versions: tuple, directories: str, digest: str) -> Any:
     message = to_message(request)
-    upgraded, older = versions
-    message.upgraded = as_text(upgraded)
-    message.older = as_text(older)
+    message.upgraded, message.older = versions
     message.directories, message.digest = directories, digest
     return message
 

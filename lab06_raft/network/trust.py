@@ -19,7 +19,7 @@ server calls an address, it checks the way there and back with Status:
    the election timer as they would. But two checks in a row do not, or a leader whose heartbeats
    never arrive could prevent every election.
 
-Older and plain servers cannot answer these questions, and count as they are.
+Plain solutions cannot answer these questions, and count as they are.
 
 Like core/raft.py, this has no clock, network or disk. peer_checks.py drives it.
 """
@@ -55,8 +55,8 @@ class Verdict(enum.Enum):
     UNKNOWN = enum.auto()  # nothing has answered, or the connection was lost since
     PARTNER = enum.auto()  # the right id, and it reaches this process
     ONE_WAY = enum.auto()  # the right id, but it cannot call this server
-    UNPROVEN = enum.auto()  # its call back was slow, or it does not say whether that has failed
-    OLDER = enum.auto()  # it tells no process id
+    UNPROVEN = enum.auto()  # its call back was slow, or it has declined the check
+    PLAIN = enum.auto()  # it tells no process id, like a plain solution
     WRONG_ID = enum.auto()
     FOREIGN = enum.auto()  # the right id, but among other servers than ours
 
@@ -94,7 +94,7 @@ class Finding:
     @property
     def is_settled(self) -> bool:
         """Whether a further check could tell nothing new while the connection lasts."""
-        return self.verdict in (Verdict.PARTNER, Verdict.OLDER) and not self.is_recovering
+        return self.verdict in (Verdict.PARTNER, Verdict.PLAIN) and not self.is_recovering
 
 
 class Trust:
@@ -140,13 +140,12 @@ class Trust:
         if has_other_id(status, peer_id):
             return Verdict.WRONG_ID
         if not (status.addresses and status.process):
-            return Verdict.OLDER
+            return Verdict.PLAIN
         if status.peer_process == self.process:
             return Verdict.PARTNER
-        ours = self.partners()
         if status.peer_process:
-            # A server of 1.12.0 reports whichever process answers, also one with another id.
-            return Verdict.ONE_WAY if status.peer_process in ours.values() else Verdict.FOREIGN
+            return Verdict.FOREIGN
+        ours = self.partners()
         shared_ids = ours.keys() & status.partners.keys()
         if status.peer_is_unreachable and shared_ids:
             is_ours = any(ours[member] == status.partners[member] for member in shared_ids)

@@ -1,4 +1,4 @@
-"""The clients of a whole cluster. Writes go through _session.py, and reads through _reader.py."""
+"""The clients of a whole cluster. Writes go through session.py, and reads through reader.py."""
 
 from types import SimpleNamespace
 
@@ -27,7 +27,7 @@ def _size(key: str, value: str) -> int:
 
 
 class _LoopState:
-    """All that a client has in one event loop; see _loops.py."""
+    """All that a client has in one event loop; see loops.py."""
 
     def __init__(self, addresses: list[str], messages: SimpleNamespace, timeout: float) -> None:
         self._addresses = addresses
@@ -36,7 +36,7 @@ class _LoopState:
         # Plain writes that are queued behind a refused one must have time left.
         upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
         self.session = Session(self._leader, self._connections, upgrade_timeout)
-        self.reader = Reader(self._leader, self._connections, upgrade_timeout)
+        self.reader = Reader(self._leader, self._connections)
 
     async def status(self, retries: bool) -> list[ServerStatus]:
         return await survey(self._connections, self._leader.addresses, retries)

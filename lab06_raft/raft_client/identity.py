@@ -5,7 +5,8 @@ a container's name may belong to another cluster with the same config.conf. A cl
 but each server's process has a random id. So the client lets the server that it trusts ask its peer
 for that id, and compares it with the id that it gets at the peer's address itself.
 
-If that server cannot reach its peer, or is too old to ask it, the client checks the way back:
+If that server cannot reach its peer, or the peer is a plain solution, the client checks the way
+back:
 
     client --(tunnel)--> server 0     "server 1 is at A"
     client ----(A)-----> server 1     "server 0 is at B"
@@ -25,11 +26,11 @@ class Server(NamedTuple):
     """A server that has answered."""
 
     address: str  # at which the client has reached it
-    status: Message  # its StatusReply, which has no addresses before 1.6.0
+    status: Message  # its StatusReply, which is empty for a plain solution
 
 
 async def ask_status(server: Connection, request: Message, attempts: Attempts) -> Message:
-    """Call Status; return None if the server is too old to have it."""
+    """Call Status; return None if the server lacks it, as a plain solution does."""
     try:
         return await server.call("Status", request, attempts)
     except grpc.aio.AioRpcError as error:
@@ -73,7 +74,7 @@ async def is_peer(
     members = other.status.addresses or ours.status.addresses
     if set(members) != set(ours.status.addresses):
         return False
-    if ours.status.process and other.status.process:
+    if other.status.process:
         asked = await identify(connections, ours.address, attempts, other.status.id)
         if asked and asked.status.peer_process:
             return asked.status.peer_process == other.status.process
@@ -84,18 +85,14 @@ async def is_peer(
     found = await identify(connections, way_back, attempts)
     if not (found and found.status.addresses and found.status.id == ours.status.id):
         return not needs_proof and _is_plausible(ours, other)
-    if found.status.process or ours.status.process:
-        return found.status.process == ours.status.process
-    return not needs_proof and await _has_same_state(connections, ours, found, attempts)
+    return found.status.process == ours.status.process
 
 
 def _is_plausible(ours: Server, other: Server) -> bool:
-    """Judge a server whose way back is closed to the client, as behind NAT or a firewall."""
+    """Judge a plain solution if the way back is closed to the client, as behind a firewall."""
     is_direct = ours.address == ours.status.addresses[ours.status.id]
     is_on_this_machine = is_direct and _is_loopback(ours.address)
-    if _is_loopback(other.address) and not is_on_this_machine:
-        return False
-    return not other.status.addresses or other.status.state.term == ours.status.state.term
+    return is_on_this_machine or not _is_loopback(other.address)
 
 
 def _is_loopback(address: str) -> bool:
@@ -106,22 +103,3 @@ def _is_loopback(address: str) -> bool:
     except ValueError:
         return host.lower() == "localhost"
     return ip.is_loopback or ip.is_unspecified
-
-
-async def _has_same_state(
-    connections: Connections, ours: Server, found: Server, attempts: Attempts
-) -> bool:
-    """Compare two servers that tell no process id, as those before 1.12.0.
-
-    If they are one, the answer of `found` fits between an earlier and a later answer of `ours`.
-    """
-    later = await identify(connections, ours.address, attempts)
-    if not later or found.status.addresses != ours.status.addresses:
-        return False
-    first, second, third = (server.status.state for server in (ours, found, later))
-    return (
-        first.time <= second.time <= third.time
-        and first.term <= second.term <= third.term
-        and first.commit_index <= second.commit_index <= third.commit_index
-        and second.leader_id in (first.leader_id, third.leader_id)
-    )

@@ -2,7 +2,7 @@
 
 A follower names the leader by its address in config.conf. The client may know that server under
 another address, such as that of a tunnel. So it looks among the addresses that it was given,
-and takes a new one only if that leads to the same cluster (see _identity.py).
+and takes a new one only if that leads to the same cluster (see identity.py).
 
 An address may also lead to more than one server. A load balancer chooses one for each connection,
 and a connection outlasts a change in the meaning of a name, as when containers swap IP addresses.
@@ -203,7 +203,7 @@ class Leader:
         return ""
 
     async def _locate_unchecked(self, hint: _Hint, follower: str, attempts: Attempts) -> str:
-        """Do as `_locate` for servers without Status, which cannot tell how many they are."""
+        """Do as `_locate` for plain solutions, which lack Status and do not tell their number."""
         if len(self._given) == 1:
             return hint.address
         if given := await _first_address(self._ask_given(hint.leader_id, attempts)):
@@ -228,7 +228,7 @@ class Leader:
             return False
         if server.status.addresses:
             return server.status.id == leader_id
-        # This server does not tell its id, but only a leader confirms a read.
+        # A plain solution does not tell its id, but only a leader confirms a read.
         request = self._connections.messages.GetValRequest()
         with contextlib.suppress(grpc.aio.AioRpcError):
             async with self._connections.to(address, attempts) as connection:

@@ -9,9 +9,8 @@ import grpc
 
 from .batches import Message
 from .calls import Attempts, Connection, Connections, within
-from .contract import NOT_ANSWERED, PAGE_SIZE
+from .contract import PAGE_SIZE
 from .leader import Leader
-from .process import now
 from .session import Refused, refusals
 
 T = TypeVar("T")
@@ -22,11 +21,10 @@ MAX_LISTINGS = 4  # in flight: the leader keeps a list of the keys of each
 class Reader:
     """Asks the leader for one value, or for a listing."""
 
-    def __init__(self, leader: Leader, connections: Connections, upgrade_timeout: float) -> None:
+    def __init__(self, leader: Leader, connections: Connections) -> None:
         self._leader = leader
         self._connections = connections
         self._messages = connections.messages
-        self._upgrade_timeout = upgrade_timeout
         self._listings = asyncio.Semaphore(MAX_LISTINGS)
 
     async def get(self, key: str) -> str | None:
@@ -51,12 +49,7 @@ class Reader:
             await self._leader.replace(address, attempts, has_answered=False)
             return None
         except Refused as reason:
-            attempts.problem = f"{address}: {reason}"
-            is_late = now() - attempts.queued >= self._upgrade_timeout
-            if is_late or NOT_ANSWERED not in attempts.problem:
-                raise ConnectionError(attempts.problem) from None
-            await attempts.pause()
-            return None
+            raise ConnectionError(f"{address}: {reason}") from None
         if answer is None:
             await self._leader.replace(address, attempts, has_answered=True)
         return answer

@@ -21,7 +21,7 @@ import grpc
 
 from .batches import Message
 from .calls import Attempts, Connection, Connections, give_up
-from .contract import MAX_RESULTS, NEEDS_LATER, NEEDS_UPGRADE, NOT_ANSWERED, THIS_ONE
+from .contract import MAX_RESULTS, NOT_ANSWERED, UNKNOWN_COMMAND
 from .gathering import Gathering
 from .identity import ask_status
 from .leader import Leader
@@ -29,35 +29,34 @@ from .process import CLOSED, now
 
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
 SINCE_INTERVAL = 1.0  # s without a commit after which a session asks for the commit index
-# A request goes by the oldest of these RPCs that carries all its writes. An older server lacks the
-# RPC, whereas it would ignore a field that it does not know, and make a plain write.
-_METHODS = "SetVals", "Execute", "ExecuteChecked"
+# The versions that a write needs on the servers, as in core/versions.py. A cluster that refuses one
+# may still take the lower ones.
 _PLAIN = 0
-_SWAPS = 1
-_CHECKED = 2
+_SWAP = 1
+_ADDED = 2  # any command that you have added
 
 
-def _method_for(more: dict[str, object]) -> int:
-    """Return the first of _METHODS that carries a write with these further fields."""
+def _version_for(more: dict[str, object]) -> int:
+    """Return the version that a write with these further fields needs."""
     if not more:
         return _PLAIN
     if more.keys() <= {"compares", "expected", "deletes"}:
-        return _SWAPS
-    return _CHECKED
+        return _SWAP
+    return _ADDED
 
 
 class Refused(Exception):
-    """The cluster may have a server that is too old for a command. Nothing was appended."""
+    """The cluster may have a server that does not know a command. Nothing was appended."""
 
 
 @contextlib.contextmanager
-def refusals(need: str = NEEDS_UPGRADE) -> Iterator[None]:
+def refusals() -> Iterator[None]:
     """Raise Refused in place of the errors that mean it."""
     try:
         yield
     except grpc.aio.AioRpcError as error:
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
-            raise Refused(need + THIS_ONE) from None
+            raise Refused(UNKNOWN_COMMAND) from None
         if error.code() is grpc.StatusCode.FAILED_PRECONDITION:
             raise Refused(error.details()) from None
         raise
@@ -71,7 +70,7 @@ class _Write:
     value: str
     size: int
     more: dict[str, object]  # the further fields of its Entry; a plain write has none
-    method: int  # the first of _METHODS that carries it
+    version: int  # that it needs
     done: asyncio.Future[bool]
     called: float = field(default_factory=now)
     may_be_done: bool = False
@@ -105,7 +104,7 @@ class Session:
         self._since = 0  # an index that was committed before they were sent
         self._since_told = -math.inf  # when a server has told it
         self._refused_from = math.inf  # when the refusals began
-        self._method = _PLAIN  # of the latest request
+        self._version = _PLAIN  # of the latest request
         self._is_full = False  # It had no room for a further write.
         self._unsent: deque[_Write] = deque()
         self._gathering = Gathering()
@@ -125,7 +124,7 @@ class Session:
         if not self._id:
             self._id = secrets.randbits(62) + 1
         done = asyncio.get_running_loop().create_future()
-        write = _Write(key, value, size, more, _method_for(more), done)
+        write = _Write(key, value, size, more, _version_for(more), done)
         self._unsent.append(write)
         self._gathering.note_write()
         self._watch(write)
@@ -202,12 +201,12 @@ class Session:
         again behind each further refused write.
         """
         self._attempts.problem = problem
-        refused = [write for write in self._unsent if write.method >= self._method]
-        if any(write.method >= self._method for write in self._sent):
+        refused = [write for write in self._unsent if write.version >= self._version]
+        if any(write.version >= self._version for write in self._sent):
             refused += self._sent  # Their numbers have no gap, so none can be retried alone.
         self._refused_from = min(self._refused_from, now())
         began = [write.called for write in refused]
-        if any(write.method < self._method for write in self._unsent):
+        if any(write.version < self._version for write in self._unsent):
             began.append(self._refused_from)
         has_time = all(now() - time < self._upgrade_timeout for time in began)
         if NOT_ANSWERED in problem and has_time:
@@ -236,7 +235,7 @@ class Session:
                 self._sent.append(write)
                 size += write.size
         self._is_full = len(self._sent) >= count or size >= REQUEST_SIZE
-        self._method = max((write.method for write in self._sent), default=_PLAIN)
+        self._version = max((write.version for write in self._sent), default=_PLAIN)
         return before
 
     def _put_back(self, before: int) -> None:
@@ -248,13 +247,14 @@ class Session:
 
     async def _send_all(self, server: Connection) -> Message:
         before = self._take(MAX_RESULTS)
-        kind = self._messages.ExecuteRequest if self._method else self._messages.SetValsRequest
+        method = "SetVals" if self._version == _PLAIN else "Execute"
+        kind = getattr(self._messages, f"{method}Request")
         request = kind(
             client_id=self._id, sequence=self._sequence, retry=before > 0, since=self._since
         )
         for write in self._sent:
             request.values.add(key=write.key, value=write.value, **write.more)
-        reply = await self._call(server, _METHODS[self._method], request, before)
+        reply = await self._call(server, method, request, before)
         if reply.success:
             self._since = reply.commit_index
             self._since_told = now()
@@ -268,13 +268,13 @@ class Session:
     async def _send_one(self, server: Connection) -> Message:
         """Write as the prompt does, one command at a time, to a server without the stream.
 
-        That is one behind `labs cluster --watch`, or one of 1.3.0 or earlier, which knows only a
+        That is one behind `labs cluster --watch`, or a plain solution, which knows only a
         session's last write.
         """
-        if any(write.method == _CHECKED for write in self._sent or [self._unsent[0]]):
+        if any(write.version == _ADDED for write in self._sent or [self._unsent[0]]):
             return await self._send_all(server)  # No other RPC takes it.
         while len(self._sent) > 1:
-            self._sent.popleft().fail("the new leader is of an earlier release, and cannot tell")
+            self._sent.popleft().fail("the new leader takes no batches, and cannot tell")
             self._sequence += 1
         before = self._take(1)
         write = self._sent[0]
@@ -288,11 +288,10 @@ class Session:
 
     async def _call(self, server: Connection, method: str, request: Message, old: int) -> Message:
         """Send a request; if it is refused, put back all but the `old` writes of earlier ones."""
-        if self._method == _PLAIN:  # No server is too old for it.
+        if self._version == _PLAIN:  # Every server knows it.
             return await server.call(method, request, self._attempts)
-        need = NEEDS_LATER if self._method == _CHECKED else NEEDS_UPGRADE
         try:
-            with refusals(need):
+            with refusals():
                 return await server.call(method, request, self._attempts)
         except Refused:
             self._put_back(old)

@@ -6,13 +6,13 @@ behind. So the end of the leader's log is noted first, and the servers get a mom
 
 import asyncio
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import grpc
 
 from .batches import Message
-from .calls import Attempts, Connections, within
-from .identity import Server, ask_status, is_peer
+from .calls import Attempts, Connections
+from .identity import Server, is_peer
 from .process import CLOSED, now
 
 _INTERVAL = 0.1  # s between two rounds of questions
@@ -22,7 +22,7 @@ _ROUNDS = 10  # in which a server may catch up
 class ServerStatus(NamedTuple):
     """The state of one server. What is not known is None."""
 
-    id: int | None  # Servers before 1.6.0 tell neither their own nor those of the others.
+    id: int
     address: str
     answers: bool = False
     role: str | None = None  # "leader", "follower", "candidate", "recovering" or "foreign"
@@ -36,7 +36,7 @@ class ServerStatus(NamedTuple):
 
     @property
     def is_level(self) -> bool:
-        """Not used here: the name of `is_caught_up` in 1.6.0 and 1.7.0."""
+        """The same as `is_caught_up`; the manual offers both names."""
         return self.is_caught_up
 
 
@@ -70,9 +70,7 @@ async def _discover(
 ) -> tuple[list[ServerStatus], dict[str, Message]]:
     """Return the members of the cluster, and by address the replies of all but foreign ones."""
     members = _members(replies)
-    if not members:
-        return [ServerStatus(None, address) for address in given], replies
-    ours = next(Server(address, reply) for address, reply in replies.items() if reply.addresses)
+    ours = next(Server(address, reply) for address, reply in replies.items())
     others = [member.address for member in members if member.address not in given]
     answers = await _ask_all(connections, others, _new_attempts(connections))
     foreign = await _not_peers(connections, ours, answers)
@@ -80,8 +78,7 @@ async def _discover(
     foreign |= _with_other_ids(members, replies, ours)
 
     # If their config.conf differs, the members may know each other under further addresses.
-    configs = [reply.addresses for reply in replies.values() if reply.addresses]
-    if any(config != ours.status.addresses for config in configs):
+    if any(reply.addresses != ours.status.addresses for reply in replies.values()):
         named = {address for reply in replies.values() for _, address in _peers(reply)}
         further = named - {*given, *others}
         replies |= await _ask_all(connections, further, _new_attempts(connections))
@@ -100,8 +97,7 @@ def _members(replies: dict[str, Message]) -> list[ServerStatus]:
     for reply in replies.values():
         addresses.update(reply.addresses)
     for address, reply in replies.items():
-        if reply.addresses:
-            addresses[reply.id] = address
+        addresses[reply.id] = address
     return [ServerStatus(id, address) for id, address in sorted(addresses.items())]
 
 
@@ -129,7 +125,7 @@ def _with_other_ids(
     foreign = set()
     for member in members:
         reply = replies.get(member.address)
-        if not (reply and reply.addresses):
+        if not reply:
             continue
         if reply.id != member.id or set(reply.addresses) != set(ours.status.addresses):
             foreign.add(member.address)
@@ -141,7 +137,6 @@ def _with_other_peers(members: list[ServerStatus], replies: dict[str, Message]) 
 
     A peer may have two addresses, as behind NAT. So it is recognised by its own config.conf.
     """
-    replies = {address: reply for address, reply in replies.items() if reply.addresses}
     answering = [member for member in members if member.address in replies]
     by_id = {member.id: replies[member.address] for member in answering}
     foreign = set()
@@ -193,21 +188,10 @@ async def _ask(connections: Connections, address: str, attempts: Attempts) -> Me
 
 
 async def _ask_once(connections: Connections, address: str, attempts: Attempts) -> Message:
-    messages = connections.messages
+    request = connections.messages.StatusRequest()
     try:
         async with connections.to(address, attempts) as server:
-            if reply := await ask_status(server, messages.StatusRequest(), attempts):
-                return reply
-            # An older server tells its state only as it does to the live page.
-            watch: Any = server.channel.unary_stream(
-                "/raft.Raft/Watch", response_deserializer=messages.WatchReport.FromString
-            )
-            reports = watch(b"")
-            try:
-                report = await within(attempts.countdown(), reports.read())
-            finally:
-                reports.cancel()
-            state = report.states[-1]
-            return None if state.suspended else messages.StatusReply(state=state)
+            reply = await server.call("Status", request, attempts)
     except grpc.aio.AioRpcError:
         return None
+    return reply if reply.addresses else None  # A student's server may have a Status of its own.

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 
 from core import protocol
 from core.commands import AnyEntry, Entry, SwapEntry, UnknownCommand, has_result, name_of, sizes_of
-from core.contract import MAX_COMMAND, MAX_RESULTS, NEEDS_LATER, PAGE_SIZE, THIS_ONE
+from core.contract import MAX_COMMAND, MAX_RESULTS, PAGE_SIZE, UNKNOWN_COMMAND
 from network.encoding import decode
 from network.peers import messages
 from network.rpc import grpc
@@ -21,7 +21,6 @@ from .waiting import COMMIT_TIMEOUT, READ_TIMEOUT
 logger = logging.getLogger(__name__)
 
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
-_UPGRADE_TIMEOUT = 1.0  # s that a command waits for a server that may just be starting
 _PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
 
 
@@ -87,7 +86,7 @@ class RaftServicer(PeerServicer):
         try:
             commands = [decode(message) for message in request.values]
         except UnknownCommand:
-            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, NEEDS_LATER + THIS_ONE)
+            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, UNKNOWN_COMMAND)
         entries = [
             command._replace(client_id=request.client_id, sequence=sequence)
             for sequence, command in enumerate(commands, request.sequence)
@@ -108,9 +107,7 @@ class RaftServicer(PeerServicer):
             reason = "the commands of a session are numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
         if not has_result(entry) or self._result(entry) is None:
-            refusal = self.node.versions.refusal
-            await self.node.waiting.until(lambda: not refusal([entry]), _UPGRADE_TIMEOUT)
-            if reason := refusal([entry]):
+            if reason := self.node.versions.refusal([entry]):
                 await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
             reply = await self._commit_or_forward(request, entry)
             if reply is None:
@@ -143,7 +140,7 @@ class RaftServicer(PeerServicer):
         self._log(entries, success, context)
         await self._check(context)
         results = [self._result(entry) for entry in with_result]
-        if not success or None in results:  # A snapshot from an older leader has no results.
+        if not success or None in results:  # None: the session has been dropped since.
             return messages.SetValsReply(asked_as_leader=True, forgotten=success)
         return messages.SetValsReply(
             success=True, asked_as_leader=True, swapped=results, commit_index=self.raft.commit_index

@@ -21,9 +21,15 @@ from typing import Any, NamedTuple
 import cli
 from core.commands import CommandFailed
 from core.guard import Guard, OtherCluster, OtherHistory
-from core.protocol import Call, InstallSnapshotReply, RequestVoteReply, RequestVoteRequest, Unsaved
+from core.protocol import (
+    Call,
+    InstallSnapshotReply,
+    RequestVoteReply,
+    RequestVoteRequest,
+    Unsaved,
+    versions_from_text,
+)
 from core.raft import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL, Raft, Role
-from core.version_words import older_words, read_older, read_upgraded, upgraded_words
 from core.versions import Versions
 from disk.storage import StorageError
 from network.peer_checks import PeerChecks
@@ -361,7 +367,7 @@ class Node:
         if self.suspended:
             return self.raft.call_lost(call)
         peer = self.peers[call.peer]
-        self._tell_versions(call.peer)
+        peer.own_versions = self.versions.known(), self.versions.older_followers()
         more = (self._guard.tell(), self._guard.digest(call.request)) if self._guard else ()
         self._tell_watchers(False, call)
         task = self.loop.create_task(self._receive(call, peer.ask(call.request, *more)))
@@ -378,29 +384,7 @@ class Node:
         self._tell_watchers(True, call, reply)
         receive = raft.request_vote_reply
         if not isinstance(reply, RequestVoteReply):
-            self._note_reply_versions(call.peer)
+            self.versions.learn_from_follower(call.peer, versions_from_text(peer.its_versions))
             is_piece = isinstance(reply, InstallSnapshotReply)
             receive = raft.install_snapshot_reply if is_piece else raft.append_entries_reply
         self.step(receive, call, reply, self.loop.time())
-
-    # The versions of the servers, between core/versions.py and the messages
-
-    def _tell_versions(self, peer_id: int) -> None:
-        """Give a peer's channel the versions that go with its next AppendEntries."""
-        peer = self.peers[peer_id]
-        peer.all_upgraded = upgraded_words(self.versions.known())
-        peer.all_older = older_words(self.versions.older_followers())
-
-    def note_releases(self, leader: int, upgraded: str, older: str) -> None:
-        """Learn the versions in these fields of an AppendEntries."""
-        self.versions.learn_from_leader(leader, read_upgraded(upgraded), read_older(older))
-
-    def _note_reply_versions(self, peer_id: int) -> None:
-        """Learn the versions in the last reply that a peer's channel has received."""
-        peer = self.peers[peer_id]
-        # A program written against an earlier release may have its own channels, which lack these.
-        is_upgraded = getattr(peer, "is_upgraded", False)
-        known = read_upgraded(getattr(peer, "its_upgraded", ""))
-        # Releases 1.5.0 and 1.6.0 have version 1. They set the flag, but do not list themselves.
-        version = known.get(peer_id, 1) if is_upgraded else 0
-        self.versions.learn_from_follower(peer_id, version, known)

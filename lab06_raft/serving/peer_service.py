@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from core.commands import UnknownCommand
-from core.version_words import as_text, upgraded_words
+from core.protocol import versions_from_text, versions_to_text
 from google.protobuf.message import DecodeError
 from network.parts import Assembly
 from network.peer_checks import MISDELIVERED, NOT_A_PEER
@@ -73,7 +73,9 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         await self._check_peer(context, request.leader_id, request.term, terms)
         await self._check_sender(request.leader_id, request, context)
         if request.term >= self.raft.current_term:
-            self.node.note_releases(request.leader_id, request.upgraded, request.older)
+            known = versions_from_text(request.upgraded)
+            older = versions_from_text(request.older)
+            self.node.versions.learn_from_leader(request.leader_id, known, older)
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
@@ -139,7 +141,7 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived
             reply.upgraded = True
-            reply.others_upgraded = as_text(upgraded_words(self.node.versions.known()))
+            reply.others_upgraded = versions_to_text(self.node.versions.known())
         if isinstance(reply, messages.AppendEntriesReply):
             reply.slack = self.node.slack
         return reply

@@ -26,7 +26,7 @@ from labtools.rules.specs.lab6 import ME, Entry
 from tests.lab06.core import protocol
 from tests.support.harness import load
 
-UNEDITED = "protocol", "commands", "ordered", "contract", "version_words"
+UNEDITED = "protocol", "commands", "ordered", "contract"
 CALL = 0.0005  # s that a call takes
 
 

@@ -11,11 +11,22 @@ protocol = load(ROOT / "lab06_raft/core/protocol.py")
 replica = load(ROOT / "lab06_raft/core/replica.py")
 
 
+class SilentLink:
+    address = "nowhere"
+
+    async def call(self, *call):
+        await asyncio.get_running_loop().create_future()
+
+
 class Silent:
     """A peer that answers no call: the replies come from the test."""
 
     def __init__(self):
         self.asked = []
+        self.link = SilentLink()
+        self.is_muted = False
+        self.slowdown = 1.0
+        self.its_versions = ""
 
     async def ask(self, request):
         self.asked.append(request)

@@ -1,5 +1,6 @@
 """Lab 6 carries a command without knowing its kind, so a new one touches little."""
 
+import asyncio
 import random
 from contextlib import closing
 from importlib import import_module
@@ -16,7 +17,6 @@ from tests.lab06.test_store import client_of
 from tests.support.edits import change, copy_to_edit
 from tests.support.harness import load
 from tests.support.marks import seeds
-from tests.support.releases import unpacked
 
 commands = load(ROOT / "lab06_raft/core/commands.py")
 peers = load(ROOT / "lab06_raft/network/peers.py")
@@ -70,15 +70,15 @@ def lab(tmp_path):
 @pytest.mark.ci
 def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, lab, monkeypatch):
     monkeypatch.syspath_prepend(lab.parent)
-    cluster = start(3, "--data-dir", "data", script=unpacked("b9e0069") / SERVER)
+    cluster = start(3, "--data-dir", "data")
     with client_of(cluster, import_module("counting.raft_client").Client) as store:
         count = store.delete
-        for n, script in (0, lab), (1, ROOT / "lab06_raft"), (2, lab), (1, lab):
+        cluster.script = lab / "server.py"
+        for n in range(3):
             await_catch_up(cluster)
             with pytest.raises(ConnectionError, match="needs an upgrade of all servers"):
                 count("n")
             assert store.compare_and_set("free", None, None)
-            cluster.script = script / "server.py"
             cluster.break_down(n, "kill")()
         await_catch_up(cluster)
         assert count("n") and count("n")
@@ -93,6 +93,26 @@ def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, lab, m
     stop(cluster, 0)
     cluster.script = SERVER
     assert cluster.start(0).wait() == 1 and "does not know" in cluster.servers[0].err
+
+
+@pytest.mark.slow
+def test_a_command_that_waits_for_a_server_does_not_hold_up_the_other_writes(
+    start, lab, monkeypatch
+):
+    monkeypatch.syspath_prepend(lab.parent)
+    cluster = start(3, script=lab / "server.py")
+    cluster.servers[2].kill()  # It is still starting.
+    cluster.write("k", "0")
+
+    async def scene():
+        async with client_of(cluster, import_module("counting.raft_client").AsyncClient) as store:
+            for n in range(100):  # If each waited for the retries of its count, this took 200 s.
+                calls = store.delete("n"), store.set("k", f"{n}")
+                count, write = await asyncio.gather(*calls, return_exceptions=True)
+                assert isinstance(count, ConnectionError) and "start server 2 once" in str(count)
+                assert write is None
+
+    asyncio.run(asyncio.wait_for(scene(), 60))
 
 
 def count_at(cluster, lab, key):

@@ -1,18 +1,20 @@
 """Lab 6 in virtual time: calls that reach the wrong server or none, and faults that stay."""
 
+from functools import partial
+
 import pytest
 
+from labtools.catalog import ROOT
 from tests.lab06.sim_servers import lasting
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.network import NO_CONNECTION, Detour
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.lab06.test_simulated_servers import writes
+from tests.support.harness import load
 from tests.support.marks import next_stage, seeds
-from tests.support.releases import run_on_labs_of
 
+checks = load(ROOT / "lab06_raft/network/peer_checks.py")
 FAULTS = {fault.__name__: fault for fault in lasting.FAULTS}
-WITHOUT_CHECKS = "ba208116"
-WITH_SILENT_CHECKS = "5be9efe4"  # Its checks hold heartbeats back, and restart no timer.
 
 
 def endure(name, seed):
@@ -141,34 +143,38 @@ def test_a_leader_whose_checks_arrive_but_whose_heartbeats_fail_is_replaced(seed
         cluster.wait(lambda: len(cluster.leaders) > 1, 1.5, "no other leader")
 
 
-ON_A_RELEASE = """
-from tests.lab06 import test_lasting_faults as tests
-for seed in range(10):
-    {}
-"""
-UNDER_A_LASTING_FAULT = "Violation: Liveness"
+# These scenes must be able to fail.
+
+
+def fail_at_some_seed(scene, finding):
+    with pytest.raises(AssertionError, match=finding):
+        for seed in range(10):
+            scene(seed)
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A failed run stops midway.
 @pytest.mark.parametrize(
     "scene, finding",
     [
-        (
-            "tests.test_a_server_that_gets_the_calls_for_others_is_not_counted_for_them(seed)",
-            "two of five have acknowledged a write",
-        ),
-        ("tests.endure('take_no_calls', seed)", UNDER_A_LASTING_FAULT),
-        ("tests.endure('lose_their_address', seed)", UNDER_A_LASTING_FAULT),
-        ("tests.endure('die_as_others_swap_addresses', seed)", UNDER_A_LASTING_FAULT),
+        (test_a_server_that_gets_the_calls_for_others_is_not_counted_for_them, "two of five"),
+        (partial(endure, "take_no_calls"), "Liveness"),
+        (partial(endure, "lose_their_address"), "Liveness"),
+        (partial(endure, "die_as_others_swap_addresses"), "Liveness"),
     ],
 )
-def test_servers_that_trust_every_address_fail_under_these_faults(tmp_path, scene, finding):
-    done = run_on_labs_of(WITHOUT_CHECKS, tmp_path, "-c", ON_A_RELEASE.format(scene))
-    assert finding in done.stderr.splitlines()[-1]
+def test_servers_that_trust_every_address_fail_under_these_faults(monkeypatch, scene, finding):
+    def call_unchecked(link, *call, **options):
+        return link._link.call(*call, **options)
+
+    monkeypatch.setattr(checks.CheckedLink, "call", call_unchecked)
+    monkeypatch.setattr(checks.CheckedLink, "begin_check", lambda link: None)
+    fail_at_some_seed(scene, finding)
 
 
 @pytest.mark.slow
-def test_a_follower_deposes_the_leader_if_checks_restart_no_timer(tmp_path):
-    scene = "tests.test_a_follower_that_returns_on_a_slow_line_deposes_no_leader(seed)"
-    done = run_on_labs_of(WITH_SILENT_CHECKS, tmp_path, "-c", ON_A_RELEASE.format(scene))
-    assert "the leader is deposed" in done.stderr.splitlines()[-1]
+@pytest.mark.filterwarnings("ignore:coroutine .* never awaited")
+def test_a_follower_deposes_the_leader_if_checks_restart_no_timer(monkeypatch):
+    monkeypatch.setattr(checks.Trust, "put_off_election", lambda trust, check, now: False)
+    scene = test_a_follower_that_returns_on_a_slow_line_deposes_no_leader
+    fail_at_some_seed(scene, "the leader is deposed")

@@ -8,13 +8,12 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
-from tests.lab06.cluster import CLIENT, SERVER, messages, rpc
+from tests.lab06.cluster import CLIENT, messages, rpc
 from tests.lab06.disks import MEMBERS, Disk
 from tests.lab06.driven import until
 from tests.lab06.sim_servers.network import Context
 from tests.support.harness import load
 from tests.support.readers import read_across
-from tests.support.releases import unpacked
 
 service = load(ROOT / "lab06_raft/serving/client_service.py")
 
@@ -179,20 +178,6 @@ def test_writes_keep_their_order_in_each_kind_of_event_loop(start):
     with contextlib.closing(asyncio.new_event_loop()) as loop:
         loop.run_until_complete(write(keys[600:]))
     asyncio.run(client.close())
-    assert applied(cluster) == keys
-
-
-@pytest.mark.slow
-def test_servers_of_1_3_0_get_the_writes_one_by_one_and_in_order(start):
-    cluster = start(3, "--data-dir", "data", script=unpacked("4223893") / SERVER)
-    keys = [f"key {n}" for n in range(100)]
-
-    async def scene():
-        async with raft_client.AsyncClient(*addresses(cluster), timeout=30) as client:
-            await asyncio.gather(*(client.set(key, key) for key in keys))
-            assert await asyncio.gather(*map(client.get, keys)) == keys
-
-    asyncio.run(scene())
     assert applied(cluster) == keys
 
 

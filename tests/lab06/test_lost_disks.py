@@ -211,14 +211,15 @@ def test_the_seeds_notice_servers_that_ignore_a_lost_disk(monkeypatch):
     assert any(map(violation, range(500)))
 
 
-def test_a_leader_learns_from_its_follower_that_a_server_it_never_met_is_upgraded(cluster):
+def test_a_leader_learns_from_its_follower_the_version_of_a_server_that_it_never_met(cluster):
     cluster.run_only(0, 1, 2)
     cluster.run_only()
-    cluster.disks[1]._saved.upgraded = frozenset()
+    cluster.disks[1]._saved.versions = {}
     cluster.start(0)
     cluster.start(1)
     cluster.advance(0.01)
     cluster.processes[1].raft.deadline = cluster.world.now
     cluster.advance(1.0)
     assert cluster.leading() == [1]
-    assert [cluster.disks[member].load().upgraded for member in (0, 1)] == [{1, 2}, {0, 2}]
+    known = [cluster.disks[member].load().versions for member in (0, 1)]
+    assert known == [{1: 1, 2: 1}, {0: 1, 2: 1}]

@@ -1,4 +1,4 @@
-"""Real servers of lab 6: `status`, and the procedures of docs/labs/raft.md and upgrading.md."""
+"""Real servers of lab 6: `status`, and the procedures of docs/labs/raft.md."""
 
 import os
 import shutil
@@ -12,13 +12,12 @@ from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import CLIENT, SERVER, Cluster, messages
+from tests.lab06.cluster import CLIENT, Cluster, messages
 from tests.lab06.disks import MEMBERS, Disk, StorageError, storage
 from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
 from tests.lab06.test_store import client_of
 from tests.support.marks import next_stage
-from tests.support.releases import since, unpacked
 
 RECOVER = "lab06_raft/recover.py"
 VALUES = {f"key{n}": f"{n}" for n in range(50)}
@@ -153,26 +152,16 @@ def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "release, emptied", [(None, [1, 2]), ("8452a99", [1]), ("8452a99", [1, 2]), ("b9e0069", [1, 2])]
-)
-def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, release, emptied):
-    others = unpacked(release) / SERVER if release else SERVER
-    cluster = start(3, "--data-dir", "data", script=others)
-    cluster.script = SERVER
-    cluster.break_down(0, "kill")()
-    await_catch_up(cluster)
+def test_one_good_directory_is_kept_and_makes_a_cluster_again(cluster, spawn):
     stop(cluster, 2)
     fill(cluster)
     stop(cluster, 0, 1)
-    stop(cluster, *emptied, empty=True)
-    cluster.script = others
+    stop(cluster, 1, 2, empty=True)
     cluster.start(1)
     cluster.start(2)
     cluster.write("new", "1")
-    cluster.script = SERVER
     cluster.start(0)
-    # With a later term it may win an election among older servers, and then these end.
+    # With a later term it may win an election, and then the others end.
     wait_until(lambda: any("a majority has forgotten" in server.err for server in cluster.servers))
 
     stop(cluster, 0, 1, 2)
@@ -286,20 +275,3 @@ def test_a_server_moves_to_a_new_address(cluster):
     await_catch_up(cluster)
     stop(cluster, 0)
     assert has(cluster)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("release", since("1.3.0"))
-def test_a_rollback_of_each_server_and_a_new_upgrade_lose_nothing(cluster, release, tmp_path):
-    values = {key: value * 200_000 for key, value in VALUES.items()}  # A copy takes a while.
-    fill(cluster, values)
-    for script in unpacked(release) / SERVER, SERVER:
-        cluster.script = script
-        for member in range(3):
-            stop(cluster, member, empty=script != SERVER)
-            cluster.start(member)
-            await_good_status(cluster)
-        assert has(cluster, values)
-        if script != SERVER and release not in since("1.6.0"):
-            code, lines = status(cluster, 0, cwd=tmp_path)
-            assert code == 1 and "too old to name the others" in lines[-1]

@@ -218,10 +218,10 @@ def test_what_has_to_be_saved_is_told_once():
     it = server(log=LOG, term=2)
     assert not it.is_unsaved
     it.request_vote(vote(3, 2, 9, 9), 0.0)
-    assert it.take_unsaved() == (3, 2, None, 4, [], None)
+    assert it.take_unsaved() == raft.Unsaved(3, 2, None, 4, [], None, {})
     it.append_entries(append(3, (1, 1), [Entry(3, "x", "y")]), 0.0)
     assert it.is_unsaved
-    assert it.take_unsaved() == (3, 2, None, 2, [Entry(3, "x", "y")], None)
+    assert it.take_unsaved() == raft.Unsaved(3, 2, None, 2, [Entry(3, "x", "y")], None, {})
     it.append_entries(append(3, (2, 3)), 0.0)
     assert not it.is_unsaved
 

@@ -304,7 +304,7 @@ def test_entries_after_an_installed_snapshot_stay_if_they_match_it():
     it = server(log=LOG, term=3)
     it.install_snapshot(raft.InstallSnapshotRequest(3, 1, 2, 1, 0, (("a", "9"),), (), True), 0.0)
     assert (it.log.snapshot_index, it.log.entries) == (2, LOG[2:])
-    assert it.take_unsaved()[2:] == (protocol.Snapshot(2, 1, {"a": "9"}, {}), 3, LOG[2:], None)
+    assert it.take_unsaved()[2:6] == (protocol.Snapshot(2, 1, {"a": "9"}, {}), 3, LOG[2:], None)
     it = server(log=LOG, term=3)
     it.install_snapshot(raft.InstallSnapshotRequest(3, 1, 2, 2, 0, (("a", "9"),), (), True), 0.0)
     assert (it.log.snapshot_index, it.log.entries) == (2, [])

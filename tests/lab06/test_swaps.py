@@ -1,4 +1,4 @@
-"""Lab 6's core with entries that compare or delete: their results, the disk, older followers."""
+"""Lab 6's core with entries that compare or delete: their results, the disk, plain followers."""
 
 import random
 from contextlib import closing
@@ -33,7 +33,7 @@ def test_after_each_compaction_the_disk_gives_the_same_values_and_results(tmp_pa
     texts = ["", "x"]
     core = raft.Raft(0, [0], lambda: 0.2, 0.0, limits=raft.Limits(snapshot_after=10))
     core.tick(core.deadline)
-    core.replica.upgraded = frozenset({2})
+    core.replica.peer_versions = {1: 0, 2: 3}
     with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
         for n in range(2, 150):
             write = pick(["a", "b", "long" * 60]), pick(texts), pick([7, 8]), pick([n, n, n - 1])
@@ -47,26 +47,29 @@ def test_after_each_compaction_the_disk_gives_the_same_values_and_results(tmp_pa
                 core.mark_saved(unsaved)
                 restarted = raft.Replica(disk.load(), raft.Limits())
                 restarted.commit(core.commit_index)
-                assert (restarted.snapshot(), restarted.upgraded) == (core.replica.snapshot(), {2})
+                assert restarted.snapshot() == core.replica.snapshot()
+                assert restarted.peer_versions == {1: 0, 2: 3}
     assert restarted.log.snapshot_index > 100
 
 
-def test_an_older_follower_gets_a_snapshot_in_place_of_a_swap_once_that_is_committed():
-    core, (to_new, to_old) = leader()
-    core.replica.upgraded = frozenset({to_new.peer})
+def test_a_plain_follower_is_offered_a_snapshot_in_place_of_a_swap_once_that_is_committed():
+    core, (to_full, to_plain) = leader()
+    core.replica.peer_versions = {to_full.peer: 1, to_plain.peer: 0}
     core.leadership.propose(SwapEntry(0, "k", "1", 7, 1, compares=True))
     propose(core, "later")
-    assert answer(core, to_old) == []
-    answer(core, *answer(core, to_new))
+    assert answer(core, to_plain) == []
+    answer(core, *answer(core, to_full))
     (call,) = propose(core)
-    assert (call.peer, call.request.values) == (to_old.peer, (("k", "1"), ("later", "1")))
+    assert (call.peer, call.request.values) == (to_plain.peer, (("k", "1"), ("later", "1")))
 
 
-def test_a_request_that_an_empty_server_would_take_has_no_swap():
-    core, (call, _) = leader(log=[(1,)], term=1)
-    core.replica.upgraded = frozenset({1, 2})
-    core.leadership.propose(SwapEntry(0, "k", "", 7, 1, deletes=True))
-    propose(core)
-    (first,) = answer(core, call, success=False, conflict=1)
-    (second,) = answer(core, first)
-    assert first.request.entries == (Entry(1), Entry(2)) and second.request.entries[0].deletes
+def test_a_follower_gets_no_swap_before_it_has_answered_even_if_it_is_thought_to_know_them():
+    core, (to_full, to_silent) = leader()
+    core.replica.peer_versions = {to_full.peer: 1, to_silent.peer: 1}
+    core.leadership.propose(SwapEntry(key="k", client_id=7, sequence=1, deletes=True))
+    calls = propose(core) + answer(core, to_full)
+    core.call_lost(to_silent)
+    core.leadership.broadcast()
+    calls += core.take_outbox()
+    assert {call.peer for call in calls} == {to_full.peer, to_silent.peer}
+    assert {call.peer for call in calls if call.request.entries} == {to_full.peer}

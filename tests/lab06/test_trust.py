@@ -42,10 +42,9 @@ def verdict_after(*replies):
         (status(peer_is_unreachable=True, partners={1: FIRST}), Verdict.ONE_WAY),
         (status(peer_is_unreachable=True, partners={1: STRANGER}), Verdict.FOREIGN),
         (status(partners={1: STRANGER}), Verdict.UNPROVEN),  # It is slow, and may be out of date.
-        (status(peer_process=FIRST, names_sender=False), Verdict.ONE_WAY),
-        (status(process=0, names_sender=False), Verdict.OLDER),
+        (status(process=0, names_sender=False), Verdict.PLAIN),
         (status(1, process=0, names_sender=False), Verdict.WRONG_ID),
-        (messages.StatusReply(), Verdict.OLDER),
+        (messages.StatusReply(), Verdict.PLAIN),
     ],
 )
 def test_a_peer_is_judged_by_its_id_and_by_the_processes_that_it_reaches(reply, verdict):

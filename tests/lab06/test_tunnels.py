@@ -12,20 +12,18 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, Cluster
 from tests.support.marks import some_in_ci
-from tests.support.releases import unpacked
+from tests.support.plain import compiled
 from tests.support.tunnels import Tunnel
 
 pytestmark = pytest.mark.slow
 
-TODAY = "today"
-WITHOUT_PROCESS_ID = "eb4ea1c9"
-WITHOUT_STATUS = "8452a99"
-RELEASES = TODAY, WITHOUT_PROCESS_ID, WITHOUT_STATUS
 FOREIGN = "the server there may be of another cluster"
 
 
-def server_of(release):
-    return SERVER if release == TODAY else unpacked(release) / SERVER
+@pytest.fixture(params=some_in_ci(["full", "plain"], "full"))
+def script(request, tmp_path):
+    """The full server, or a plain one, which lacks the RPC Status."""
+    return SERVER if request.param == "full" else compiled("6c", tmp_path) / "server.py"
 
 
 class Twin(Cluster):
@@ -44,10 +42,10 @@ class Twin(Cluster):
 def twins(start, spawn, tmp_path, network):
     """Start a local cluster with a key, and a far one with a tunnel to each of its servers."""
 
-    def begin(far_release=TODAY, local_release=TODAY):
+    def begin(far_script=SERVER):
         host = network.host()
-        local = start(3, script=server_of(local_release))
-        far = Twin(partial(spawn, host=host), tmp_path / "far", local, server_of(far_release))
+        local = start(3)
+        far = Twin(partial(spawn, host=host), tmp_path / "far", local, far_script)
         for _ in range(10):  # So the two logs differ in length, whatever elections come.
             local.write("city", "local")
         tunnels = [stack.enter_context(Tunnel(host, port)) for port in local.ports]
@@ -72,9 +70,8 @@ def why_no_write(*addresses):
     return ""
 
 
-@pytest.mark.parametrize("release", some_in_ci(RELEASES, TODAY))
-def test_a_client_with_all_tunnels_stays_with_them_also_when_the_leader_dies(twins, release):
-    both = twins(release)
+def test_a_client_with_all_tunnels_stays_with_them_also_when_the_leader_dies(twins, script):
+    both = twins(script)
     leader, followers = both.far.roles()
     addresses = [both.tunnels[member].address for member in (*followers, leader)]
     with raft_client.Client(*addresses, timeout=30) as client:
@@ -83,16 +80,13 @@ def test_a_client_with_all_tunnels_stays_with_them_also_when_the_leader_dies(twi
         both.far.servers[both.far.leader()].kill()
         client.set("city", "still far")
         assert client.get("city") == "still far"
-        assert {server.address for server in client.status() if server.answers} < set(addresses)
+        if script == SERVER:
+            assert {server.address for server in client.status() if server.answers} < set(addresses)
     assert city_of(both.local) == "local"
 
 
-@pytest.mark.parametrize(
-    "far_release, local_release",
-    [(TODAY, TODAY), (WITHOUT_PROCESS_ID, TODAY), (WITHOUT_PROCESS_ID, WITHOUT_PROCESS_ID)],
-)
-def test_without_a_tunnel_to_the_leader_a_write_fails(twins, far_release, local_release):
-    both = twins(far_release, local_release)
+def test_without_a_tunnel_to_the_leader_a_write_fails(twins):
+    both = twins()
 
     def scene():
         first, second = (both.tunnels[member].address for member in both.far.followers())
@@ -103,9 +97,8 @@ def test_without_a_tunnel_to_the_leader_a_write_fails(twins, far_release, local_
     assert city_of(both.local) == "local"
 
 
-@pytest.mark.parametrize("release", [TODAY, WITHOUT_PROCESS_ID])
-def test_a_local_cluster_that_lacks_a_server_is_not_taken_for_the_far_one(twins, release):
-    both = twins(release)
+def test_a_local_cluster_that_lacks_a_server_is_not_taken_for_the_far_one(twins):
+    both = twins()
     follower = both.far.followers()[0]
     both.local.servers[follower].kill()
     why_no_write(both.tunnels[follower].address)
@@ -129,9 +122,8 @@ def test_the_prompt_neither_changes_nor_shows_the_local_cluster(twins, spawn):
     assert city_of(both.local) == "local"
 
 
-@pytest.mark.parametrize("release", some_in_ci(RELEASES, TODAY))
-def test_a_hint_that_holds_is_followed(start, relay, release):
-    cluster = start(3, script=server_of(release))
+def test_a_hint_that_holds_is_followed(start, relay, script):
+    cluster = start(3, script=script)
     first, second = (cluster.ports[member] for member in cluster.followers())
     set_ups = {
         "another name": [f"localhost:{first}"],

@@ -16,7 +16,6 @@ from tests.lab06.test_operators import await_catch_up, fill, has, stop
 from tests.support.marks import next_stage, some_in_ci
 from tests.support.namespaces import with_file
 from tests.support.plain import compiled
-from tests.support.releases import unpacked
 
 
 class Apart(Cluster):
@@ -205,19 +204,16 @@ def test_a_server_warns_if_its_name_means_the_loopback_and_its_peers_are_elsewhe
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("peers", some_in_ci(["ba208116", "eb4ea1c9", "8452a99", "plain"], "plain"))
-def test_peers_that_cannot_answer_the_checks_count_as_before(apart, tmp_path, peers):
-    if peers == "plain":
-        script = compiled("6b", tmp_path) / "server.py"
-    else:
-        script = unpacked(peers) / SERVER
-    today = apart.start(0)
-    older = apart.start(1, script=script)
+@pytest.mark.ci
+def test_a_plain_peer_counts_although_it_cannot_answer_the_checks(apart, tmp_path):
+    script = compiled("6b", tmp_path) / "server.py"
+    full = apart.start(0)
+    plain = apart.start(1, script=script)
     apart.write("city", "Kazan", through=[0])
-    older.kill()
+    plain.kill()
     apart.start(1, script=script)
     apart.write("city", "Perm", through=[0])
-    assert today.err == ""
+    assert full.err == ""
 
 
 @next_stage

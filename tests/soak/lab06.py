@@ -21,7 +21,6 @@ from tests.lab06.sim_core.cluster import violation
 from tests.soak.clients import Client
 from tests.support.linearizability import FOREVER, Operation, is_linearizable
 from tests.support.relays import TcpRelay
-from tests.support.releases import unpacked
 
 CALL_TIMEOUT = 1.0  # s for an answer; the outcome of a write is open then
 KEYS = 4  # in use at a time
@@ -121,19 +120,14 @@ class Swapper(LibraryWriter):
 
 
 class RelayedCluster(Cluster):
-    """A cluster that the library reaches through relays too; some servers are of 1.3.0."""
+    """A cluster that the library reaches through relays too."""
 
-    def __init__(self, *arguments, relay, old, **options):
-        self.old = old
+    def __init__(self, *arguments, relay, **options):
         super().__init__(*arguments, relay=relay, **options)
         self.fronts = [relay(port) for port in self.ports]
         # So a server that is cut off from the others is cut off from these clients as well. The
         # library also takes the addresses that servers name, and may still reach it by those.
         self.relays |= {("library", n): front for n, front in enumerate(self.fronts)}
-
-    def start(self, n):
-        self.script = unpacked("4223893") / TROUBLED if n in self.old else TROUBLED
-        return super().start(n)
 
 
 class Chaos:
@@ -211,8 +205,7 @@ def leaders_by_term(scripts) -> dict[int, set[str]]:
     return found
 
 
-def chaos(scale, old=None, seed=6, writer=LibraryWriter):
-    """With `old`, the numbers of the servers of 1.3.0, the writers use the library."""
+def chaos(scale, uses_library=False, seed=6, writer=LibraryWriter):
     with contextlib.ExitStack() as stack:
         spawn = stack.enter_context(spawning())
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -220,7 +213,7 @@ def chaos(scale, old=None, seed=6, writer=LibraryWriter):
         def relay(port):
             return stack.enter_context(TcpRelay(port))
 
-        kind = Cluster if old is None else partial(RelayedCluster, old=old)
+        kind = RelayedCluster if uses_library else Cluster
         cluster = kind(spawn, folder, 3, "--data-dir", "data", relay=relay, script=TROUBLED)
         cluster.leader()
         chaos = Chaos(cluster, seed)
@@ -350,9 +343,8 @@ def listing(scale):
 
 ATTACKS = {
     "chaos": chaos,
-    "library": partial(chaos, old=(), seed=1),
-    "releases": partial(chaos, old=(0,), seed=2),
-    "swaps": partial(chaos, old=(), seed=3, writer=Swapper),
+    "library": partial(chaos, uses_library=True, seed=1),
+    "swaps": partial(chaos, uses_library=True, seed=3, writer=Swapper),
     "listing": listing,
     "idle": idle,
     "kills": kills,

@@ -9,8 +9,8 @@ def write(disk, unsaved) -> None:
     """Write a change to the disk."""
     disk.current_term = unsaved.current_term
     disk.voted_for = unsaved.voted_for
-    disk.upgraded = unsaved.upgraded
-    if isinstance(unsaved, protocol.UnsavedRecord):
+    disk.versions = unsaved.versions
+    if unsaved.record:
         disk.record = unsaved.record
     if unsaved.installed:
         disk.snapshot = copy.deepcopy(unsaved.installed)
