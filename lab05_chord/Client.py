@@ -249,7 +249,7 @@ def _greet(method: Callable, deadline: float) -> None:
 
 
 def _retry_while_busy(call):
-    """Make a call, and repeat it while the node is busy; see serving/admission.py."""
+    """Make a call, and repeat it while the node is busy; see serving/overload.py."""
     began, pauses = time.monotonic(), None
     while True:
         try:

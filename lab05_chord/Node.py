@@ -25,10 +25,10 @@ from core.member import Member
 from core.messages import WRITES, Kind, Operation, Status
 from core.transfer import in_slices
 from network.codec import protobuf, services, to_message
-from network.connections import BUSY, assigned
+from network.connections import BUSY
 from network.rpc import grpc
 from serving import joining
-from serving.admission import Admission
+from serving.overload import Admission
 from serving.runtime import AsyncioHost, handler, listen
 
 REGISTRY_TIMEOUT = 2.5  # s for the registry to listen
@@ -256,7 +256,7 @@ async def serve(args: argparse.Namespace) -> int:
     except OSError as error:
         return cli.complain(str(error))
     first = iter([cli.report_ready])  # it may join again much later
-    host = AsyncioHost(joined=lambda id, view: next(first, cli.say)(assigned(id, view)))
+    host = AsyncioHost(joined=lambda id, view: next(first, cli.say)(joining.assigned(id, view)))
     announced, announced_port = args.announce
     ipaddr = f"[{announced}]" if ":" in announced else announced
     member = Member(host, ipaddr, announced_port or bound, cli.join_address(*args.registry))

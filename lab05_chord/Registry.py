@@ -15,7 +15,7 @@ import cli
 from core.chord import LARGEST_M
 from core.membership import Membership
 from network.codec import protobuf, services, to_message
-from network.connections import assigned
+from serving.joining import assigned
 from serving.runtime import AsyncioHost, handler, listen
 
 TICK = 0.1  # s
@@ -95,7 +95,8 @@ async def drop_the_silent(host: AsyncioHost, membership: Membership) -> None:
     while True:
         for node in membership.tick():
             log.info("node %d is dropped", node.id)
-            reason = "cannot be called" if node in membership.call_backs.uncallable else "is silent"
+            is_uncallable = node in membership.call_checks.uncallable
+            reason = "cannot be called" if is_uncallable else "is silent"
             address = cli.printable(node.address)
             cli.say(
                 f"node {node.id} at {address} {reason}, so it is dropped from the ring. If it has"

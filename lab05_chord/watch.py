@@ -18,7 +18,7 @@ from network.large_replies import call_while_answering
 from network.ring_check import ring_of, why_foreign
 from network.rpc import grpc, insist, open_channel
 from page import web
-from page.watching import Watcher
+from page.polling import Watcher
 
 HOP_TIMEOUT = 1.5  # s for one node of a walk: TCP sends a lost SYN again after 1 s
 OPERATION_TIMEOUT = 10.0  # s; a node begins nothing new after 8

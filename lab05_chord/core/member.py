@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 from . import messages
 from .chord import REPLICAS, Node, View
+from .handoff import Handoff
 from .host import Host, call_node, try_call
 from .lookup import Lookup
 from .place import Contact, Entry, Exit, Place
@@ -42,7 +43,8 @@ class Member:
         self.process = host.draw_identity()  # which process this is
         self.place = Place(host.now, f"{ipaddr}:{port}")  # its view, the arc it serves, its lease
         self.store = Store(self.process, host.now())  # its records
-        self.transfer = Transfer(self)  # records on their way, handoff
+        self.transfer = Transfer(self)  # records on their way
+        self.handoff = Handoff(host, self.place, self.store, self.transfer)  # keys to a new owner
         self.replication = Replication(self)  # writes: the owner and its replicas
         self.sync = Sync(self)  # agreement after a change of view
         self.lookup = Lookup(self)  # the walk to the owner of a key
@@ -78,7 +80,7 @@ class Member:
                 if not self._lives_on(source, reply.view):
                     copied = Store(0)
                 source = reply.view
-                if await self.sync.copy(reply, copied):
+                if await self.handoff.copy_ahead(reply, copied, self.sync.known):
                     break
             sent = self.host.now()
             reply = await self._register(request._replace(prepare=False))
@@ -252,7 +254,7 @@ class Member:
         while self.place.joining and self.host.now() - told < ADMISSION_TIMEOUT:
             await self.host.sleep(RETRY_INTERVAL)
         while self.place.is_in(self.place.view):  # this node still serves
-            others_have_it = await self.transfer.hand_over(self.place.view) is not None
+            others_have_it = await self.handoff.hand_over(self.place.view) is not None
             others_have_it &= await self.replication.resolve_uncertain()
             await self.heartbeat()
             if others_have_it and not self.place.registry_hangs:
@@ -262,7 +264,7 @@ class Member:
         count = None
         while self.place.is_in(self.place.view):
             view = self.place.view
-            count = await self.transfer.hand_over(view)
+            count = await self.handoff.hand_over(view)
             # The leases that it has given must have run out: no other node knows of them.
             bound = self.place.is_bound(view.epoch + 1) and not self.place.registry_lost
             if count is None or bound:

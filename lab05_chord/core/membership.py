@@ -6,7 +6,7 @@ Changes
     affected are in sync. So the records of an arc are never more than one change away from where
     they are looked for. A node that is silent for SILENCE_TIMEOUT is dropped, if that is safe:
     failure_detector.py decides. A node that can no longer be called counts as silent, although its
-    heartbeats arrive (call_backs.py).
+    heartbeats arrive (call_checks.py).
 
 A registry that is restarted
     Nodes serve on without it (see place.py) and tell a new one the newest view. It gives no lease
@@ -22,7 +22,7 @@ A registry that is restarted
 from collections.abc import Iterable
 
 from . import messages
-from .call_backs import CallBacks
+from .call_checks import CallChecks
 from .chord import MAX_EPOCH, Node, View
 from .failure_detector import FailureDetector
 from .host import Host
@@ -53,7 +53,7 @@ class Membership:
         self.in_sync: dict[int, int] = {}  # id -> the epoch in which it says it is in sync
         self.left: list[Node] = []  # the last that left, until a node joins at their address
         self.detector = FailureDetector(host, self.view)
-        self.call_backs = CallBacks(host, self.detector)
+        self.call_checks = CallChecks(host, self.detector)
         self.open = False  # it only listens yet, for nodes of an earlier ring
         self.opens_at = messages.LISTEN_TIMEOUT  # in self.detector.time
 
@@ -69,7 +69,7 @@ class Membership:
                 self._open()
         if not self.open:
             return []
-        self.call_backs.tick()
+        self.call_checks.tick()
         if dropped := self.detector.drop():
             self._change(node for node in self.view.members if node not in dropped)
         self.detector.call_needed()
@@ -242,7 +242,7 @@ class Membership:
         known = node is not None and request.address in ("", node.address)
         known = known and request.ring in (0, view.ring)  # ids and addresses repeat in other rings
         is_heartbeat = known and bool(request.address)
-        is_ignored = is_heartbeat and node in self.call_backs.uncallable
+        is_ignored = is_heartbeat and node in self.call_checks.uncallable
         if is_heartbeat and not is_ignored:
             self.detector.hear(id)
             if request.epoch <= view.epoch:  # else this registry has to hear its view first

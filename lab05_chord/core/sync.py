@@ -22,8 +22,8 @@ What if a node dies in between?
 from itertools import chain
 
 from .chord import Node, View, between, key_id
-from .messages import Digest, DigestRequest, Registered, Unreachable
-from .store import MISSING, RemoteVersions, Store, version_of
+from .messages import Digest, DigestRequest, Unreachable
+from .store import MISSING, RemoteVersions, version_of
 from .transfer import RETRY_INTERVAL, in_slices
 
 
@@ -37,36 +37,6 @@ class Sync:
         self.known: dict[Node, RemoteVersions] = {}  # what the successors have
         self.running = False
         self.swept_epoch = 0  # in which nothing more is dropped
-
-    # --- before and after joining ---
-
-    async def copy(self, reserved: Registered, copied: Store) -> bool:
-        """Copy what this node will hold from its successors to be, which serve it meanwhile.
-
-        Return False if the ring has changed since the registry reserved the id.
-        """
-        view, id = reserved.view, reserved.id
-        # The registry drops an old entry with this address when it admits this node.
-        others = [node for node in view.members if node.address != self.place.address]
-        members = (*others, Node(id, self.place.address))
-        to_be = View(view.epoch, view.m, members, view.ring)
-        arc = to_be.held_after(id), id
-        copied.m = view.m
-        try:
-            for source in to_be.next_nodes(id):
-                versions = await self.transfer.versions(view, source, *arc, self.known)
-                if versions is None:
-                    return False
-                records = await self.transfer.fetch(source, view.ring, versions, copied.records)
-                async for part in in_slices(self.host, records):
-                    for record in part:
-                        copied.put(record)
-                # Now, and not after the admission, when clients wait for this node.
-                if source in self.known:
-                    self.known[source].narrow(to_be.predecessor(id).id, view.m)
-        except Unreachable:
-            return False
-        return True
 
     # --- the owner ---
 

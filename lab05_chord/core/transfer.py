@@ -1,15 +1,10 @@
 """Records on their way between two nodes: page by page, batch by batch, as many as there are.
 
+handoff.py and sync.py decide which records go where.
+
 No time limit is for a whole transfer, only for each piece of it, and pace.py fits the pieces to
 the link. A piece cannot be less than one record. So if it times out although the peer answers, it
 is sent again with twice the time, until it arrives.
-
-Handoff
-    A node that leaves gives the next three nodes, which will hold its arc, what they lack of its
-    records; they drop none until the view changes. Then it stops serving, gives them what has
-    changed since, and deregisters from the view in which they have all. Of two that leave at the
-    same time the second finds the view changed, and starts over. Until then it remains a source of
-    its records. If it dies on the way, it is a dead node like any other.
 """
 
 from collections import defaultdict
@@ -17,7 +12,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from functools import partial
 from itertools import accumulate
 
-from .chord import REPLICAS, Node, View
+from .chord import Node, View
 from .host import Host, call_node, try_call
 from .messages import Copies, Digest, DigestRequest, FetchRequest, Record, Refused, Unreachable
 from .pace import Pace
@@ -75,7 +70,6 @@ class Transfer:
     def __init__(self, member):
         self.member, self.host = member, member.host
         self.timeout = PIECE_TIMEOUT
-        self.known: dict[Node, RemoteVersions] = {}  # what the successors of a leaving node have
         self.unfinished: dict[int, int] = {}  # node id -> records of a handoff it has yet to get
         self.paces: dict[tuple[Node, str], Pace] = defaultdict(Pace)  # by peer and method
 
@@ -186,40 +180,4 @@ class Transfer:
             if not reply.accepted:
                 return False
             del lacking[: len(copies.records)]
-        return True
-
-    # --- handoff ---
-
-    async def hand_over(self, view: View) -> int | None:
-        """Give the next three living nodes what they lack; return how many have all.
-
-        Return None if a living one still lacks some, or if the view has changed. A node that hangs
-        counts as living until the registry drops it. Without a registry two that have all are
-        enough.
-        """
-        place = self.member.place
-        self.unfinished.clear()
-        others, results = view.next_nodes(place.id, len(view.members)), []
-        while others and len(results) <= REPLICAS:  # the next one takes the place of a dead one
-            missing = REPLICAS + 1 - len(results)
-            successors, others = others[:missing], others[missing:]
-            have = await self.host.gather(*(self._give(view, node) for node in successors))
-            results += [result for result in have if result is not None]
-        complete = sum(results)
-        needed = min(len(results), REPLICAS) if place.registry_lost else len(results)
-        return complete if complete >= needed and view is place.view else None
-
-    async def _give(self, view: View, node: Node) -> bool | None:
-        """Give one node what it lacks; False: it has not got all; None: it is dead."""
-        id, records = self.member.place.id, self.member.store.records
-        self.unfinished[node.id] = len(records)
-        try:
-            theirs = await self.versions(view, node, id, id, self.known)
-            if theirs is None or not await self.push(view, node, theirs, records):
-                return False
-        except Refused:
-            return None
-        except Unreachable:
-            return False
-        self.unfinished.pop(node.id, None)
         return True

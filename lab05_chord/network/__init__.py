@@ -1,12 +1,19 @@
-"""The way to the other nodes and to the registry.
+"""gRPC between the nodes, the registry and their clients.
+
+For Node.py and Registry.py:
 
     codec.py           the core's values as messages of chord.proto, and back
     connections.py     which calls share a connection, and when it is replaced
-    opener.py          opens a channel to a host name; names.py looks it up
+    opener.py          opens a channel to a host name
+    names.py           looks a host name up
 
-    large_replies.py   a client's calls over slow links
-    overlapping.py     a client's calls with --pipeline
-    ring_check.py      whether an address leads to the ring that has named it
+For Client.py and watch.py:
+
+    large_replies.py   a call with a large value lasts for as long as the node answers
+    overlapping.py     several operations in flight, for --pipeline
+    ring_check.py      whether an address from the registry leads to a node of its ring
+
+For all:
 
     rpc.py             gRPC's options, and how to bind a port
     proto_stubs.py     compiles chord.proto

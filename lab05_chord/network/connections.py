@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 
 from chord_client.batches import Stream
-from core import chord, messages
+from core import messages
 from core.write_batch import fits_in_batch
 
 from . import codec
@@ -133,9 +133,3 @@ class Channels:
         """Take another channel for the next call, if this one has brought nothing for a while."""
         if time.monotonic() - channel.heard > ANSWER_TIMEOUT:
             self.forget(channel)
-
-
-def assigned(id: int, view: chord.View) -> str:
-    """Return the line that a node and the registry print when the node has joined."""
-    successor, predecessor = (view.next_nodes(id, 1) or view.members)[0], view.predecessor(id)
-    return f"assigned node_id={id}, successor_id={successor.id}, predecessor_id={predecessor.id}"

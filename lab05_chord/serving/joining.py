@@ -8,6 +8,7 @@ import asyncio
 import time
 
 import cli
+from core.chord import View
 from core.member import Member
 from core.messages import NOT_OPEN, TOO_BUSY, WAITS_FOR_NODES, Unreachable
 from network import rpc
@@ -61,6 +62,13 @@ async def join(member: Member, channels: Channels, listen_timeout: float) -> str
             cli.complain(cli.printable(f"{problem}; retrying"))
         await asyncio.sleep(_RETRY_INTERVAL)
     return ""
+
+
+def assigned(id: int, view: View) -> str:
+    """Return the line that a node and the registry print when the node has joined."""
+    successor = view.successor(id + 1)
+    predecessor = view.predecessor(id)
+    return f"assigned node_id={id}, successor_id={successor.id}, predecessor_id={predecessor.id}"
 
 
 async def _count_nodes(channels: Channels, address: str, listen_timeout: float) -> int:

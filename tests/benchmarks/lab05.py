@@ -35,9 +35,8 @@ OPERATIONS = 1600  # in a round, of all clients together
 TIMEOUT = 10.0  # s
 CALLS = "bare gRPC, as many calls"
 
-connections = load(ROOT / "lab05_chord/network/connections.py")
 codec = load(ROOT / "lab05_chord/network/codec.py")
-REPLICAS = connections.chord.REPLICAS
+REPLICAS = load(ROOT / "lab05_chord/core/chord.py").REPLICAS
 messages, services = codec.protobuf, codec.services
 text_rpc = load(ROOT / "lab04_grpc/network/rpc.py")
 text_messages, text_services = compile_proto(ROOT / "lab04_grpc/service.proto")

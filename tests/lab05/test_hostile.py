@@ -208,7 +208,7 @@ def test_a_malformed_reply_counts_as_no_reply(loop):
         serving(Liar(), "Node") as port,
         pytest.raises(connections.messages.Unreachable, match="out of range"),
     ):
-        loop.call(port, "install", connections.chord.View())
+        loop.call(port, "install", codec.View())
 
 
 def test_a_node_of_another_ring_counts_as_one_that_is_gone(loop):
@@ -221,4 +221,4 @@ def test_a_node_of_another_ring_counts_as_one_that_is_gone(loop):
 
     port = loop.serve(Stranger())
     with pytest.raises(connections.messages.Refused):
-        loop.call(port, "install", connections.chord.View())
+        loop.call(port, "install", codec.View())

@@ -29,7 +29,7 @@ def test_nodes_that_trust_every_address_fail_in_these_scenarios(monkeypatch, cap
 
     monkeypatch.setattr(member.Place, "grant_lease", grant_to_any)
     monkeypatch.setattr(member.Member, "_signed", lambda node, reply: reply)
-    monkeypatch.setattr(membership.CallBacks, "tick", lambda checks: None)
+    monkeypatch.setattr(membership.CallChecks, "tick", lambda checks: None)
     run([name], range(5))
     assert FINDINGS[name] in capsys.readouterr().out
 

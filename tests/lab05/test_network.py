@@ -64,7 +64,7 @@ def copies(size):
     [
         ("replicate", copies(100_000)),
         ("replicate", values.Copies(1, 1, copies(1000).records * 2)),
-        ("digest", values.DigestRequest(1, connections.chord.View(), 1, 1)),
+        ("digest", values.DigestRequest(1, connections.codec.View(), 1, 1)),
         ("route", values.Operation(values.Kind.GET, "key")),
     ],
 )

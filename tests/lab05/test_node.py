@@ -29,10 +29,10 @@ def test_a_node_does_not_leave_before_all_that_live_have_its_records(node):
     node.store.put(messages.Record(KEY, 1, "x"))
     digest = {"digest": lambda address: messages.Digest(True)}
     node.host.answers = digest | {"replicate": unreachable}
-    assert asyncio.run(node.transfer.hand_over(node.place.view)) is None
+    assert asyncio.run(node.handoff.hand_over(node.place.view)) is None
     node.host.answers = digest | {"replicate": lambda address: messages.Ack(True)}
-    assert asyncio.run(node.transfer.hand_over(view_of(FOUR))) is None  # not the present view
-    assert asyncio.run(node.transfer.hand_over(node.place.view)) == 3
+    assert asyncio.run(node.handoff.hand_over(view_of(FOUR))) is None  # not the present view
+    assert asyncio.run(node.handoff.hand_over(node.place.view)) == 3
 
 
 def test_a_leaving_node_gives_its_records_away_while_it_still_serves(node):

@@ -14,7 +14,7 @@ from tests.lab05.ring import Ring
 from tests.lab05.test_batches import until, with_node
 from tests.support.harness import load
 
-admission = load(ROOT / "lab05_chord/serving/admission.py")
+admission = load(ROOT / "lab05_chord/serving/overload.py")
 SAVE = messages.Kind.SAVE
 FIND = messages.Kind.FIND
 DONE = messages.Outcome(node=chord.Node(16, "host:16"))

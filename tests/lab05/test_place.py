@@ -163,7 +163,7 @@ def test_a_leaving_node_hands_over_to_the_next_that_live_however_many_are_gone(g
 
     node.host.answers = {"digest": digest}
     living = [id for id in (24, 25, 26, 31, 2) if id not in gone][:3]
-    assert asyncio.run(node.transfer.hand_over(node.place.view)) == len(living)
+    assert asyncio.run(node.handoff.hand_over(node.place.view)) == len(living)
     assert got == living
 
 
@@ -177,13 +177,14 @@ def test_a_newcomer_copies_although_the_ring_still_has_an_entry_with_its_address
 
     node.host.answers = {"digest": digest}
     place = messages.Registered(16 if old == 16 else 20, 5, view=view_of([2, 16, 24, 26]))
-    assert asyncio.run(node.sync.copy(place, store.Store(0)))
+    assert asyncio.run(node.handoff.copy_ahead(place, store.Store(0), {}))
     assert asked == [f"host:{id}" for id in (24, 26, 2) if id != old][:2]
 
 
 def test_the_first_node_of_a_ring_has_nothing_to_copy():
     node = member.Member(ScriptedHost(), "host", 1, "registry")
-    assert asyncio.run(node.sync.copy(messages.Registered(24, 5, view=view_of([])), store.Store(0)))
+    reserved = messages.Registered(24, 5, view=view_of([]))
+    assert asyncio.run(node.handoff.copy_ahead(reserved, store.Store(0), {}))
 
 
 def test_an_owner_takes_no_record_of_what_it_serves_from_a_neighbour_that_leaves():

@@ -50,14 +50,14 @@ class Link:
     def give(self, records):
         for record in records:
             self.near.store.put(record)
-        asyncio.run(self.near.transfer.hand_over(VIEW))
+        asyncio.run(self.near.handoff.hand_over(VIEW))
         return list(self.far.store.records.values())
 
     def get(self, records):
         for record in records:
             self.far.store.put(record)
         copied = store.Store(0)
-        asyncio.run(self.near.sync.copy(messages.Registered(2, 5, view=VIEW), copied))
+        asyncio.run(self.near.handoff.copy_ahead(messages.Registered(2, 5, view=VIEW), copied, {}))
         return list(copied.records.values())
 
 

@@ -14,21 +14,21 @@ from tests.lab05.ring import Ring
 from tests.support.harness import load
 from tests.support.marks import next_stage
 
-WATCHING = ROOT / "lab05_chord/page/watching.py"
+POLLING = ROOT / "lab05_chord/page/polling.py"
 
 
 class Rounds:
     """A watcher in virtual time: a test gives it the answers of the registry and of the nodes."""
 
     def __init__(self, monkeypatch):
-        self.watching = load(WATCHING)
-        self.protobuf = self.watching.protobuf
+        self.polling = load(POLLING)
+        self.protobuf = self.polling.protobuf
         self.now, self.silent, self.requests = 100.0, set(), []
         clock = SimpleNamespace(monotonic=lambda: self.now, time=lambda: 0.0, time_ns=lambda: 0)
-        monkeypatch.setattr(self.watching, "time", clock)
-        monkeypatch.setattr(self.watching, "open_channel", mock.MagicMock())
-        monkeypatch.setattr(self.watching.Poll, "poll", lambda *polled: self.answer(*polled))
-        self.watcher = self.watching.Watcher("host:0")
+        monkeypatch.setattr(self.polling, "time", clock)
+        monkeypatch.setattr(self.polling, "open_channel", mock.MagicMock())
+        monkeypatch.setattr(self.polling.Poll, "poll", lambda *polled: self.answer(*polled))
+        self.watcher = self.polling.Watcher("host:0")
 
     def answer(self, poll, request):
         self.requests.append(request)
@@ -167,7 +167,7 @@ def test_the_page_gets_times_in_tenths_of_a_second(rounds):
 
 
 def test_time_for_which_the_watcher_itself_was_stopped_makes_no_node_silent(monkeypatch):
-    watching = load(WATCHING)
+    watching = load(POLLING)
     times = iter([0.0, 0.1, 5.0])
     monkeypatch.setattr(watching, "time", SimpleNamespace(monotonic=lambda: next(times)))
     clock = watching.Clock()

@@ -2,7 +2,7 @@
 
 const COLOURS = 7;
 
-export let ring = null; // what Watcher.picture returns, see page/watching.py
+export let ring = null; // what Watcher.picture returns, see page/polling.py
 export let members = []; // the nodes of the ring, clockwise
 const colours = new Map(); // by id and address; a node keeps its colour while the page is open
 

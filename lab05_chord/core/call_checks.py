@@ -26,7 +26,7 @@ _PROBES = 3  # by each neighbour, which must all fail
 _PROBE_INTERVAL = 0.5  # s
 
 
-class CallBacks:
+class CallChecks:
     """Tests the members of the detector's view, each in a task of its own."""
 
     def __init__(self, host: Host, detector: FailureDetector) -> None:
