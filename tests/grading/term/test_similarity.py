@@ -110,6 +110,12 @@ def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher
     assert found.keys() == {("ann", "the plain solution"), ("bob", "the full solution")}
 
 
+@pytest.mark.parametrize("lab, file", [(5, "core/member.py"), (6, "core/raft.py")])
+def test_a_copy_from_a_subfolder_of_the_full_solution_is_found(teacher, lab, file):
+    text = renamed((full_folder(lab) / file).read_text("utf-8"))
+    assert compared(teacher, lab, ann={"mine.py": text}).keys() == {("ann", "the full solution")}
+
+
 def plain(lab):
     paths = files.sources(plain_folder(lab))
     return {path.name: gaps.solved(path.read_text("utf-8")) for path in paths}
