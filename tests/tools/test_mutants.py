@@ -19,6 +19,10 @@ def test_only_a_full_solution_s_own_files_are_changed(tmp_path, monkeypatch):
     assert changes.own_files(4) == list(own)
 
 
+def test_every_explained_line_is_there():
+    assert changes.stale() == [], "mend tests/mutants/explained.txt"
+
+
 @pytest.mark.parametrize("lab", judges.JUDGES)
 def test_every_test_that_judges_a_lab_is_there(lab):
     for judge in judges.tests_of(lab):
