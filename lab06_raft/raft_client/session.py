@@ -247,6 +247,7 @@ class Session:
 
     async def _send_all(self, server: Connection) -> Message:
         before = self._take(MAX_RESULTS)
+        # Execute takes plain writes too, but the leader needs longer to decode them.
         method = "SetVals" if self._version == _PLAIN else "Execute"
         kind = getattr(self._messages, f"{method}Request")
         request = kind(
