@@ -79,7 +79,7 @@ def test_a_fork_waits_for_the_threads_that_end_after_the_last_client(run):
         run("""
         import time
         for each in clients.chord_client, clients.raft_client:
-            each._process._THREAD_EXIT = 10  # so that a busy machine does not fail the test
+            each.process._THREAD_EXIT = 10  # so that a busy machine does not fail the test
         run_thread = threading.Thread.run
         def end_late(thread):
             run_thread(thread)
@@ -116,9 +116,9 @@ def test_grpc_shuts_down_only_after_the_loop_of_a_client_is_closed(run):
         import gc
         def tell():
             gc.collect()
-            for thread in library._process._grpc_threads():
+            for thread in library.process._grpc_threads():
                 thread.join(1)
-            print(bool(library._process._grpc_threads()))
+            print(bool(library.process._grpc_threads()))
         close = asyncio.SelectorEventLoop.close
         asyncio.SelectorEventLoop.close = lambda loop: (tell(), close(loop))
         with library.Client(address) as client:
