@@ -60,7 +60,7 @@ def test_the_manual_says_how_long_a_node_waits_for_silent_nodes():
 SLOW_START = """
 import sys, time
 def delay(event, arguments):
-    if event == "import" and arguments[0] == "admission":
+    if event == "import" and arguments[0] == "serving.overload":
         time.sleep(10)
 sys.addaudithook(delay)
 """
