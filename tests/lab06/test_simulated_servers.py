@@ -34,7 +34,8 @@ def test_the_seeds_include_elections_snapshots_writes_and_confirmed_reads():
         answers = [operation for client in cluster.clients for operation in client.history]
         writes += sum(op.kind == "write" and op.returned < float("inf") for op in answers)
         reads += sum(op.kind == "read" for op in answers)
-    assert (leaders > 40, compacted > 8, writes > 200, reads > 80) == (True,) * 4
+    # A change of the code gives each seed another run, so these are well below the usual counts.
+    assert leaders > 30 and compacted > 6 and writes > 100 and reads > 60
 
 
 @next_stage

@@ -3,10 +3,8 @@
 import atexit
 import functools
 import io
-import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import zipfile
 from pathlib import Path
@@ -61,14 +59,6 @@ def unpacked(commit: str, *paths: str) -> Path:
     with zipfile.ZipFile(io.BytesIO(archive)) as files:
         files.extractall(folder)
     return Path(folder)
-
-
-def run_on_labs_of(commit: str, folder: Path, *arguments: str) -> subprocess.CompletedProcess:
-    """Run Python in a new folder, where today's tests/ loads the labs of a release."""
-    (folder / "tests").symlink_to(ROOT / "tests")
-    environment = {**os.environ, "PYTHONPATH": str(unpacked(commit))}
-    command = [sys.executable, *arguments]
-    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
 
 
 def plain_of(commit: str, lab: str) -> Path:
