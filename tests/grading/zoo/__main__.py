@@ -17,6 +17,7 @@ from pathlib import Path
 
 from labtools.catalog import OPTIONAL, REQUIRED, label, parse_lab
 from labtools.grading import reports, submissions
+from labtools.grading.common.editions import LATER_RULES, Task
 from labtools.grading.common.results import LabResult
 from labtools.grading.engine import grade, tries
 from labtools.grading.reports.marks import Sheet
@@ -48,7 +49,9 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
     if args.only:
         needed = set(args.only) | specimen.failing()
     chosen = [test for test in tests if args.whole or test.test in needed]
-    grader = grade.Grader(machine, grade.Options([specimen.lab], tests, seed=specimen.seed))
+    options = grade.Options([specimen.lab], tests, seed=specimen.seed)
+    options.tasks[specimen.lab] = Task(LATER_RULES.get(specimen.lab, {}))
+    grader = grade.Grader(machine, options)
     title = f"lab {label(specimen.lab)}: {specimen.title}" + f" (seed {specimen.seed})" * (
         args.seeds > 1
     )
