@@ -27,8 +27,8 @@ from network.loopback import warn_of_loopback
 from network.peers import SERVER_OPTIONS, Peer, messages, services
 from network.rpc import grpc
 from raft_client.batches import serve_batches
+from serving.announcements import Printer
 from serving.client_service import RaftServicer
-from serving.lines import Printer
 from serving.node import Node
 
 FILES_INTERVAL = 0.5  # s between two checks that the files of --data-dir are still there

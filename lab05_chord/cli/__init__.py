@@ -7,8 +7,8 @@
     logs.py        --verbose, and the tracebacks of handlers and tasks
     stopping.py    Ctrl-C and the other stop signals
     startup.py     the first step of each main()
-    shell.py       from lab 3 on: the prompt of a client; editing.py has its line editing
-    pipeline.py    from lab 5 on: the option --pipeline
+    shell.py       only in labs 3 to 6: the prompt of a client; editing.py has its line editing
+    pipeline.py    only in labs 5 and 6: the option --pipeline
 
 It imports no other folder. Python 3.7 can import this package, to be told that it is too old.
 """

@@ -2,8 +2,6 @@
 
 For Node.py and Registry.py:
 
-    codec.py           the core's values as messages of chord.proto, and back
-    connections.py     which calls share a connection, and when it is replaced
     opener.py          opens a channel to a host name
     names.py           looks a host name up
 
@@ -15,6 +13,8 @@ For Client.py and watch.py:
 
 For all:
 
+    codec.py           the core's values as messages of chord.proto, and back
+    connections.py     which calls share a connection, and when it is replaced
     rpc.py             gRPC's options, and how to bind a port
     proto_stubs.py     compiles chord.proto
 

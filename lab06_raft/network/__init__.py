@@ -9,7 +9,8 @@
 
     trust.py           which process counts as which peer
     peer_checks.py     asks the peers who they are
-    peer_warnings.py   reports wrong addresses; loopback.py one that other machines cannot reach
+    peer_warnings.py   warns of a peer's wrong address
+    loopback.py        warns if other machines cannot reach this server's own address
 
     rpc.py             gRPC's options, and how to bind a port
     proto_stubs.py     compiles raft.proto

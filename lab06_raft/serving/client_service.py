@@ -12,7 +12,7 @@ from network.encoding import decode
 from network.peers import messages
 from network.rpc import grpc
 
-from .lines import Printer
+from .announcements import Printer
 from .node import Node
 from .peer_service import MAX_INDEX, Context, Message, PeerServicer
 from .reports import state_of, watch

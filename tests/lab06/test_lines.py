@@ -8,7 +8,7 @@ from labtools.catalog import ROOT
 from tests.lab06.driven import core
 from tests.support.harness import load
 
-printing = load(ROOT / "lab06_raft/serving/lines.py")
+printing = load(ROOT / "lab06_raft/serving/announcements.py")
 FOLLOWER, CANDIDATE, LEADER = core.Role
 ELECTION = ["The leader is dead", "I am a candidate. Term: 2", "Voted for node 0"]
 VICTORY = ["Votes received", "I am a leader. Term: 2"]
