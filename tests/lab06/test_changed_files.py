@@ -183,7 +183,8 @@ def test_a_migration_makes_no_temporary_file(tmp_path):
     folder = tmp_path / "tmp"
     folder.mkdir()
     before = folder.stat().st_mtime_ns
-    code = "import pathlib, storage, sys; storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))"
+    code = "import pathlib, sys; from disk import storage\n"
+    code += "storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))"
     command = [sys.executable, "-c", code, path.parent]
     variables = os.environ | {"SQLITE_TMPDIR": str(folder)}  # The stubs may need TMPDIR.
     subprocess.run(command, cwd=ROOT / "lab06_raft", env=variables, check=True)

@@ -32,20 +32,25 @@ def load(path: Path) -> ModuleType:
         folder, name = folder.parent, f"{folder.name}.{name}"
     loaded = _loaded.setdefault(folder, {})
     if name not in loaded:
-        own = {file.stem for file in folder.glob("*.py")}
-        own |= {file.parent.name for file in folder.glob("*/__init__.py")}
-        for other in _modules(own):  # another lab may have loaded files of these names
-            del sys.modules[other]
+        own = _module_names(folder)
+        # Another lab may have loaded files of these names. Its other modules stay, for pickle.
+        for other in own:
+            sys.modules.pop(other, None)
         sys.modules.update(loaded)
         sys.path.insert(0, str(folder))
         try:
             importlib.import_module(name)
         finally:
             sys.path.remove(str(folder))
-        loaded.update(_modules(own))
+        loaded.update({each: sys.modules[each] for each in own if each in sys.modules})
     return loaded[name]
 
 
-def _modules(names: set[str]) -> dict[str, ModuleType]:
-    """Return the imported modules of these names, with their submodules."""
-    return {name: each for name, each in sys.modules.copy().items() if name.split(".")[0] in names}
+def _module_names(folder: Path) -> set[str]:
+    """Return the names of a folder's modules and packages, such as "core" and "core.raft"."""
+    names = {file.stem for file in folder.glob("*.py")}
+    for init in folder.glob("*/__init__.py"):
+        package = init.parent
+        names.add(package.name)
+        names |= {f"{package.name}.{file.stem}" for file in package.glob("*.py")}
+    return names
