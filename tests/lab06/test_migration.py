@@ -56,6 +56,18 @@ def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
     assert execute(path, "PRAGMA user_version") == [(6,)]
 
 
+@pytest.mark.parametrize("name", ["format4/0", "format5/0", "format6/0"])
+def test_the_stored_versions_of_the_peers_are_read_and_outlast_a_save(name, tmp_path):
+    """A cluster would not show their loss, since an unknown peer counts as version 1 too."""
+    with closing(Disk(unpack(name, tmp_path), 0, MEMBERS)) as disk:
+        saved = disk.load()
+        assert saved.versions == {1: 1, 2: 1}
+        end = saved.snapshot.index + len(saved.log)
+        disk.save(unsaved(first=end + 1)._replace(versions=saved.versions))
+    with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
+        assert disk.load().versions == {1: 1, 2: 1}
+
+
 @pytest.mark.parametrize("name", ["format2/0", "format3/0", "format5/0", "format6/0"])
 def test_a_released_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
     with closing(Disk(unpack(name, tmp_path), 0, MEMBERS)) as disk:
