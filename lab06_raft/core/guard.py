@@ -151,7 +151,7 @@ class Guard:
         silent = [peer for peer in raft.peers if peer not in self._answered]
         if len(silent) + 1 < raft.quorum:  # These and this server were no majority.
             return []
-        # No server is elected in term 0, and even a plain solution replies with their own term.
+        # No server is elected in term 0, and even a plain solution replies with its own term.
         question = RequestVoteRequest(0, raft.node_id, 0, 0)
         return [Call(peer, question) for peer in silent]
 
