@@ -29,6 +29,8 @@ class _Interruption:
     """Lets a stop signal remove the temporary directory and end the script, during a long step.
 
     The short steps in between make and rename directories, so the signal waits for their end.
+    A thread does this, because a KeyboardInterrupt would have to wait until SQLite returns, and
+    that takes seconds for a large store.
     """
 
     def __init__(self) -> None:
