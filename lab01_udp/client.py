@@ -162,7 +162,10 @@ def await_ack(wire: Wire, sender: Sender) -> None:
             again = sender.tick(time.monotonic())
         except TransferFailed as failure:
             reason = f" ({wire.trouble})" if wire.trouble else ""
-            raise TransferFailed(f"{wire.name}: {failure}{reason}; is it running?") from None
+            advice = "is it running?"
+            if sender.buf_size is None and not wire.trouble:  # a refusal of the start is silent
+                advice += " If it has refused the file, its output says why"
+            raise TransferFailed(f"{wire.name}: {failure}{reason}; {advice}") from None
         if again is not None:
             wire.send(again)
 

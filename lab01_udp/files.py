@@ -15,6 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import system
+from sources import Sources
 
 TEMPORARY = ".upload-"  # how the name of an unfinished file begins
 UNFINISHED = re.compile(re.escape(TEMPORARY) + "[0-9a-f]{64}")  # the whole name
@@ -153,6 +154,7 @@ class Folder:
         self._path = os.fspath(path)
         with contextlib.suppress(FileNotFoundError):  # A removed current directory has no path.
             self._path = str(Path(path).absolute())  # "." would never name a new folder.
+        self._sources = Sources()
         self._pace = Pace()
         self._saved = saved
         for name in os.listdir(self._handle):
@@ -161,7 +163,7 @@ class Folder:
                     system.remove_unlocked(self._handle, name)
 
     def create(self, filename: str, total_size: int) -> FileUpload:
-        """Return a new upload; raise OSError if the file could not be saved in the end."""
+        """Return a new upload; raise OSError if the file must not or could not be saved."""
         if UNFINISHED.fullmatch(filename):
             raise OSError(errno.EPERM, "the name is reserved")
         try:
@@ -181,6 +183,7 @@ class Folder:
 
     def _create(self, filename: str, total_size: int) -> FileUpload:
         system.check_name(self._handle, filename)
+        self._sources.check_name(self._handle, filename)
         disk = shutil.disk_usage(self._handle)
         if disk.total and total_size > disk.free:  # some file systems do not tell their size
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
