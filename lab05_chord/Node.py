@@ -162,6 +162,8 @@ class Servicer(services.NodeServiceServicer):
     @handler
     async def probe(self, request):
         """Call another node for the registry."""
+        # The registry has heard from it. A look-up from the time when it was down may still hang.
+        self.host.links.to(request.address).resolver.refresh_now()
         return await self.member.probe(request)
 
     digest = rpc_of(Member.digest)
@@ -174,7 +176,7 @@ class Servicer(services.NodeServiceServicer):
 async def join(host: AsyncioHost, member: Member) -> str:
     """Join the ring; return why that is not possible, or ""."""
     # What has delayed the start of this node delays a registry that was started with it.
-    return await joining.join(member, host.channels, REGISTRY_TIMEOUT + cli.start_delay())
+    return await joining.join(member, host.links, REGISTRY_TIMEOUT + cli.start_delay())
 
 
 class Heartbeats:

@@ -1,10 +1,5 @@
 """gRPC between the nodes, the registry and their clients.
 
-For Node.py and Registry.py:
-
-    opener.py          opens a channel to a host name
-    names.py           looks a host name up
-
 For Client.py and watch.py:
 
     large_replies.py   a call with a large value lasts for as long as the node answers
@@ -15,6 +10,7 @@ For all:
 
     codec.py           the core's values as messages of chord.proto, and back
     connections.py     which calls share a connection, and when it is replaced
+    resolver.py        looks a peer's host name up, and keeps its IP addresses
     rpc.py             gRPC's options, and how to bind a port
     proto_stubs.py     compiles chord.proto
 

@@ -9,7 +9,8 @@ from core.write_batch import fits_in_batch
 
 from . import codec
 from .codec import services
-from .rpc import CHANNEL_OPTIONS, grpc, target
+from .resolver import Resolver
+from .rpc import CHANNEL_OPTIONS, grpc
 
 # A value may be larger than the 4 MB that gRPC takes by itself.
 ANY_LENGTH = ("grpc.max_receive_message_length", -1)
@@ -19,9 +20,9 @@ BULK_SIZE = 16_000  # characters, of up to 4 bytes each
 # These options go before those of rpc.py, because the first of two values counts.
 BULK_OPTIONS = [("grpc.keepalive_timeout_ms", 120_000), ("grpc.http2.ping_timeout_ms", 900_000)]
 # gRPC closes the connection of a channel that is idle, as one to a node that is gone must be, and
-# makes another for the next call. The channel itself, a small object, goes a little later.
+# makes another for the next call. The link with its channels, a small object, goes later.
 CONNECTION_IDLE_TIMEOUT = 10.0  # s
-CHANNEL_IDLE_TIMEOUT = 300.0  # s
+LINK_IDLE_TIMEOUT = 300.0  # s
 # A connection without an answer for this long, on which a call has just timed out, may have died.
 # Keep-alive would find out after 4 s, when the registry has dropped the node; so a channel
 # with a new connection takes its place.
@@ -57,79 +58,109 @@ def is_one_large_value(request: object) -> bool:
 
 
 class Channel:
-    """A channel to a node or the registry, with a connection of its own.
+    """A channel with a connection of its own. It keeps the IP addresses that are known now."""
 
-    With `resolved`, a target of names.py, it leads to these IP addresses and looks no name up.
-    """
-
-    def __init__(self, address: str, bulk: bool, *more: tuple, resolved: str = ""):
+    def __init__(self, link: "Link", bulk: bool, *more: tuple) -> None:
+        self.target = link.resolver.target
+        self.ips = link.resolver.ips
         idle = "grpc.client_idle_timeout_ms", int(CONNECTION_IDLE_TIMEOUT * 1000)
-        options = [*more, *(BULK_OPTIONS if bulk else ()), *CHANNEL_OPTIONS, ANY_LENGTH, idle]
-        if resolved:
-            options.append(("grpc.default_authority", address))  # A proxy may route by the name.
-        channel = grpc.aio.insecure_channel(resolved or target(address), options=options)
+        authority = "grpc.default_authority", link.address  # A proxy may route calls by the name.
+        options = [*more, *(BULK_OPTIONS if bulk else ()), *CHANNEL_OPTIONS, ANY_LENGTH]
+        channel = grpc.aio.insecure_channel(self.target, options=[*options, idle, authority])
         self.close = channel.close
         self.registry = services.RegistryServiceStub(channel)
         self.node = services.NodeServiceStub(channel)
         self.stream = Stream(channel, codec.protobuf.DESCRIPTOR)  # for small calls that overlap
-        self.key = address, bulk
+        self.is_bulk = bulk
         self.calls = 0  # in flight
-        self.has_answered = False
-        self.used = self.heard = time.monotonic()
+        self.heard = time.monotonic()
 
 
-class Channels:
-    """Channels to all others: one to each for prompt calls, one for bulk.
+class Link:
+    """The way to a node or the registry: one channel for prompt calls, and one for bulk.
+
+    If the peer is not found at the known IP addresses, its name is looked up again, and other
+    addresses get new channels.
 
     Args:
-        retire: gets each channel that is forgotten here, since none closes by itself.
+        retire: gets each channel that is given up here, since none closes by itself.
     """
 
-    def __init__(self, retire: Callable[[Channel], None]):
+    def __init__(self, address: str, retire: Callable[[Channel], None]) -> None:
+        self.address = address
+        self.resolver = Resolver(address)
+        self.has_answered = False  # since the IP addresses were last forgotten
+        self.used = time.monotonic()
         self._retire = retire
-        self._current: dict[tuple[str, bool], Channel] = {}
+        self._channels: dict[bool, Channel] = {}  # by Channel.is_bulk
 
-    def to(self, address: str, bulk: bool = False, resolved: str = "") -> Channel:
-        """Return the channel to take now; `resolved` is for a new one."""
-        now, current = time.monotonic(), self._current
-        if (address, bulk) not in current:
-            for key in [k for k in current if now - current[k].used > CHANNEL_IDLE_TIMEOUT]:
-                self._retire(current.pop(key))
-            current[address, bulk] = Channel(address, bulk, resolved=resolved)
-        current[address, bulk].used = now
-        return current[address, bulk]
+    async def resolve(self, timeout: float) -> float:
+        """Wait for a look-up if no IP address is known; return what is left of the timeout.
 
-    def in_use(self, address: str, bulk: bool) -> Channel | None:
-        """Do as `to`, but open none. An idle one is forgotten, as its host may have moved since."""
-        channel = self._current.get((address, bulk))
-        if not channel:
-            return None
-        idle_time = time.monotonic() - max(channel.used, channel.heard)
-        if not channel.calls and idle_time > CONNECTION_IDLE_TIMEOUT:
-            self.forget(channel)
-            return None
-        return self.to(address, bulk)
+        Nothing is left if the look-up outlasts it. If the look-up fails, `resolver` has no target.
+        """
+        if self.resolver.target:
+            return timeout
+        deadline = time.monotonic() + timeout
+        self.resolver.refresh()
+        has_ended = await self.resolver.wait(timeout)
+        return max(0.0, deadline - time.monotonic()) if has_ended else 0.0
 
-    def reopen(self, address: str, *options: tuple) -> Channel:
-        """Replace the channel for prompt calls by one with further options, and return it."""
-        channel = Channel(address, False, *options)
-        if channel.key in self._current:
-            self._retire(self._current[channel.key])
-        self._current[channel.key] = channel
-        return channel
+    def channel(self, bulk: bool) -> Channel:
+        """Return the channel to take now; the IP addresses must be known."""
+        channel = self._channels.get(bulk)
+        if channel and channel.target == self.resolver.target:
+            return channel
+        return self.reopen(bulk)
 
-    def forget(self, channel: Channel) -> None:
-        """Take another channel for the next call: this one would repeat an old refusal."""
-        if self._current.get(channel.key) is channel:
-            self._retire(self._current.pop(channel.key))
+    def reopen(self, bulk: bool, *options: tuple) -> Channel:
+        """Replace a channel by a new one, which may have further options, and return that."""
+        if bulk in self._channels:
+            self._retire(self._channels[bulk])
+        self._channels[bulk] = Channel(self, bulk, *options)
+        return self._channels[bulk]
 
-    def forget_all_to(self, address: str) -> None:
-        """Take other channels for the next calls to an address."""
-        for bulk in (False, True):
-            if channel := self._current.get((address, bulk)):
-                self.forget(channel)
+    def give_up(self, channel: Channel) -> None:
+        """Take another channel for the next call, and check whether the name has moved."""
+        if self._channels.get(channel.is_bulk) is channel:
+            self._retire(self._channels.pop(channel.is_bulk))
+            self.resolver.refresh()
 
-    def replace_silent(self, channel: Channel) -> None:
-        """Take another channel for the next call, if this one has brought nothing for a while."""
+    def give_up_if_silent(self, channel: Channel) -> None:
         if time.monotonic() - channel.heard > ANSWER_TIMEOUT:
-            self.forget(channel)
+            self.give_up(channel)
+
+    def start_over(self) -> None:
+        """Give up the channels and the IP addresses, so that calls wait for a new look-up."""
+        self.close()
+        self.has_answered = False
+        self.resolver.forget()
+        self.resolver.refresh_now()
+
+    def close(self) -> None:
+        for channel in self._channels.values():
+            self._retire(channel)
+        self._channels.clear()
+
+
+class Links:
+    """The links to all addresses that have been called lately; `retire` is for each Link."""
+
+    def __init__(self, retire: Callable[[Channel], None]) -> None:
+        self._retire = retire
+        self._by_address: dict[str, Link] = {}
+
+    def to(self, address: str) -> Link:
+        if address not in self._by_address:
+            self._drop_idle()
+            self._by_address[address] = Link(address, self._retire)
+        link = self._by_address[address]
+        link.used = time.monotonic()
+        return link
+
+    def _drop_idle(self) -> None:
+        """Keep the memory bounded while nodes come and go."""
+        for link in list(self._by_address.values()):
+            if time.monotonic() - link.used > LINK_IDLE_TIMEOUT:
+                link.close()
+                del self._by_address[link.address]

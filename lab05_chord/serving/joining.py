@@ -13,7 +13,7 @@ from core.member import Member
 from core.messages import NOT_OPEN, TOO_BUSY, WAITS_FOR_NODES, Unreachable
 from network import rpc
 from network.codec import protobuf
-from network.connections import Channels
+from network.connections import Link, Links
 from network.rpc import grpc
 
 _SLOW_TIMEOUT = 30.0  # s for a registry that has accepted the connection to answer
@@ -26,7 +26,7 @@ class _NoRegistry(Exception):
     """No registry answers; the text is the line for the user."""
 
 
-async def join(member: Member, channels: Channels, listen_timeout: float) -> str:
+async def join(member: Member, links: Links, listen_timeout: float) -> str:
     """Join the ring; return why that is not possible, or "".
 
     Args:
@@ -38,7 +38,7 @@ async def join(member: Member, channels: Channels, listen_timeout: float) -> str
     has_told = False
     while not member.place.told_to_leave:
         try:
-            nodes = await _count_nodes(channels, member.registry, listen_timeout)
+            nodes = await _count_nodes(links.to(member.registry), listen_timeout)
         except _NoRegistry as reason:
             return str(reason)
         if nodes > most_nodes:
@@ -71,18 +71,23 @@ def assigned(id: int, view: View) -> str:
     return f"assigned node_id={id}, successor_id={successor.id}, predecessor_id={predecessor.id}"
 
 
-async def _count_nodes(channels: Channels, address: str, listen_timeout: float) -> int:
+async def _count_nodes(link: Link, listen_timeout: float) -> int:
     """Connect to the registry, and return the size of its ring; raise _NoRegistry."""
+    address = link.address
     deadline = time.monotonic() + min(listen_timeout, _SLOW_TIMEOUT)
     patient_options: list[tuple[str, int]] = []
     while True:
         is_last_try = time.monotonic() >= deadline
-        channel = channels.reopen(address, *patient_options)  # An old one repeats its last error.
         loop = asyncio.get_running_loop()
         notice = loop.call_later(_NOTICE_DELAY, rpc.announce_wait, address, _SLOW_TIMEOUT)
         try:
-            reply = await channel.registry.get_chord_info(protobuf.Empty(), timeout=_SLOW_TIMEOUT)
-            return len(reply.nodes)
+            time_left = await link.resolve(_SLOW_TIMEOUT)
+            if not time_left:
+                raise _NoRegistry(f"no registry answers at {address} within {_SLOW_TIMEOUT:g} s")
+            if link.resolver.target:
+                return await _ask_size(link, patient_options, time_left)
+            if is_last_try:
+                raise _NoRegistry(f"no registry answers at {address}")
         except grpc.RpcError as error:
             if rpc.is_slow(error) and not patient_options:
                 patient_options = [rpc.connect_timeout(_SLOW_TIMEOUT)]
@@ -91,6 +96,17 @@ async def _count_nodes(channels: Channels, address: str, listen_timeout: float) 
         finally:
             notice.cancel()
         await asyncio.sleep(_RETRY_INTERVAL)
+
+
+async def _ask_size(link: Link, options: list[tuple[str, int]], timeout: float) -> int:
+    """Ask for the size of the ring on a new channel, as an old one repeats its last error."""
+    channel = link.reopen(False, *options)
+    try:
+        reply = await channel.registry.get_chord_info(protobuf.Empty(), timeout=timeout)
+    except grpc.RpcError:
+        link.give_up(channel)
+        raise
+    return len(reply.nodes)
 
 
 def _describe(error: grpc.RpcError, address: str) -> str:

@@ -2,6 +2,7 @@
 
 import argparse
 import asyncio
+import contextlib
 import functools
 import inspect
 import logging
@@ -23,12 +24,11 @@ from network.connections import (
     ANY_LENGTH,
     BULK_OPTIONS,
     Channel,
-    Channels,
+    Link,
+    Links,
     is_bulk,
     is_one_large_value,
 )
-from network.names import has_name, look_up
-from network.opener import Opener
 from network.rpc import SERVER_OPTIONS, bind, connect_timeout, grpc, is_refused, own_addresses
 
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
@@ -61,8 +61,7 @@ class AsyncioHost:
     def __init__(self, joined: Callable[[int, View], None] = lambda id, view: None) -> None:
         self.joined = joined
         self.view: Callable[[], View] = View  # returns the node's present view
-        self.channels = Channels(retire=lambda old: self.spawn(close(old)))
-        self._opener = Opener(self.channels)
+        self.links = Links(retire=lambda old: self.spawn(close(old)))
         self.tasks: set[asyncio.Future] = set()  # the event loop keeps only weak references
 
     def now(self) -> float:
@@ -124,59 +123,49 @@ class AsyncioHost:
     # --- calls ---
 
     async def call(self, address: str, method: str, request: Any, timeout: float) -> Any:
-        channel = await self._opener.channel_to(address, is_bulk(request), timeout)
-        if not channel:
+        link = self.links.to(address)
+        time_left = await link.resolve(timeout)
+        if not link.resolver.target:
             log.info("%s: %s fails: %s", address, method, grpc.StatusCode.UNAVAILABLE.name)
             raise Unreachable(address)
+        had_answered = link.has_answered
+        channel = link.channel(is_bulk(request))
         stub = channel.node if hasattr(channel.node, method) else channel.registry
         channel.calls += 1
         try:
             send = getattr(stub, method)
             message = to_message(request)
             if extra := _extra_time(request, message, timeout):
-                call = send(message, timeout=timeout + extra)
-                reply = await self._while_peer_answers(call, channel, request.ring, timeout)
+                call = send(message, timeout=time_left + extra)
+                reply = await self._while_peer_answers(call, link, channel, request.ring, timeout)
             else:
-                reply = await _call_small(channel, method, send, message, timeout)
+                reply = await _call_small(channel, method, send, message, time_left)
         except grpc.RpcError as error:
             log.info("%s: %s fails: %s", address, method, error.code().name)
-            other_ring = error.code() is grpc.StatusCode.FAILED_PRECONDITION
-            if other_ring or is_refused(error) or await will_be_refused(address):
-                self.channels.forget(channel)
-                if other_ring and channel.has_answered:
-                    # The channel may have a stale IP address. The next call will tell.
-                    raise Unreachable(address) from None
-                if other_ring or await _is_vacant(address, timeout):
-                    raise Refused(address) from None
-            # Its connection may have died, or its name may have another IP address by now.
-            self.channels.replace_silent(channel)
-            raise Unreachable(address) from None
+            raise await _handle_failure(error, link, channel, had_answered) from None
         finally:
             channel.calls -= 1
         channel.heard = time.monotonic()
-        channel.has_answered = True
+        link.has_answered = True
         try:
             return from_message(reply)
         except ValueError as error:  # it is no node or registry
             raise Unreachable(f"{address}: {error}") from None
 
     def reconnect(self, address: str) -> None:
-        self.channels.forget_all_to(address)
+        self.links.to(address).start_over()
 
     async def can_connect(self, address: str, timeout: float) -> bool:
-        resolved = ""
-        if has_name(address):
-            try:
-                resolved = await asyncio.wait_for(look_up(address), timeout)
-            except asyncio.TimeoutError:
-                return True  # A slow name server says nothing about the node.
-            if not resolved:
-                return False
-        option = connect_timeout(timeout)
-        channel = Channel(address, False, option, resolved=resolved)
+        link = self.links.to(address)
+        time_left = await link.resolve(timeout)
+        if not time_left:
+            return True  # A slow name server says nothing about the node.
+        if not link.resolver.target:
+            return False
+        channel = Channel(link, False, connect_timeout(time_left))
         try:
             # It outlasts the attempt to connect, so it times out only on a connection that stands.
-            await channel.node.get_finger_table(protobuf.Empty(), timeout=timeout + CALL_TIMEOUT)
+            await channel.node.get_finger_table(protobuf.Empty(), timeout=time_left + CALL_TIMEOUT)
         except grpc.RpcError as error:
             return error.code() is not grpc.StatusCode.UNAVAILABLE
         finally:
@@ -184,10 +173,10 @@ class AsyncioHost:
         return True
 
     async def _while_peer_answers(
-        self, call: Awaitable[T], channel: Channel, ring: int, interval: float
+        self, call: Awaitable[T], link: Link, channel: Channel, ring: int, interval: float
     ) -> T:
         """Await a large call, and tell a slow link from a peer that hangs by small ones."""
-        address, _ = channel.key
+        address = link.address
         reply = asyncio.ensure_future(call)
         silence = asyncio.ensure_future(self._until_silent(address, ring, interval))
         try:
@@ -199,7 +188,7 @@ class AsyncioHost:
             if reply.done():
                 return reply.result()
             silence.result()  # It raises a programming error, if there was one.
-            self.channels.replace_silent(channel)
+            link.give_up_if_silent(channel)
             raise Unreachable(address)
         finally:
             reply.cancel()
@@ -242,7 +231,7 @@ async def _call_small(
     if channel.calls > _MAX_UNARY and method in ("route", "replicate"):
         await channel.stream.open(timeout)
     return await channel.stream.call(
-        method, message, left, lambda size: send(message, timeout=timeout)
+        method, message, left, lambda size: send(message, timeout=left())
     )
 
 
@@ -261,26 +250,48 @@ def _extra_time(request: object, message: Any, timeout: float) -> float:
     return transfers * slow_link_time(message.ByteSize())
 
 
-async def _is_vacant(address: str, timeout: float) -> bool:
-    """Tell whether an address is of this machine, and no process listens there.
+async def _handle_failure(
+    error: grpc.RpcError, link: Link, channel: Channel, had_answered: bool
+) -> Unreachable:
+    """Prepare the link for the next call, and return the exception for the one that has failed.
+
+    Refused lets the rules take the peer for dead. So old IP addresses must not cause it again and
+    again: the next call waits for a new look-up.
+    """
+    if error.code() is grpc.StatusCode.FAILED_PRECONDITION:  # from another ring
+        link.start_over()
+        # If our ring has answered there, the name may have moved since. The next call will tell.
+        return Unreachable(link.address) if had_answered else Refused(link.address)
+    if is_refused(error) or await will_be_refused(link.address):
+        if _is_vacant(link.address, channel.ips):
+            link.start_over()
+            return Refused(link.address)
+        link.give_up(channel)  # It would repeat the refusal without trying.
+    else:
+        link.give_up_if_silent(channel)  # Its connection may have died.
+    return Unreachable(link.address)
+
+
+def _is_vacant(address: str, ips: list[str]) -> bool:
+    """Tell whether an address with these IP addresses is of this machine, and nothing listens.
 
     A refused connection does not prove that: a firewall refuses in the name of a living process.
     """
-
-    def try_to_bind() -> None:
-        host, port = cli.parse_address(address)
-        for ip, _, *ipv6_fields in own_addresses(host):
+    own = []
+    for ip in ips:
+        with contextlib.suppress(OSError):  # It is another machine's.
+            own += own_addresses(ip)
+    try:
+        _, port = cli.parse_address(address)
+        for ip, _, *ipv6_fields in own:
             family = socket.AF_INET6 if ipv6_fields else socket.AF_INET
             with socket.socket(family) as probe:
                 # Only on Linux does this option let a node that starts now bind the port too.
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 probe.bind((ip, port if sys.platform == "linux" else 0, *ipv6_fields))
-
-    try:  # in a thread, since a name may take long to resolve
-        await asyncio.wait_for(asyncio.to_thread(try_to_bind), timeout)
-    except (OSError, UnicodeError, argparse.ArgumentTypeError, asyncio.TimeoutError):
+    except (OSError, argparse.ArgumentTypeError):
         return False
-    return True
+    return bool(own)
 
 
 async def will_be_refused(address: str) -> bool:

@@ -5,7 +5,7 @@
     encoding.py        a log entry as a message, which is also its form on the disk
     parts.py           splits a request that is too large for a slow link
     link.py            the gRPC channels to one address
-    resolver.py        keeps a peer's IP addresses; names.py looks them up
+    resolver.py        looks a peer's host name up, and keeps its IP addresses
 
     trust.py           which process counts as which peer
     peer_checks.py     asks the peers who they are

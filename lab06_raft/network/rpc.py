@@ -62,10 +62,14 @@ PATIENT = ("grpc.min_reconnect_backoff_ms", 1500)
 
 
 def is_our_error(record: logging.LogRecord) -> bool:
-    """Tell whether gRPC logs more than that a peer has sent no message, or has not waited."""
+    """Tell whether an error that gRPC logs may be a bug of this program."""
     error = record.exc_info and record.exc_info[1]
-    # grpc.aio raises the second if the caller gives up just as the reply is sent; it is not public.
-    return not (isinstance(error, DecodeError) or type(error).__name__ == "ExecuteBatchError")
+    is_no_message = isinstance(error, DecodeError)  # A peer has sent other bytes.
+    # grpc.aio raises this if the caller gives up just as the reply is sent; it is not public.
+    is_too_late = type(error).__name__ == "ExecuteBatchError"
+    # Where IPv6 is off, gRPC's own reason for a failed connection to ::1 has stray bytes.
+    is_garbled_reason = str(record.msg).startswith("Invalid encoding")
+    return not (is_no_message or is_too_late or is_garbled_reason)
 
 
 for name in ("grpc._common", "grpc._cython.cygrpc"):  # the loggers of grpc and grpc.aio

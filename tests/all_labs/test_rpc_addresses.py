@@ -1,18 +1,33 @@
 """rpc.py, in labs 4 to 6: the names and addresses of a host, and where a server listens."""
 
+import logging
 import socket
 import sys
 from pathlib import Path
 
 import pytest
 
-from labtools.common.waiting import wait_until
+from labtools.catalog import ROOT
+from labtools.common.waiting import pass_time, wait_until
+from tests.support.harness import load
 from tests.support.marks import next_stage, one_now
 from tests.support.namespaces import with_file
 
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
 PORT = 5555
 LISTENERS = ["lab04_grpc/server.py", "lab06_raft/server.py"]  # the second one uses grpc.aio
+CALLER = """
+import asyncio, sys
+sys.path.append(sys.argv[1])
+from core import messages
+from serving import runtime
+
+call = runtime.AsyncioHost().call("localhost:5000", "deregister", messages.Departure(1), 20)
+try:
+    asyncio.run(call)
+except messages.Unreachable as error:
+    print(type(error).__name__, flush=True)
+"""
 
 
 @pytest.fixture
@@ -62,15 +77,45 @@ def test_a_server_on_localhost_listens_on_all_its_addresses(
         host.call(lambda a=address: socket.create_connection((a, PORT), timeout=20)).close()
 
 
-@next_stage
-def test_a_server_on_localhost_starts_without_ipv6(two_localhosts, spawn):
+@pytest.fixture
+def without_ipv6(two_localhosts):
+    """Return an interpreter for which localhost is also ::1, although IPv6 is off."""
     host, interpreter = two_localhosts
     off = Path("/proc/sys/net/ipv6/conf/all/disable_ipv6")
     host.call(lambda: off.write_text("1"))
-    spawn(SERVER, PORT, "--host", "localhost", interpreter=interpreter).port()
-    client = spawn(CLIENT, f"localhost:{PORT}", interpreter=interpreter)
+    return interpreter
+
+
+@next_stage
+def test_a_server_on_localhost_starts_without_ipv6(without_ipv6, spawn):
+    spawn(SERVER, PORT, "--host", "localhost", interpreter=without_ipv6).port()
+    client = spawn(CLIENT, f"localhost:{PORT}", interpreter=without_ipv6)
     client.send("reverse abc")
     client.expect("cba")
+
+
+@next_stage
+def test_peers_that_are_down_cause_no_traceback_without_ipv6(without_ipv6, spawn, tmp_path):
+    config = tmp_path / "config.conf"
+    config.write_text("".join(f"{id} localhost {PORT + id}\n" for id in range(3)))
+    server = spawn("lab06_raft/server.py", 0, "--config", config, interpreter=without_ipv6)
+    server.port()
+    pass_time(3)
+    assert "Traceback" not in server.err
+
+
+@pytest.mark.parametrize("lab", ["lab04_grpc", "lab05_chord", "lab06_raft"])
+def test_stray_bytes_in_grpc_s_reason_for_a_failure_are_not_logged(lab):
+    error = UnicodeDecodeError("utf-8", b"\xc3", 0, 1, "invalid continuation byte")
+    fields = {"msg": "Invalid encoding on %s", "exc_info": (type(error), error, None)}
+    assert not load(ROOT / lab / "network/rpc.py").is_our_error(logging.makeLogRecord(fields))
+
+
+@next_stage
+def test_a_dead_peer_at_localhost_is_known_as_such_without_ipv6(without_ipv6, spawn, tmp_path):
+    (tmp_path / "caller.py").write_text(CALLER)
+    caller = spawn(tmp_path / "caller.py", ROOT / "lab05_chord", interpreter=without_ipv6)
+    assert caller.expect("Refused|Unreachable")[0] == "Refused"
 
 
 @next_stage

@@ -45,8 +45,8 @@ class Loop:
         return self.run(start())
 
     async def _close(self):
-        for channel in list(self.host.channels._current.values()):
-            self.host.channels.forget(channel)
+        for link in self.host.links._by_address.values():
+            link.close()
         await asyncio.gather(*self.host.tasks, *(server.stop(1) for server in self.servers))
 
     def __exit__(self, *exception):

@@ -32,7 +32,7 @@ def test_a_node_asks_until_the_ring_stands_still(monkeypatch, refusals, growth, 
     clock = VirtualTime()
     asked = []
 
-    async def count_nodes(channels, address, timeout):
+    async def count_nodes(link, timeout):
         return growth * len(asked)
 
     async def register():
@@ -47,7 +47,7 @@ def test_a_node_asks_until_the_ring_stands_still(monkeypatch, refusals, growth, 
     monkeypatch.setattr(joining, "_count_nodes", count_nodes)
     place = SimpleNamespace(told_to_leave=False)
     member = SimpleNamespace(place=place, registry="host:1", join=register)
-    assert asyncio.run(joining.join(member, None, 2.5)) == problem
+    assert asyncio.run(joining.join(member, joining.Links(retire=None), 2.5)) == problem
     assert len(asked) == attempts
 
 

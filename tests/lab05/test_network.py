@@ -1,6 +1,5 @@
 """Lab 5's connections: what shares one, when they are closed, and when they die without a word."""
 
-import asyncio
 import contextlib
 import socket
 import time
@@ -99,12 +98,13 @@ def test_a_connection_that_is_not_used_is_closed_and_comes_back_with_the_next_ca
             assert call("replicate", copies(size)).accepted
 
 
-def test_a_channel_that_has_long_been_idle_is_closed_when_another_one_is_opened(monkeypatch):
-    monkeypatch.setattr(connections, "CHANNEL_IDLE_TIMEOUT", -1.0)
-    with relayed() as (relay, call):
+def test_a_link_that_has_long_been_idle_is_closed_when_another_one_is_opened(monkeypatch, loop):
+    monkeypatch.setattr(connections, "LINK_IDLE_TIMEOUT", -1.0)
+    with serving(Obedient(), "Node") as port, TcpRelay(port) as relay:
         for size in (1, 100_000):
-            call("replicate", copies(size))
-        wait_until(lambda: relay.connections == 1, "the first connection to be closed")
+            call_node(loop, relay.port, "replicate", copies(size))
+        call_node(loop, port, "replicate", copies(1))
+        wait_until(lambda: relay.connections == 0, "both connections to be closed", 5)
 
 
 def test_after_a_silence_the_next_call_takes_a_new_connection(monkeypatch):
@@ -220,12 +220,12 @@ def test_a_registry_that_is_cut_off_gives_the_ring_to_no_newcomer(spawn, network
 
 def test_only_a_port_of_this_machine_without_a_listener_is_vacant(network):
     here, there = network.host(), network.host()
-    hosts = "127.0.0.1", "localhost", here.address, there.address
+    hosts = ["127.0.0.1"], [here.address], [there.address, here.address], [there.address], []
 
     def vacant():
-        return [asyncio.run(runtime._is_vacant(f"{host}:{NODE_PORT}", 20)) for host in hosts]
+        return [runtime._is_vacant(f"node:{NODE_PORT}", ips) for ips in hosts]
 
-    assert here.call(vacant) == [True, True, True, False]
+    assert here.call(vacant) == [True, True, True, False, False]
     with here.call(lambda: socket.create_server(("0.0.0.0", NODE_PORT))):
         assert not any(here.call(vacant))
 

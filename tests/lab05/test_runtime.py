@@ -108,7 +108,7 @@ def test_a_call_outlives_the_replacement_of_its_channel(loop):
     class Node(codec.services.NodeServiceServicer):
         @runtime.handler
         async def install(self, view):
-            loop.host.channels.forget(loop.host.channels.to(f"127.0.0.1:{port}"))
+            loop.host.reconnect(f"127.0.0.1:{port}")
             await asyncio.sleep(0.05)
             return messages.Ack(True)
 
