@@ -38,7 +38,7 @@ LAST_ANSWERS = 0.2  # s for what clients are still waiting for
 MAX_OPERATIONS = 10_000  # of clients, waiting or in flight; it bounds a node's memory
 _CLIENT_WAIT = 4.0  # s for a turn; of a client's 10 s, that leaves enough to outlast a death
 _HOP_WAIT = 0.8  # s for a turn; of a hop's 2 s, that leaves enough for the replicas
-_STREAM = "/chord.BatchService/batch"  # nodes and libraries use it whenever they have many calls
+_STREAM = "/chord.BatchService/batch"  # nodes and libraries use it for their small calls
 
 log = logging.getLogger(__name__)
 

@@ -70,7 +70,7 @@ class Channel:
         self.close = channel.close
         self.registry = services.RegistryServiceStub(channel)
         self.node = services.NodeServiceStub(channel)
-        self.stream = Stream(channel, codec.protobuf.DESCRIPTOR)  # for small calls that overlap
+        self.stream = Stream(channel, codec.protobuf.DESCRIPTOR)  # for small calls
         self.is_bulk = bulk
         self.calls = 0  # in flight
         self.heard = time.monotonic()

@@ -69,7 +69,6 @@ class Overlapping:
                 await self._window.enter(began)
                 sent = time.monotonic()
                 try:
-                    await self._stream.open(timeout)
                     return await self._stream.call(
                         method, request, timeout, lambda size: asyncio.to_thread(alone)
                     )

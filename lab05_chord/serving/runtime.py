@@ -34,7 +34,6 @@ from network.rpc import SERVER_OPTIONS, bind, connect_timeout, grpc, is_refused,
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
 SHORTEST_SLEEP = 0.001  # s
 CLOSE_INTERVAL = 0.1  # s between two checks whether an old channel still has calls
-_MAX_UNARY = 4  # calls in flight to a peer; further ones wait for the stream, which is far cheaper
 PROBE_TIMEOUT = 5.0  # s; it leaves time for a retry within OPERATION_TIMEOUT
 # Windows reports a closed port only after 2 s, when gRPC has given up. On loopback a process that
 # listens is connected at once, even if it hangs, so a connection that takes long means no process.
@@ -219,17 +218,15 @@ class AsyncioHost:
 async def _call_small(
     channel: Channel, method: str, send: Callable, message: Any, timeout: float
 ) -> Any:
-    """Make a call. On the stream its timeout restarts with each reply to another call.
+    """Make a call. On the stream its timeout restarts with the greeting, and with each reply.
 
     A peer that replies is only slow. It will answer this call too, and a retry would add work.
     """
     sent = time.monotonic()
 
     def left() -> float:
-        return max(sent, channel.heard) + timeout - time.monotonic()
+        return max(sent, channel.heard, channel.stream.greeted_at) + timeout - time.monotonic()
 
-    if channel.calls > _MAX_UNARY and method in ("route", "replicate"):
-        await channel.stream.open(timeout)
     return await channel.stream.call(
         method, message, left, lambda size: send(message, timeout=left())
     )

@@ -11,10 +11,8 @@ queued while one message is written share the next:
        |  <---------  Replies {2}  ---------------|
 
 The .proto says which methods may go this way: `Call` and `Reply` have a field of each one's name.
-A call is still made alone, as a unary one, if its request or its reply is large, if no stream is
-open, or if the server lacks the stream, as the plain solutions and the launcher's relay do. The
-libraries open the stream at once. A Chord node opens one only when two of its calls to the same
-peer overlap, so a ring with one user at the prompt makes only unary calls.
+A call is still made alone, as a unary one, if its request or its reply is large, or if the server
+lacks the stream, as the plain solutions and the launcher's relay do.
 
 Neither side's queue grows without bound when the other does not read. A caller takes its call out
 of the queue when it gives up, and a server stops reading while too many replies are unsent.
@@ -69,6 +67,10 @@ def failure(code: grpc.StatusCode, details: str) -> grpc.aio.AioRpcError:
     return grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details)
 
 
+def _seconds(timeout: Timeout) -> float:
+    return timeout() if callable(timeout) else timeout
+
+
 def _batch_method(proto: FileDescriptor) -> MethodDescriptor:
     method: MethodDescriptor = proto.services_by_name["BatchService"].methods[0]
     return method
@@ -121,7 +123,7 @@ class _Timer:
     def __init__(self, reply: asyncio.Future[Message], timeout: Timeout) -> None:
         self._reply = reply
         self._timeout = timeout
-        self._start(timeout() if callable(timeout) else timeout)
+        self._start(_seconds(timeout))
 
     def cancel(self) -> None:
         self._handle.cancel()
@@ -139,7 +141,7 @@ class _Timer:
 
 
 class Stream:
-    """The caller's side. It opens when calls overlap or on request, and closes when it is idle.
+    """The caller's side. It opens for a call or on request, and closes when it is idle.
 
     Args:
         channel: of grpc.aio, to the server. proto: the compiled .proto.
@@ -157,9 +159,9 @@ class Stream:
         self._error = failure(grpc.StatusCode.UNAVAILABLE, "the stream has ended")
         self._is_open = False
         self._is_used = False  # since _close_when_idle() last looked
-        self._unary_calls = 0  # small calls in flight that found no open stream
         self._opening = 0  # callers that wait in open()
         self._missing_until = 0.0
+        self.greeted_at = 0.0  # the monotonic time of the last greeting
 
     @property
     def is_missing(self) -> bool:
@@ -206,22 +208,15 @@ class Stream:
         size = request.ByteSize()
         if method not in self._carried or size > LARGE_REQUEST:
             return await alone(size)
-        self._is_used = True
-        if self._is_open:
-            reply = await self._send(method, request, size, timeout)
-            if reply.HasField(method):
-                return getattr(reply, method)
-            if not reply.large:
-                raise failure(_CODES.get(reply.code, grpc.StatusCode.UNKNOWN), reply.details)
-            return await alone(reply.large)
-        # Open the stream only if calls overlap: otherwise it would have nothing to batch.
-        if self._unary_calls and not self.is_missing:
-            self._start()
-        self._unary_calls += 1
-        try:
+        await self.open(_seconds(timeout))
+        if not self._is_open:  # The server lacks it.
             return await alone(size)
-        finally:
-            self._unary_calls -= 1
+        reply = await self._send(method, request, size, timeout)
+        if reply.HasField(method):
+            return getattr(reply, method)
+        if not reply.large:
+            raise failure(_CODES.get(reply.code, grpc.StatusCode.UNKNOWN), reply.details)
+        return await alone(reply.large)
 
     async def _send(self, method: str, request: Message, size: int, timeout: Timeout) -> Message:
         id = next(self._ids)
@@ -255,6 +250,7 @@ class Stream:
             # often fails as INTERNAL, which would hide that the call was not carried out.
             if await stream.read():
                 self._is_open = True
+                self.greeted_at = time.monotonic()
                 self._greeted.set()
                 helpers.append(asyncio.create_task(self._write(stream)))
             while self._is_open:

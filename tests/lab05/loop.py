@@ -32,12 +32,13 @@ class Loop:
     def call(self, port, method, request, timeout=5):
         return self.run(self.host.call(f"127.0.0.1:{port}", method, request, timeout))
 
-    def serve(self, servicer):
-        """Run the servicer of a node; return its port."""
+    def serve(self, servicer, kind="Node"):
+        """Run the servicer of a node, or of another service; return its port."""
+        add_servicer = getattr(codec.services, f"add_{kind}ServiceServicer_to_server")
 
         async def start():
             server, port = runtime.listen("127.0.0.1", 0)
-            codec.services.add_NodeServiceServicer_to_server(servicer, server)
+            add_servicer(servicer, server)
             await server.start()
             self.servers.append(server)
             return port

@@ -1,4 +1,4 @@
-"""The stream for small calls that labs 5 and 6 share: batches, old servers, idleness, bounds."""
+"""The stream for small calls that labs 5 and 6 share: batches, plain servers, idleness, bounds."""
 
 import asyncio
 import contextlib
@@ -94,15 +94,11 @@ async def until(fact):
     await asyncio.wait_for(poll(), 20)
 
 
-def test_calls_one_after_the_other_stay_unary_and_overlapping_ones_open_the_stream():
+def test_a_lone_call_opens_the_stream_and_takes_it():
     async def scene():
         async with serving() as node:
-            for key in "abcdefgh":
-                assert await node.ask(key) == key
-            assert not node.streamed and not node.stream._task
-            await asyncio.gather(node.ask("i"), node.ask("j"))
-            await until(lambda: node.stream._is_open)
-            assert await node.ask("k") == "k" and node.streamed == ["k"]
+            assert await node.ask("a") == "a"
+            assert node.streamed == ["a"] and not node.alone
 
     asyncio.run(scene())
 

@@ -16,7 +16,7 @@ from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.support.edits import copy_to_edit
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE
+from tests.support.marks import NEXT_STAGE, next_stage
 
 script = load(ROOT / "lab05_chord/Node.py")
 
@@ -114,6 +114,23 @@ def test_a_call_outlives_the_replacement_of_its_channel(loop):
 
     port = loop.serve(Node())
     assert loop.call(port, "install", chord.View()).accepted
+
+
+@next_stage
+def test_a_copy_has_its_whole_timeout_after_the_greeting_of_a_new_stream(loop):
+    """On a link with a long delay, the greeting alone takes most of it."""
+
+    class Far(codec.services.BatchServiceServicer):
+        async def batch(self, requests, context):
+            await asyncio.sleep(1.6)
+            await context.write(codec.protobuf.Replies())
+            (call,) = (await context.read()).items
+            await asyncio.sleep(1.6)
+            reply = {"id": call.id, "replicate": {"accepted": True}}
+            await context.write(codec.protobuf.Replies(items=[reply]))
+
+    copies = messages.Copies(1, 1, (messages.Record("key", 1, "text"),))
+    assert loop.call(loop.serve(Far(), "Batch"), "replicate", copies, timeout=3).accepted
 
 
 async def fail(error, after=0.0):
