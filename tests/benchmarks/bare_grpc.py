@@ -73,6 +73,38 @@ def grpc_chain() -> None:
 
 
 @program
+def grpc_replica() -> None:
+    """Answer each message of a stream, after the servers in its header "replicas" have answered.
+
+    An owner of a key cannot do with less, unless its messages carry several calls.
+    """
+    from functools import cache
+
+    import grpc
+
+    messages, services = _text_tools(grpc)
+
+    @cache
+    def stub(address: str):
+        return services.TextToolsStub(grpc.aio.insecure_channel(address))
+
+    class Replica(services.TextToolsServicer):
+        async def isprime(self, requests, context):
+            addresses = dict(context.invocation_metadata()).get("replicas", "").split()
+            replicas = [stub(address).isprime() for address in addresses]
+            async for request in requests:
+                for replica in replicas:
+                    await replica.write(request)
+                for replica in replicas:
+                    await replica.read()
+                yield messages.IsPrimeReply(text="done")
+            for replica in replicas:
+                replica.cancel()
+
+    _serve_aio(grpc, services, Replica())
+
+
+@program
 def grpc_fan_out(size: int) -> None:
     """Call the servers that a request names all at once, and answer after the first reply.
 

@@ -26,21 +26,16 @@ def in_threads(caller: Callable, arguments: Sequence) -> list:
         return list(pool.map(caller, arguments))
 
 
-def library_rate(client, operation: Callable[..., Awaitable], work: list, callers: int) -> float:
-    """Return the operations per second of tasks that share a new AsyncClient, after a first get."""
+async def rate_of_tasks(operation: Callable[..., Awaitable], work: list, callers: int) -> float:
+    """Let tasks, numbered from 0, do their shares of the work; return how much per second."""
 
-    async def caller(first: int) -> None:
-        for item in work[first::callers]:
-            await operation(client, item)
+    async def caller(number: int) -> None:
+        for item in work[number::callers]:
+            await operation(number, item)
 
-    async def all_callers() -> float:
-        async with client:
-            await client.get("connect")
-            begun = time.perf_counter()
-            await asyncio.gather(*map(caller, range(callers)))
-            return len(work) / (time.perf_counter() - begun)
-
-    return asyncio.run(all_callers())
+    begun = time.perf_counter()
+    await asyncio.gather(*map(caller, range(callers)))
+    return len(work) / (time.perf_counter() - begun)
 
 
 def piped(lab: int, what: str, script: str, lines: Callable[[], Iterable[str]]) -> Row:

@@ -4,11 +4,13 @@ The rates are measured three ways: by unary calls, through the library, and with
 nodes, as kademlia has them.
 """
 
+import asyncio
 import contextlib
 import hashlib
 import itertools
 import math
 import random
+import secrets
 import statistics
 import time
 from collections.abc import Callable, Iterator
@@ -34,9 +36,11 @@ CLIENTS = 16
 OPERATIONS = 1600  # in a round, of all clients together
 TIMEOUT = 10.0  # s
 CALLS = "bare gRPC, as many calls"
+STREAMS = f"{NODES} bare gRPC servers, by streams"
 
 codec = load(ROOT / "lab05_chord/network/codec.py")
-REPLICAS = load(ROOT / "lab05_chord/core/chord.py").REPLICAS
+chord = load(ROOT / "lab05_chord/core/chord.py")
+REPLICAS = chord.REPLICAS
 messages, services = codec.protobuf, codec.services
 text_rpc = load(ROOT / "lab04_grpc/network/rpc.py")
 text_messages, text_services = compile_proto(ROOT / "lab04_grpc/service.proto")
@@ -56,11 +60,12 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     with contextlib.ExitStack() as servers:
         ring = Lazy(servers, Ring, NODES, 6, (callers.INSIDE, "chord"))
         bare = Lazy(servers, Bare, NODES)
+        streams = Lazy(servers, BareStreams, NODES)
         kademlia = Peer(servers, lambda nodes: Kademlia(nodes, NODES).rate)
         for clients in (1, CLIENTS):
             yield rate("sets", "save", ring, bare, kademlia, clients)
             yield rate("gets", "get", ring, bare, kademlia, clients)
-            yield from rates_without_unary_calls(ring, kademlia, clients)
+            yield from rates_without_unary_calls(ring, streams, kademlia, clients)
         what = f"saves, {NODES} nodes"
         yield callers.piped(5, what, "lab05_chord/Client.py", lambda: ring().piped_saves())
     with contextlib.ExitStack() as servers:
@@ -105,9 +110,13 @@ def rate(
 
 
 def rates_without_unary_calls(
-    ring: Lazy["Ring"], kademlia: Callable, clients: int
+    ring: Lazy["Ring"], streams: Lazy["BareStreams"], kademlia: Callable, clients: int
 ) -> Iterator[Row]:
     """Adler-32 gives numbered keys neighbouring ids, so their calls share more messages."""
+
+    def floor(method: str) -> float:
+        return streams().rate(REPLICAS if method == "save" else 0, clients)
+
     random_keys = f"{callers.LIBRARY}, random keys"
     ways = {
         callers.LIBRARY: lambda method: ring().library_rate(method, clients),
@@ -121,6 +130,9 @@ def rates_without_unary_calls(
                 KADEMLIA: partial(kademlia, method, clients),
             }
             goals = [Goal(KADEMLIA, goal if clients > 1 else 1.0)] if way != callers.WITHIN else []
+            if way == random_keys:
+                contestants[STREAMS] = partial(floor, method)
+                goals.append(Goal(STREAMS, 0.75))
             yield Row(5, title(what, clients, way), "1/s", "higher", contestants, goals)
 
 
@@ -148,7 +160,7 @@ class Ring:
         wait_until(self.is_settled, "all nodes to agree")
         channel = stack.enter_context(text_rpc.open_channel(registry))
         ask = services.RegistryServiceStub(channel).populate_finger_table
-        self.identity = ask(messages.Heartbeat(id=-1), timeout=TIMEOUT).view.ring
+        self.view = codec.from_message(ask(messages.Heartbeat(id=-1), timeout=TIMEOUT).view)
         self.work = [(key, self.path(key)) for key in new_keys(FINDS)]
         for key, path in self.work:
             self.save(path[0], key)
@@ -161,7 +173,7 @@ class Ring:
     def path(self, key: str) -> list[int]:
         """Return the nodes that a find asks, from one taken at random to the owner."""
         path = [random.randrange(len(self.stubs))]
-        operation = messages.Operation(kind=0, key=key, ring=self.identity)
+        operation = messages.Operation(kind=0, key=key, ring=self.view.ring)
         while True:
             outcome = self.stubs[path[-1]].route(operation, timeout=TIMEOUT)
             if outcome.status == DONE:
@@ -180,6 +192,24 @@ class Ring:
         reply = self.stubs[entry].find(messages.KeyRequest(key=key), timeout=TIMEOUT)
         assert reply.success, reply.message
 
+    def keys_of_all_owners(self) -> list[str]:
+        """Return a new key of each node. Saving these opens all connections that a round needs."""
+        keys = {}
+        while len(keys) < len(self.nodes):
+            key = secrets.token_hex(8)
+            owner = self.view.successor(chord.key_id(key, self.view.m))
+            keys[owner] = key
+        return list(keys.values())
+
+    def connect(self, clients: int) -> None:
+        """Let the nodes that have a client connect to all owners, and these to their replicas."""
+
+        def save_everywhere(entry: int) -> None:
+            for key in self.keys_of_all_owners():
+                self.save(entry, key)
+
+        callers.in_threads(save_everywhere, range(clients))
+
     def finds(self) -> float:
         """Return the median time of a find, in ms."""
         with watching(self.nodes):
@@ -188,12 +218,14 @@ class Ring:
     def rate(self, method: str, clients: int) -> float:
         """Return the operations per second of clients, each at a node of its own."""
         keys = self.keys(method)
+        self.connect(clients)
         with watching(self.nodes):
             return rate_of(getattr(self, method), keys, clients)
 
     def inside_rate(self, method: str, clients: int) -> float:
         """Return the operations per second of callers inside the nodes."""
         self.prepare_keys(method, scattered=False)
+        self.connect(clients)
         return rate_inside(self, method, clients)
 
     def prepare_keys(self, method: str, scattered: bool) -> None:
@@ -215,17 +247,22 @@ class Ring:
     def library_rate(self, method: str, clients: int, scattered: bool = False) -> float:
         """Return the operations per second of tasks in this process."""
 
-        async def operate(ring, key: str) -> None:
+        async def operate(caller: int, key: str) -> None:
             if method == "save":
                 assert await ring.save(key, "x"), f"the save of {key!r} was refused"
             else:
                 value = await ring.get(key)
                 assert value == "x", f"the get of {key!r} returned {value!r}"
 
+        async def connect_and_measure() -> float:
+            async with ring:
+                await asyncio.gather(*(ring.save(key, "x") for key in self.keys_of_all_owners()))
+                return await callers.rate_of_tasks(operate, keys, clients)
+
         keys = self.keys(method, scattered)
-        client = chord_client.AsyncClient(self.registry)
+        ring = chord_client.AsyncClient(self.registry)
         with watching(self.nodes):
-            return callers.library_rate(client, operate, keys, clients)
+            return asyncio.run(connect_and_measure())
 
     def piped_saves(self) -> list[str]:
         saves = [f'save "{key}" x' for key in new_keys(callers.PIPED)]
@@ -259,6 +296,42 @@ class Bare:
         calls = [path + other[:copies] for path, other in zip(paths, others, strict=True)]
         work = list(itertools.islice(itertools.cycle(calls), OPERATIONS))
         return rate_of(lambda number, path: self.call(path), work, clients)
+
+
+class BareStreams:
+    """As many servers that only pass messages on streams, as the library and the ring do."""
+
+    def __init__(self, stack: contextlib.ExitStack, count: int):
+        servers = [stack.enter_context(running(BARE_GRPC, "grpc-replica")) for _ in range(count)]
+        self.addresses = [f"127.0.0.1:{server.port()}" for server in servers]
+
+    def rate(self, copies: int, clients: int) -> float:
+        """Return how often per second tasks have a random server, and its replicas, answer."""
+        return asyncio.run(self._connect_and_measure(copies, clients))
+
+    async def _connect_and_measure(self, copies: int, clients: int) -> float:
+        async def call(client: int, server: int) -> None:
+            await streams[client, server].write(text_messages.IsPrimeRequest(num=1))
+            reply = await streams[client, server].read()
+            assert reply.text == "done"
+
+        count = len(self.addresses)
+        streams = {}  # Each task has its own, so that a reply needs no id.
+        async with contextlib.AsyncExitStack() as channels:
+            for server, address in enumerate(self.addresses):
+                channel = text_rpc.grpc.aio.insecure_channel(address)
+                stub = text_services.TextToolsStub(await channels.enter_async_context(channel))
+                replicas = (self.addresses[(server + 1 + n) % count] for n in range(copies))
+                header = "replicas", " ".join(replicas)
+                for client in range(clients):
+                    streams[client, server] = stub.isprime(metadata=[header])
+            await asyncio.gather(*itertools.starmap(call, streams))
+            owners = random.choices(range(count), k=OPERATIONS)
+            rate = await callers.rate_of_tasks(call, owners, clients)
+            for stream in streams.values():
+                await stream.done_writing()
+                await stream.read()
+        return rate
 
 
 class Kademlia:

@@ -21,7 +21,8 @@ def gather(addresses: list[str], count: int) -> float:
 
     async def load() -> float:
         async with chord_client.AsyncClient(*addresses) as ring:
-            await ring.get("connect")
+            # These reach each owner, and the owners reach their replicas.
+            await asyncio.gather(*(ring.save(secrets.token_hex(8), "x") for _ in range(100)))
             begun = time.perf_counter()
             are_saved = await asyncio.gather(*(ring.save(key, "x") for key in keys))
             seconds = time.perf_counter() - begun
