@@ -18,13 +18,15 @@ from pathlib import Path
 
 import cli
 from core.guard import Guard
-from core.raft import ELECTION_TIMEOUT_RANGE, Raft
+from core.raft import Raft
+from core.timer import ELECTION_TIMEOUT_RANGE
 from disk.data_dir import new_id
 from disk.storage import Disk, Memory, StorageError
 from network import rpc
+from network.codec import messages, services
 from network.config import add_config, members_of, parse_id
+from network.link import SERVER_OPTIONS
 from network.loopback import warn_of_loopback
-from network.peers import SERVER_OPTIONS, Peer, messages, services
 from network.rpc import grpc
 from raft_client.batches import serve_batches
 from serving.announcements import Printer
@@ -51,9 +53,8 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     raft = Raft(args.id, addresses, new_timeout, now, saved)
     guard = Guard(raft, saved.record, new_id()) if args.data_dir else None
     del saved  # This function never returns, and would keep the first log in memory.
-    others = {peer: Peer(addresses[peer]) for peer in raft.peers}
     saver = ThreadPoolExecutor(1) if args.data_dir else None
-    node = Node(raft, others, store.save, saver, printer.announce, guard)
+    node = Node(raft, addresses, store.save, saver, printer.announce, guard)
     servicer = RaftServicer(node, addresses, printer)
     services.add_RaftServicer_to_server(servicer, server)
     serve_batches(server, servicer, messages.DESCRIPTOR)

@@ -2,6 +2,7 @@
 
     raft.py            begins with the theory; roles, elections, votes, and a follower's rules
     protocol.py        requests and replies, and what a server saves
+    timer.py           when an election or a heartbeat is due
     leader.py          a leader replicates its log, and commits entries
     log.py             the entries that follow the snapshot
     replica.py         a server's log together with its state: applies entries, compacts the log

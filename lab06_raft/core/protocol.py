@@ -66,11 +66,24 @@ class InstallSnapshotReply(NamedTuple):
     installed: bool = False
 
 
+Request = RequestVoteRequest | AppendEntriesRequest | InstallSnapshotRequest
+Reply = RequestVoteReply | AppendEntriesReply | InstallSnapshotReply
+
+
+class Headers(NamedTuple):
+    """What goes with a request or reply, and is no part of Raft. A plain solution sends none."""
+
+    directories: str = ""  # the ids of the data directories, see guard.py
+    digest: str = ""  # of the entry that a request continues, likewise
+    versions: str = ""  # all that the sender knows, see versions.py
+    older: str = ""  # those of a leader's older followers, likewise
+
+
 class Call(NamedTuple):
     """A request for a peer."""
 
     peer: int
-    request: RequestVoteRequest | AppendEntriesRequest | InstallSnapshotRequest
+    request: Request
     round: int = 0  # the leader's round of heartbeats that the request belongs to
 
 

@@ -25,8 +25,6 @@ The rules that make it safe:
   * an entry of the leader's own term is committed when a majority has it on disk, and so are then
     all entries before it (leader.py, §5.4.2); a committed entry is never lost, and all servers
     apply it in log order.
-The timer follows the lab's text: a server keeps one election timeout. Every reset starts it again,
-and the server draws a new one only when an election of its own has failed.
 
 How to drive it (serving/node.py does):
   1. Call a receiver when a message arrives, and `tick` at `deadline`. Times are in seconds.
@@ -34,7 +32,7 @@ How to drive it (serving/node.py does):
   3. Send the reply, and make the calls that `take_outbox` returns. All replies and the calls for
      votes wait for the save (Figure 2, "updated on stable storage before responding"). A leader's
      calls need not: its term was on disk before it asked for votes, and it counts its own entries
-     only after `mark_saved`. When the calls for votes go out, call `restart_timer`; `tick` waits.
+     only after `mark_saved`. When the calls for votes go out, call `restart_timer` (timer.py).
   4. Call `call_lost` for each call that gets no reply.
 """
 
@@ -57,9 +55,7 @@ from .protocol import (
 )
 from .replica import DEFAULT_LIMITS, Limits, Replica
 from .snapshots import Incoming
-
-HEARTBEAT_INTERVAL = 0.050  # s between a leader's AppendEntries
-ELECTION_TIMEOUT_RANGE = (0.150, 0.300)  # s: a server draws its election timeout from it
+from .timer import Timer
 
 
 class Role(enum.Enum):
@@ -104,10 +100,11 @@ class Raft:
         # For the driver.
         self._outbox: list[Call] = []
         self._taken_state = (self.current_term, self.voted_for)  # by the last `take_unsaved`
-        # Time.
-        self._new_timeout = new_timeout
-        self.timeout = new_timeout()
-        self.restart_timer(now)
+        self.timer = Timer(new_timeout, now)
+
+    @property
+    def deadline(self) -> float:
+        return self.timer.deadline
 
     @property
     def commit_index(self) -> int:
@@ -155,13 +152,13 @@ class Raft:
         elif self.role is Role.FOLLOWER:
             self._become_candidate(now)
         else:
-            self.timeout = self._new_timeout()
+            self.timer.draw_timeout()
             self._become_follower(now)
         self.restart_timer(now)
 
     def restart_timer(self, now: float) -> None:
         """Start the election timeout again, or a leader's time to its next heartbeat."""
-        self.deadline = now + (HEARTBEAT_INTERVAL if self.leadership else self.timeout)
+        self.timer.restart(now, leads=self.leadership is not None)
 
     # Receivers of requests
 

@@ -1,14 +1,16 @@
 """The way to the other servers.
 
     config.py          config.conf: the id and address of each server
-    peers.py           the calls to a peer, and the core's values as messages
+    peers.py           the calls to a peer; begin here
+    checked_link.py    lets a call go only to the right process
+    link.py            the gRPC channels to one address, and why a call can fail
+    codec.py           the core's requests and replies as messages
     encoding.py        a log entry as a message, which is also its form on the disk
     parts.py           splits a request that is too large for a slow link
-    link.py            the gRPC channels to one address
     resolver.py        looks a peer's host name up, and keeps its IP addresses
 
     trust.py           which process counts as which peer
-    peer_checks.py     asks the peers who they are
+    peer_checks.py     builds the links, has them checked, and answers the peers' checks
     peer_warnings.py   warns of a peer's wrong address
     loopback.py        warns if other machines cannot reach this server's own address
 

@@ -5,16 +5,18 @@ Channels lead to fixed IP addresses. If the server is not found there, its name 
 """
 
 import asyncio
+import enum
+import re
 from typing import Any
 
-from . import proto_stubs, rpc
+from . import rpc
+from .codec import services
 from .resolver import Resolver
 from .rpc import grpc
 
-with proto_stubs.up_to_date("raft.proto"):
-    import raft_pb2 as messages  # noqa: F401  (for the other modules)
-    import raft_pb2_grpc as services
-
+# A peer pings an idle connection once a second, the shortest interval that rpc.py allows. So a ping
+# that comes slightly early must not close the connection.
+SERVER_OPTIONS = [*rpc.SERVER_OPTIONS, ("grpc.http2.max_ping_strikes", 0)]
 LARGE_OPTIONS = [
     *rpc.CHANNEL_OPTIONS,
     ("grpc.enable_retries", 0),  # the core itself asks again, with what is true then
@@ -33,6 +35,54 @@ SMALL_OPTIONS = {
     "grpc.http2.bdp_probe": 0,  # more pings, to adapt the window to messages that are large
 }
 
+MISDELIVERED = grpc.StatusCode.NOT_FOUND  # how a server refuses a call for another process
+NOT_A_PEER = grpc.StatusCode.PERMISSION_DENIED  # and one from the wrong process
+
+
+class Failure(enum.Enum):
+    """Why a call has had no reply."""
+
+    REFUSED = enum.auto()  # no process listens at the address
+    UNREACHABLE = enum.auto()  # there is no connection for another reason, or a suspended server
+    DECLINED = enum.auto()  # a server or a relay has failed the call, or the connection has ended
+    TIMED_OUT = enum.auto()
+    MISDELIVERED = enum.auto()  # another process than the addressee has got it
+    NOT_A_PEER = enum.auto()  # the server takes another process for the caller
+    UNKNOWN_CALL = enum.auto()  # the server lacks this RPC
+    BAD_ANSWER = enum.auto()  # any other error, or a reply that is no message
+    NOT_SENT = enum.auto()  # checked_link.py has held it back
+
+
+DISCONNECTED = Failure.REFUSED, Failure.UNREACHABLE, Failure.DECLINED  # The peer may have moved.
+
+
+class CallFailed(Exception):
+    """A call to a peer has had no reply."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure)
+        self.failure = failure
+
+
+_FAILURES = {
+    grpc.StatusCode.DEADLINE_EXCEEDED: Failure.TIMED_OUT,
+    grpc.StatusCode.CANCELLED: Failure.UNREACHABLE,
+    grpc.StatusCode.INTERNAL: Failure.UNREACHABLE,
+    grpc.StatusCode.UNIMPLEMENTED: Failure.UNKNOWN_CALL,
+    MISDELIVERED: Failure.MISDELIVERED,
+    NOT_A_PEER: Failure.NOT_A_PEER,
+}
+_AWAY = re.compile("failed to connect|^suspended$", re.IGNORECASE)
+
+
+def _failure_of(error: grpc.aio.AioRpcError) -> Failure:
+    if error.code() is not grpc.StatusCode.UNAVAILABLE:
+        return _FAILURES.get(error.code(), Failure.BAD_ANSWER)
+    # Only the text tells gRPC's own errors from a server that has aborted the call.
+    if not _AWAY.search(error.details() or ""):
+        return Failure.DECLINED
+    return Failure.REFUSED if rpc.is_refused(error) else Failure.UNREACHABLE
+
 
 class _Channels:
     """One channel for small messages, and one for large ones. Each connects on its first use."""
@@ -45,6 +95,19 @@ class _Channels:
         self.small_stub = services.RaftStub(self.small)
         self.large_stub = services.RaftStub(self.large)
         self.calls = 0  # in flight
+
+    async def call(self, method: str, message: Any, timeout: float, is_large: bool) -> Any:
+        stub = self.large_stub if is_large else self.small_stub
+        self.calls += 1
+        try:
+            reply = await getattr(stub, method)(message, timeout=timeout)
+        except grpc.aio.AioRpcError as error:
+            raise CallFailed(_failure_of(error)) from None
+        finally:
+            self.calls -= 1
+        if reply is None:  # grpc.aio could not decode it.
+            raise CallFailed(Failure.BAD_ANSWER)
+        return reply
 
     async def close_if_unused(self) -> None:
         """Close both, unless that would cancel a call; the last one then closes them."""
@@ -66,23 +129,20 @@ class Link:
         return bool(self._resolver.target)
 
     async def call(self, method: str, message: Any, timeout: float, is_large: bool = False) -> Any:
-        """Return the reply, or None if it cannot be read; raise AioRpcError if there is none."""
+        """Return the reply; raise CallFailed if there is none."""
         while not self._channels or self._channels.target != self._resolver.target:
             if not self.is_resolved:
                 self._resolver.refresh()
                 timeout = await self._await_look_up(timeout)
             await self._replace(self._open())
         channels = self._channels
-        stub = channels.large_stub if is_large else channels.small_stub
-        channels.calls += 1
         try:
-            return await getattr(stub, method)(message, timeout=timeout)
-        except grpc.aio.AioRpcError as error:
-            if error.code() is grpc.StatusCode.UNAVAILABLE:
+            return await channels.call(method, message, timeout, is_large)
+        except CallFailed as error:
+            if error.failure in DISCONNECTED:
                 self._resolver.refresh()
             raise
         finally:
-            channels.calls -= 1
             if channels is not self._channels:
                 await channels.close_if_unused()
 
@@ -92,8 +152,8 @@ class Link:
         timeout = await self._await_look_up(timeout)
         channels = self._open()
         try:
-            reply = await getattr(channels.small_stub, method)(message, timeout=timeout)
-        except (grpc.aio.AioRpcError, asyncio.CancelledError):
+            reply = await channels.call(method, message, timeout, is_large=False)
+        except (CallFailed, asyncio.CancelledError):
             await channels.close_if_unused()
             raise
         await self._replace(channels)
@@ -112,16 +172,15 @@ class Link:
         """Wait for the latest look-up, and return what is left of the timeout.
 
         Raises:
-            AioRpcError: the look-up outlasts the timeout, or no IP address is known after it.
+            CallFailed: the look-up outlasts the timeout, or no IP address is known after it.
         """
         now = asyncio.get_running_loop().time
         deadline = now() + timeout
-        has_ended = await self._resolver.wait(timeout)
-        if has_ended and self.is_resolved:
-            return deadline - now()
-        code = grpc.StatusCode.UNAVAILABLE if has_ended else grpc.StatusCode.DEADLINE_EXCEEDED
-        no_metadata = grpc.aio.Metadata()
-        raise grpc.aio.AioRpcError(code, no_metadata, no_metadata, f"cannot resolve {self.address}")
+        if not await self._resolver.wait(timeout):
+            raise CallFailed(Failure.TIMED_OUT)
+        if not self.is_resolved:
+            raise CallFailed(Failure.UNREACHABLE)
+        return deadline - now()
 
     def _open(self) -> _Channels:
         return _Channels(self.address, self._resolver.target)

@@ -6,7 +6,7 @@ about a heartbeat interval. The leader sends one part at a time. As in TCP's slo
 small and double while they are that quick; on a fast link requests soon go whole.
 
 On overloaded machines calls are slow whatever their size, and small parts would only add work. An
-overloaded follower waits longer for heartbeats (serving/node.py), so a part may take longer too.
+overloaded follower waits longer for heartbeats (core/timer.py), so a part may take longer too.
 The leader's own load allows no larger parts, since an idle follower on a slow link would not wait.
 
 This is no part of Raft: the core sees only whole requests.
@@ -14,7 +14,7 @@ This is no part of Raft: the core sees only whole requests.
 
 from collections import deque
 
-from core.raft import HEARTBEAT_INTERVAL
+from core.timer import HEARTBEAT_INTERVAL
 
 APPEND_TIMEOUT = 0.5  # s for a heartbeat and its reply; more by size / SLOWEST_LINK
 SLOWEST_LINK = 5_000  # bytes/s: what heartbeats and headers leave of 100 kbit/s

@@ -21,7 +21,7 @@ server calls an address, it checks the way there and back with Status:
 
 Plain solutions cannot answer these questions, and count as they are.
 
-Like core/raft.py, this has no clock, network or disk. peer_checks.py drives it.
+Like core/raft.py, this does no I/O. checked_link.py and peer_checks.py drive it.
 """
 
 import enum
@@ -110,7 +110,6 @@ class Trust:
         self.name = name_of(raft.node_id, process)
         self.findings = {peer_id: Finding() for peer_id in raft.peers}
         self._foreign: dict[int, int] = {}  # by id, the process that has last proved foreign
-        self._put_off_until: float | None = None  # the deadline that a check has last set
 
     # Checks
 
@@ -207,34 +206,14 @@ class Trust:
             return not self.findings[peer_id].names_sender
         return sender == addressee or addressee == name_of(peer_id, 0)
 
-    # The election timer, see rule 6
+    # Leading
 
-    def put_off_election(self, check: Message, now: float) -> bool:
-        """Restart the timer if this StatusRequest comes from a leader; tell whether it has."""
-        raft = self._raft
-        if raft.leadership or raft.deadline == self._put_off_until:
-            return False
-        if not check.leader_term or check.leader_term < raft.current_term:
+    def is_leaders(self, check: Message) -> bool:
+        """Tell whether a StatusRequest comes from a peer that leads; see rule 6."""
+        if not check.leader_term or check.leader_term < self._raft.current_term:
             return False
         sender = name_of(check.peer_id, check.process)
-        if check.peer_id not in self.findings or not self.admits(check.peer_id, sender):
-            return False
-        self._restart_timer(now)
-        return True
-
-    def note_leader_reached(self, now: float) -> None:
-        """Restart the timer once more, since the call back for that check has reached its sender.
-
-        The first heartbeat is now a round trip away.
-        """
-        if self._raft.deadline == self._put_off_until:
-            self._restart_timer(now)
-
-    def _restart_timer(self, now: float) -> None:
-        self._raft.restart_timer(now)
-        self._put_off_until = self._raft.deadline
-
-    # Leading
+        return check.peer_id in self.findings and self.admits(check.peer_id, sender)
 
     def should_stand_back(self) -> bool:
         """Tell whether this server should leave the lead to others; see rule 5."""

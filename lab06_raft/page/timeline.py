@@ -10,7 +10,7 @@ Times are in seconds since 1970; servers on several machines need clocks that ag
 from collections import defaultdict
 from dataclasses import dataclass, field
 
-from core.raft import ELECTION_TIMEOUT_RANGE
+from core.timer import ELECTION_TIMEOUT_RANGE
 
 from .last_election import LastElection
 

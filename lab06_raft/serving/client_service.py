@@ -1,6 +1,7 @@
 """The RPCs that a server answers for clients. Those between servers are in peer_service.py."""
 
 import asyncio
+import contextlib
 import logging
 import secrets
 from collections.abc import AsyncIterator, Iterator, Sequence
@@ -8,13 +9,14 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from core import protocol
 from core.commands import AnyEntry, Entry, SwapEntry, UnknownCommand, has_result, name_of, sizes_of
 from core.contract import MAX_COMMAND, MAX_RESULTS, PAGE_SIZE, UNKNOWN_COMMAND
+from network.codec import Message, messages
 from network.encoding import decode
-from network.peers import messages
+from network.link import CallFailed
 from network.rpc import grpc
 
 from .announcements import Printer
 from .node import Node
-from .peer_service import MAX_INDEX, Context, Message, PeerServicer
+from .peer_service import MAX_INDEX, Context, PeerServicer
 from .reports import state_of, watch
 from .waiting import COMMIT_TIMEOUT, READ_TIMEOUT
 
@@ -223,13 +225,15 @@ class RaftServicer(PeerServicer):
         )
 
     async def _ask_leader(self, request: Message, timeout: float) -> Message:
-        """Pass a command to the leader; return None if another server leads before it replies."""
+        """Pass a command to the leader; return None if that fails, or once another server leads."""
         leader = self.node.peers[self.raft.leader_id]
         asked = asyncio.ensure_future(leader.set_value(request, timeout))
         moved = asyncio.ensure_future(self._await_leader(self.raft.current_term, timeout))
         try:
             await asyncio.wait((asked, moved), return_when=asyncio.FIRST_COMPLETED)
             return asked.result() if asked.done() else None
+        except CallFailed:
+            return None
         finally:  # also if the client goes away
             for task in (asked, moved):
                 task.cancel()
@@ -269,7 +273,8 @@ class RaftServicer(PeerServicer):
         """Answer with the leader's value, since this server lacks a write that went through it."""
         reply = None
         if self.raft.leader_id is not None:
-            reply = await self.node.peers[self.raft.leader_id].get_value(request, READ_TIMEOUT)
+            with contextlib.suppress(CallFailed):
+                reply = await self.node.peers[self.raft.leader_id].get_value(request, READ_TIMEOUT)
         await self._check(context)
         if not (reply and reply.confirmed):
             reason = "this server is catching up, and no leader has answered the read for it"

@@ -7,13 +7,11 @@ the event loop and a leader's calls do not.
 """
 
 import asyncio
-import math
 import os
 import sqlite3
 import sys
 import traceback
-from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import Executor
 from functools import cache, partial
 from typing import Any, NamedTuple
@@ -23,23 +21,26 @@ from core.commands import CommandFailed
 from core.guard import Guard, OtherCluster, OtherHistory
 from core.protocol import (
     Call,
+    Headers,
     InstallSnapshotReply,
     RequestVoteReply,
     RequestVoteRequest,
     Unsaved,
     versions_from_text,
+    versions_to_text,
 )
-from core.raft import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL, Raft, Role
+from core.raft import Raft, Role
+from core.timer import HEARTBEAT_INTERVAL, STALL_TIMEOUT
 from core.versions import Versions
 from disk.storage import StorageError
+from network.link import CallFailed
 from network.peer_checks import PeerChecks
+from network.peers import Peer
 
 from .waiting import Waiting
 
-STALL_TIMEOUT = 0.02  # s: a timer that is so late shows that this process was not running
 # s by which timers may be late without overload. Other systems have coarser timers than Linux.
 _USUAL_LATENESS = 0.005 if sys.platform == "linux" else STALL_TIMEOUT
-_MAX_SLOWDOWN = 10.0
 LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for another
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
 _RECOVERING = (
@@ -83,7 +84,7 @@ class Node:
     """One server without its RPC methods.
 
     Args:
-        raft: the core. peers: the channels to the other servers, by id.
+        raft: the core. addresses: "host:port" of each server, by id.
         save: writes a change to the disk. executor: runs it; None if it takes no time.
         announce: is called with the state before and after each step that has changed it.
         guard: against lost disks; None without a disk.
@@ -92,7 +93,7 @@ class Node:
     def __init__(
         self,
         raft: Raft,
-        peers: dict,
+        addresses: Mapping[int, str],
         save: Callable[[Unsaved], None],
         executor: Executor | None,
         announce: Callable[[Announced, Announced], None],
@@ -100,11 +101,10 @@ class Node:
     ):
         self.loop = asyncio.get_running_loop()
         self.raft = raft
-        self.peers = peers
+        self.checks = PeerChecks(raft, addresses)
+        self.peers = {peer: Peer(link, raft.timer) for peer, link in self.checks.links.items()}
         self.waiting = Waiting(raft, self.step)
         self.versions = Versions(raft)
-        self.checks = PeerChecks(raft, peers)
-        self.suspended = False
         self.watchers: tuple = ()  # see reports.py
         self._guard = guard
         self._warn = cache(cli.complain)  # Each warning is printed once.
@@ -113,12 +113,7 @@ class Node:
         self._executor = executor
         self._announce = announce
         self._tasks: set[asyncio.Task] = set()
-        self._timer: asyncio.TimerHandle | None = None
-        self._earliest_election = 0.0  # after a stall, no election begins before this time
-        self._put_off: float | None = None  # the deadline that a stall has put off, once
-        self._lateness = deque([0.0] * 20, maxlen=20)  # of the latest timers, about a second's
-        self._slowdown = 1.0  # see `_note_lateness`
-        self._is_saving = False
+        self._wake_up: asyncio.TimerHandle | None = None
         self._save_began = self._save_ended = 0.0
         # What waits for the save under way, and what waits for the one that follows it; in order.
         self._after_save: dict[Callable, None] = {}
@@ -192,14 +187,20 @@ class Node:
     def is_recovering(self) -> bool:
         return bool(self._guard and self._guard.is_recovering)
 
-    def directories(self) -> str:
-        """Return the ids of data directories that go with a message."""
-        return self._guard.tell() if self._guard else ""
+    def headers(self, request: tuple | None = None) -> Headers:
+        """Return what goes with a request of this server, or with any reply."""
+        guard = self._guard
+        return Headers(
+            guard.tell() if guard else "",
+            guard.digest(request) if guard else "",
+            versions_to_text(self.versions.known()),
+            versions_to_text(self.versions.older_followers()),
+        )
 
-    def admits(self, request: tuple, directories: str, digest: str) -> bool:
+    def admits(self, request: tuple, headers: Headers) -> bool:
         """Tell whether a peer's request may be answered; end the process if it would do harm."""
         try:
-            return not self._guard or self._guard.admits_request(request, directories, digest)
+            return not self._guard or self._guard.admits_request(request, *headers[:2])
         except OtherHistory as error:
             # A wrong address in another cluster's config.conf must not end a server of this one.
             goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
@@ -220,6 +221,10 @@ class Node:
 
     # The disk
 
+    @property
+    def _is_saving(self) -> bool:
+        return self.raft.timer.is_saving
+
     def _is_unsaved(self, is_idle: bool = False) -> bool:
         return self.raft.is_unsaved or bool(self._guard and self._guard.is_unsaved(is_idle))
 
@@ -234,14 +239,16 @@ class Node:
             self._save(unsaved)
             _call_core(self.raft.mark_saved, unsaved)
         else:
-            self._is_saving, self._save_began = True, self.loop.time()
+            self.raft.timer.is_saving = True
+            self._save_began = self.loop.time()
             saved = self.loop.run_in_executor(self._executor, self._save, unsaved)
             saved.add_done_callback(partial(self._end_save, unsaved))
 
     def _end_save(self, unsaved: Unsaved, saved: asyncio.Future) -> None:
         if error := saved.exception():
             self._fail(error)
-        self._is_saving, self._save_ended = False, self.loop.time()
+        self.raft.timer.is_saving = False
+        self._save_ended = self.loop.time()
         released, self._after_save, self._after_next = self._after_save, self._after_next, {}
         self.step(self.raft.mark_saved, unsaved)
         for effect in released:
@@ -264,77 +271,43 @@ class Node:
 
     # Time
 
-    def _due(self) -> float:
-        """Return when to act: at the core's deadline, or later.
-
-        Later under overload or after a stall, and no election while something is being saved: it
-        could not save its own vote, and would not follow a leader that has been briefly silent.
-        """
-        if self._is_saving and not self.raft.leadership:
-            return math.inf
-        if self.raft.leadership:
-            return self.raft.deadline
-        return max(self.raft.deadline + self.slack, self._earliest_election)
-
-    @property
-    def slack(self) -> float:
-        """The seconds that overload adds to the election timeout."""
-        return (self._slowdown - 1) * self.raft.timeout
-
-    def _note_lateness(self, late: float) -> None:
-        """Measure the factor by which overload slows this process, and stretch its timeouts by it.
-
-        A message waits for the processor as long as a timer does, and many times on its way. With
-        fixed timeouts the server would take that for a dead leader or a lost call, and elections
-        and retries would add to the load. The upper quartile ignores single stalls, so the timeouts
-        stay as assigned on a machine that has time to spare.
-        """
-        self._lateness.append(late)
-        usual = sorted(self._lateness)[len(self._lateness) * 3 // 4]
-        self._slowdown = min(max(1.0, usual / _USUAL_LATENESS), _MAX_SLOWDOWN)
-        for peer in self.peers.values():
-            peer.slowdown = self._slowdown
-
     def _arm_timer(self) -> None:
-        """Plan the next `_on_timer`: when the core is due, or after 50 ms, to notice a stall."""
-        if self._timer and self._timer.when() > self._due():
+        """Plan the next wake-up: at the core's deadline, or after 50 ms, to notice a stall."""
+        deadline = self.raft.deadline
+        if self._wake_up and self._wake_up.when() > deadline:
             self._disarm_timer()
-        if not self._timer and not self.suspended:
+        if not self._wake_up and not self.suspended:
             now = self.loop.time()
-            when = max(now, min(self._due(), now + HEARTBEAT_INTERVAL))  # earlier would be a stall
-            self._timer = self.loop.call_at(when, self._on_timer)
+            when = max(now, min(deadline, now + HEARTBEAT_INTERVAL))  # earlier would be a stall
+            self._wake_up = self.loop.call_at(when, self._on_timer)
 
     def _disarm_timer(self) -> None:
-        if self._timer:
-            self._timer.cancel()
-            self._timer = None
+        if self._wake_up:
+            self._wake_up.cancel()
+            self._wake_up = None
 
     def _on_timer(self) -> None:
-        """Do what is due, but put an election off if this process was not running for a while.
-
-        The leader's heartbeats may then wait in the sockets, and are read first. After a long stop
-        there are none: the leader has closed the connection, and first has to open a new one.
-        """
+        """Do what is due."""
         now = self.loop.time()
-        late = now - self._timer.when()
-        self._note_lateness(late)
+        late = now - self._wake_up.when()
+        self._wake_up = None
+        self.raft.timer.note_lateness(late, _USUAL_LATENESS, now)
         if late > STALL_TIMEOUT:
             self._save_began += late  # the disk could not report either
-            if self._put_off != self.raft.deadline:
-                self._put_off = self.raft.deadline
-                longest = ELECTION_TIMEOUT_RANGE[1]
-                self._earliest_election = now + (HEARTBEAT_INTERVAL if late < longest else longest)
-        self._timer = None
         self._has_had_leader |= self.raft.leader_id is not None
         self.checks.tick()
         hangs = self._is_saving and now - self._save_began > LONGEST_SAVE
         if hangs and self.raft.leadership and self.peers:  # alone, none could take over
             self.step(self.raft.resign, now)
-        elif now >= self._due():
+        elif now >= self.raft.deadline:
             self.step(self._tick, now)
         else:
             self._arm_timer()
         self._begin_save(is_idle=now - self._save_ended > HEARTBEAT_INTERVAL)
+
+    @property
+    def suspended(self) -> bool:
+        return self.checks.caller.is_suspended
 
     def suspend(self, period: float) -> None:
         """Send nothing, receive nothing and let no timer run, for `period` seconds."""
@@ -349,9 +322,7 @@ class Node:
         self._arm_timer()
 
     def _set_suspended(self, suspended: bool) -> None:
-        self.suspended = suspended
-        for peer in self.peers.values():
-            peer.is_muted = suspended
+        self.checks.caller.is_suspended = suspended
         for watcher in self.watchers:
             watcher.look()
 
@@ -366,25 +337,26 @@ class Node:
     def _make(self, call: Call) -> None:
         if self.suspended:
             return self.raft.call_lost(call)
-        peer = self.peers[call.peer]
-        peer.own_versions = self.versions.known(), self.versions.older_followers()
-        more = (self._guard.tell(), self._guard.digest(call.request)) if self._guard else ()
         self._tell_watchers(False, call)
-        task = self.loop.create_task(self._receive(call, peer.ask(call.request, *more)))
+        task = self.loop.create_task(self._ask(call, self.headers(call.request)))
         self._tasks.add(task)  # the loop holds its tasks weakly
         task.add_done_callback(self._tasks.discard)
         task.add_done_callback(cli.report_crash)
 
-    async def _receive(self, call: Call, answer: Awaitable) -> None:
-        """Wait for the reply to a call, and give it to the core."""
-        reply, raft, peer = await answer, self.raft, self.peers[call.peer]
-        is_lost = reply is None or self.suspended or not self.is_plausible(reply.term)
-        if is_lost or (self._guard and not self._guard.admits_reply(call, peer.its_directories)):
+    async def _ask(self, call: Call, own_headers: Headers) -> None:
+        """Make a call, and give its reply to the core."""
+        raft = self.raft
+        try:
+            reply, headers = await self.peers[call.peer].ask(call.request, own_headers)
+        except CallFailed:
+            return raft.call_lost(call)
+        is_lost = self.suspended or not self.is_plausible(reply.term)
+        if is_lost or (self._guard and not self._guard.admits_reply(call, headers.directories)):
             return raft.call_lost(call)
         self._tell_watchers(True, call, reply)
         receive = raft.request_vote_reply
         if not isinstance(reply, RequestVoteReply):
-            self.versions.learn_from_follower(call.peer, versions_from_text(peer.its_versions))
+            self.versions.learn_from_follower(call.peer, versions_from_text(headers.versions))
             is_piece = isinstance(reply, InstallSnapshotReply)
             receive = raft.install_snapshot_reply if is_piece else raft.append_entries_reply
         self.step(receive, call, reply, self.loop.time())

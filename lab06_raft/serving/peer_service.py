@@ -1,19 +1,18 @@
 """The RPCs that a server answers for the others. client_service.py adds those for clients."""
 
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
 from core.commands import UnknownCommand
-from core.protocol import versions_from_text, versions_to_text
+from core.protocol import versions_from_text
 from google.protobuf.message import DecodeError
+from network.codec import Message, from_message, headers_of, messages, services, to_message
+from network.link import MISDELIVERED, NOT_A_PEER
 from network.parts import Assembly
-from network.peer_checks import MISDELIVERED, NOT_A_PEER
-from network.peers import from_message, messages, services, to_message
 from network.rpc import grpc
 
 from .node import Node
 
-Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
 Context: TypeAlias = grpc.aio.ServicerContext
 
 MAX_INDEX = 2**62  # of an entry: SQLite can hold it
@@ -127,21 +126,19 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
                 grpc.StatusCode.FAILED_PRECONDITION,
                 "an entry has a command that this server does not know; upgrade this server",
             )
-        digest = getattr(message, "digest", "")  # Only an AppendEntries has one.
-        if not self.node.admits(request, message.directories, digest):
+        if not self.node.admits(request, headers_of(message)):
             await context.abort(
                 grpc.StatusCode.UNAVAILABLE,
                 "this server is recovering from a lost disk, or the caller's data does not fit its"
                 ' own; see "Lost disks" in docs/labs/raft.md',
             )
-        reply = to_message(await self.node.answer(receive, request))
+        answer = await self.node.answer(receive, request)
         await self._check(context)
+        reply = to_message(answer, self.node.headers())
         reply.sender = self.node.checks.trust.name
-        reply.directories = self.node.directories()
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived
             reply.upgraded = True
-            reply.others_upgraded = versions_to_text(self.node.versions.known())
         if isinstance(reply, messages.AppendEntriesReply):
-            reply.slack = self.node.slack
+            reply.slack = self.raft.timer.slack
         return reply

@@ -15,7 +15,7 @@ from core.protocol import (
     RequestVoteReply,
     RequestVoteRequest,
 )
-from network.peers import messages
+from network.codec import messages
 from network.rpc import grpc
 
 REPORT_INTERVAL = 0.1  # s between reports of a server to which nothing happens
@@ -82,7 +82,7 @@ def state_of(node):
         term=raft.current_term,
         voted_for=raft.voted_for,
         leader_id=raft.leader_id,
-        timer_rest=max(0.0, raft.deadline - node.loop.time()),
+        timer_rest=max(0.0, raft.timer.ends_at - node.loop.time()),
         first_index=raft.log.snapshot_index + 1,
         last_index=raft.log.last_index,
         commit_index=raft.commit_index,

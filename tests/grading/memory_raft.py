@@ -36,7 +36,7 @@ def core(*edits):
     whole = ""
     unedited = {f"core.{name}": load(ROOT / f"lab06_raft/core/{name}.py") for name in UNEDITED}
     with mock.patch.dict(sys.modules, unedited):
-        for name in ("log", "state_machine", "replica", "snapshots", "leader", "raft"):
+        for name in ("log", "state_machine", "replica", "snapshots", "leader", "timer", "raft"):
             text = (ROOT / f"lab06_raft/core/{name}.py").read_text("utf-8")
             whole += text
             for old, new in edits:

@@ -8,6 +8,7 @@ from tests.support.harness import load
 raft = load(ROOT / "lab06_raft/core/raft.py")
 Role = raft.Role
 protocol = load(ROOT / "lab06_raft/core/protocol.py")
+timer = load(ROOT / "lab06_raft/core/timer.py")
 commands = load(ROOT / "lab06_raft/core/commands.py")
 Entry, SwapEntry = commands.Entry, commands.SwapEntry
 

@@ -11,24 +11,13 @@ protocol = load(ROOT / "lab06_raft/core/protocol.py")
 replica = load(ROOT / "lab06_raft/core/replica.py")
 
 
-class SilentLink:
-    address = "nowhere"
-
-    async def call(self, *call):
-        await asyncio.get_running_loop().create_future()
-
-
 class Silent:
     """A peer that answers no call: the replies come from the test."""
 
     def __init__(self):
         self.asked = []
-        self.link = SilentLink()
-        self.is_muted = False
-        self.slowdown = 1.0
-        self.its_versions = ""
 
-    async def ask(self, request):
+    async def ask(self, request, headers):
         self.asked.append(request)
         await asyncio.get_running_loop().create_future()
 
@@ -40,8 +29,12 @@ class Driven(core.Node):
         limits = replica.Limits(**limits)
         raft = core.Raft(0, range(3), lambda: 0.2, 0.0, limits=limits)
         self.said = []
-        peers = {1: Silent(), 2: Silent()}
-        super().__init__(raft, peers, save, executor, lambda before, after: self.said.append(after))
+        addresses = dict.fromkeys(raft.peers, "nowhere:1")
+        super().__init__(raft, addresses, save, executor, self._note)
+        self.peers = {1: Silent(), 2: Silent()}
+
+    def _note(self, before, after) -> None:
+        self.said.append(after)
 
     def _arm_timer(self) -> None:
         """Arm no timer: the test calls `tick`."""

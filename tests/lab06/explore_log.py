@@ -249,7 +249,7 @@ class Exploration:
 
     def _state(self, core) -> int:
         """Return the number of a core's state, without what no event can reveal."""
-        core.leader_id, core.deadline = None, 0.0
+        core.leader_id, core.timer.ends_at = None, 0.0
         if core.role is not raft.Role.CANDIDATE:
             core.votes = set()
         followers = ()

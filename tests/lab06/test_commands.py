@@ -19,7 +19,7 @@ from tests.support.harness import load
 from tests.support.marks import seeds
 
 commands = load(ROOT / "lab06_raft/core/commands.py")
-peers = load(ROOT / "lab06_raft/network/peers.py")
+codec = load(ROOT / "lab06_raft/network/codec.py")
 replica = load(ROOT / "lab06_raft/core/replica.py")
 TEXTS = ["", "0", "k", "\0'\"", "я\U0001fae8", "x" * 70_000]
 SAMPLES = {int: [0, 1, 2**63 - 1], bool: [False, True], str: TEXTS, str | None: [None, *TEXTS]}
@@ -39,8 +39,8 @@ def test_every_entry_comes_back_from_the_network_and_from_the_disk(seed, tmp_pat
         has_flag = any(field is True for field in entry)  # A flag shows the kind.
         if kind is commands.Entry or has_flag:
             entries.append(entry)
-    data = peers.to_message(append(1, entries=entries)).SerializeToString()
-    received = peers.from_message(messages.AppendEntriesRequest.FromString(data)).entries
+    data = codec.to_message(append(1, entries=entries), codec.Headers()).SerializeToString()
+    received = codec.from_message(messages.AppendEntriesRequest.FromString(data)).entries
     with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
         disk.save(unsaved(entries=received))
         assert list(map(repr, disk.load().log)) == list(map(repr, entries))

@@ -14,7 +14,6 @@ from tests.support.marks import next_stage
 from tests.support.relays import turn_away
 
 link = load(ROOT / "lab06_raft/network/link.py")
-peers = load(ROOT / "lab06_raft/network/peers.py")
 
 
 @pytest.mark.slow
@@ -153,7 +152,7 @@ def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
 def test_the_options_give_up_a_dead_connection_for_heartbeats_in_two_election_timeouts():
     """gRPC's timers cannot run in virtual time. The tests beside this show that they work."""
     with mock.patch.object(rpc.grpc.aio, "insecure_channel") as open_channel:
-        peers.Peer("127.0.0.1:1")
+        link.Link("127.0.0.1:1")
     ms = dict(open_channel.call_args_list[0].kwargs["options"])
     for timeout in "grpc.keepalive_timeout_ms", "grpc.http2.ping_timeout_ms":
         assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 600
@@ -164,7 +163,7 @@ def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up(relay):
     ready = rpc.grpc.ChannelConnectivity.READY
     with contextlib.ExitStack() as stack:
         pool = stack.enter_context(ThreadPoolExecutor(1))
-        server = rpc.grpc.server(pool, options=peers.SERVER_OPTIONS)
+        server = rpc.grpc.server(pool, options=link.SERVER_OPTIONS)
         stack.callback(lambda: server.stop(None).wait())
         line = relay(rpc.bind(server, "127.0.0.1", 0))
         server.start()

@@ -15,7 +15,7 @@ from tests.lab06.sim_servers.network import Context, grpc, server
 from tests.support.harness import load
 from tests.support.marks import one_now
 
-Peer = load(ROOT / "lab06_raft/network/peers.py").Peer
+link = load(ROOT / "lab06_raft/network/link.py")
 IMPOSSIBLE = [
     messages.RequestVoteRequest(term=2**62, candidate_id=1),
     messages.RequestVoteRequest(term=2**33, candidate_id=1),
@@ -58,11 +58,7 @@ def test_a_request_that_no_server_of_the_cluster_can_have_sent_changes_nothing(s
 def test_a_reply_that_is_no_message_is_no_reply(kind, caplog):
     # A captured traceback would keep the call alive, and with it a thread of gRPC.
     caplog.set_level("CRITICAL", logger="grpc")
-    request = {
-        "RequestVote": protocol.RequestVoteRequest(1, 0, 0, 0),
-        "AppendEntries": protocol.AppendEntriesRequest(1, 0, 0, 0, (), 0),
-        "InstallSnapshot": protocol.InstallSnapshotRequest(1, 0, 1, 1, 0, (), (), True),
-    }[kind]
+    request = getattr(messages, f"{kind}Request")(term=1)
 
     async def ask():
         server = grpc.aio.server()
@@ -72,11 +68,11 @@ def test_a_reply_that_is_no_message_is_no_reply(kind, caplog):
         )
         port = server.add_insecure_port("127.0.0.1:0")
         await server.start()
-        reply = await Peer(f"127.0.0.1:{port}").ask(request)
+        with pytest.raises(link.CallFailed, match="BAD_ANSWER"):
+            await link.Link(f"127.0.0.1:{port}").call(kind, request, 20.0)
         await server.stop(None)
-        return reply
 
-    assert asyncio.run(ask()) is None
+    asyncio.run(ask())
 
 
 async def refusal(node, request):
@@ -108,8 +104,8 @@ def test_a_term_is_accepted_up_to_2_to_the_32_above_the_servers_own(play):
 @pytest.mark.parametrize(("step", "obeyed"), [(2**32, True), (2**32 + 1, False)])
 def test_a_term_in_a_reply_has_the_same_limit_as_one_in_a_request(step, obeyed, play):
     async def scene(node):
-        async def answer(request):
-            return protocol.AppendEntriesReply(before + step, False)
+        async def answer(request, headers):
+            return protocol.AppendEntriesReply(before + step, False), protocol.Headers()
 
         before, count = node.raft.current_term, len(node._tasks)
         node.peers[1].ask = answer

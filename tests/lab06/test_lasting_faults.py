@@ -13,7 +13,7 @@ from tests.lab06.test_simulated_servers import writes
 from tests.support.harness import load
 from tests.support.marks import next_stage, seeds
 
-checks = load(ROOT / "lab06_raft/network/peer_checks.py")
+checks = load(ROOT / "lab06_raft/network/checked_link.py")
 FAULTS = {fault.__name__: fault for fault in lasting.FAULTS}
 
 
@@ -175,6 +175,6 @@ def test_servers_that_trust_every_address_fail_under_these_faults(monkeypatch, s
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:coroutine .* never awaited")
 def test_a_follower_deposes_the_leader_if_checks_restart_no_timer(monkeypatch):
-    monkeypatch.setattr(checks.Trust, "put_off_election", lambda trust, check, now: False)
+    monkeypatch.setattr(checks.Trust, "is_leaders", lambda trust, check: False)
     scene = test_a_follower_that_returns_on_a_slow_line_deposes_no_leader
     fail_at_some_seed(scene, "the leader is deposed")

@@ -218,7 +218,7 @@ def test_a_leader_learns_from_its_follower_the_version_of_a_server_that_it_never
     cluster.start(0)
     cluster.start(1)
     cluster.advance(0.01)
-    cluster.processes[1].raft.deadline = cluster.world.now
+    cluster.processes[1].raft.timer.ends_at = cluster.world.now
     cluster.advance(1.0)
     assert cluster.leading() == [1]
     known = [cluster.disks[member].load().versions for member in (0, 1)]

@@ -11,7 +11,7 @@ from tests.support.harness import load
 from tests.support.machine import needs_ipv6
 from tests.support.marks import next_stage
 
-Link = load(ROOT / "lab06_raft/network/peers.py").Link
+links = load(ROOT / "lab06_raft/network/link.py")
 grpc = rpc.grpc
 
 
@@ -28,7 +28,7 @@ def run(scene, host="127.0.0.1"):
         services.add_RaftServicer_to_server(Answering(), server)
         port = server.add_insecure_port(f"{host}:0")
         await server.start()
-        link = Link(f"peer.test:{port}")
+        link = links.Link(f"peer.test:{port}")
         try:
             await scene(link)
         finally:
@@ -39,11 +39,11 @@ def run(scene, host="127.0.0.1"):
 
 
 async def outcome(call, timeout=20.0) -> str:
-    """Return the name of the status code with which a call of a link ends."""
+    """Return the name of the failure with which a call of a link ends."""
     try:
         await call("Status", messages.StatusRequest(), timeout)
-    except grpc.aio.AioRpcError as error:
-        return error.code().name
+    except links.CallFailed as error:
+        return error.failure.name
     return "OK"
 
 
@@ -55,7 +55,7 @@ async def until_answered(link):
 def test_a_name_that_hangs_is_asked_for_once_and_its_late_answer_counts(names):
     async def scene(link):
         for _ in range(30):
-            assert await outcome(link.call, 0.05) == "DEADLINE_EXCEEDED"
+            assert await outcome(link.call, 0.05) == "TIMED_OUT"
         names.ips["peer.test"] = ["127.0.0.1"]
         names.answer()
         assert await outcome(link.call) == "OK"
@@ -101,9 +101,9 @@ def test_a_call_back_is_slow_and_not_refused_while_the_new_ip_address_is_looked_
     """A refusal would be reported as a firewall."""
 
     async def scene(link):
-        assert await outcome(link.call) == "UNAVAILABLE"
+        assert await outcome(link.call) == "REFUSED"
         names.ips = {}
-        assert await outcome(link.call_anew, 0.5) == "DEADLINE_EXCEEDED"
+        assert await outcome(link.call_anew, 0.5) == "TIMED_OUT"
 
     names.ips["peer.test"] = ["::1"]
     run(scene)
@@ -129,7 +129,7 @@ def test_an_abandoned_ip_address_is_not_used_again_for_a_name_that_is_gone(names
         assert await outcome(link.call) == "OK"
         names.ips["peer.test"] = []
         await link.abandon()
-        assert await outcome(link.call) == "UNAVAILABLE"
+        assert await outcome(link.call) == "UNREACHABLE"
 
     names.ips["peer.test"] = ["127.0.0.1"]
     run(scene)
@@ -148,7 +148,7 @@ def test_a_name_with_both_kinds_of_address_leads_to_the_one_that_answers(names, 
 @needs_ipv6
 def test_a_failed_call_has_the_name_looked_up_again(names):
     async def scene(link):
-        assert await outcome(link.call) == "UNAVAILABLE"
+        assert await outcome(link.call) == "REFUSED"
         names.ips["peer.test"] = ["127.0.0.1"]
         await until_answered(link)
 

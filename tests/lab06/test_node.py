@@ -6,11 +6,13 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.catalog import ROOT
+from tests.lab06.core import server as core_server
 from tests.lab06.driven import core, protocol, until, waiting
 from tests.lab06.sim_servers.network import Context, messages, server
 from tests.support.harness import load
 
 peers = load(ROOT / "lab06_raft/network/peers.py")
+Link = load(ROOT / "lab06_raft/network/link.py").Link
 
 
 def test_a_command_that_was_given_up_is_committed_all_the_same(play, monkeypatch):
@@ -175,6 +177,7 @@ def test_a_command_without_a_session_is_passed_on_once(play):
 
         async def set_value(request, timeout):
             asked.append(request)
+            raise peers.CallFailed(peers.Failure.TIMED_OUT)
 
         heartbeat = protocol.AppendEntriesRequest(1, 1, 0, 0, (), 0)
         node.step(node.raft.append_entries, heartbeat, node.loop.time())
@@ -244,14 +247,14 @@ def test_a_suspension_answers_all_that_waits_and_lets_nothing_out(play):
 def test_a_suspended_server_takes_in_no_reply_and_lets_no_timer_run(play):
     async def scene(node):
         reply = node.loop.create_future()
-        node.peers[1].ask = lambda request: reply
+        node.peers[1].ask = lambda request, headers: reply
         node.step(node.raft.tick, node.raft.deadline)
         node.suspend(1000)
-        reply.set_result(protocol.AppendEntriesReply(99, False))
+        reply.set_result((protocol.AppendEntriesReply(99, False), protocol.Headers()))
         await asyncio.sleep(0.01)
         assert node.raft.current_term == 1
         core.Node._arm_timer(node)
-        assert node._timer is None
+        assert node._wake_up is None
 
     play(scene)
 
@@ -262,7 +265,7 @@ def test_the_election_timer_begins_anew_after_a_suspension(play):
         assert node.raft.deadline < begun
         node.suspend(0)
         await until(lambda: not node.suspended)
-        assert node.raft.deadline >= begun + node.raft.timeout
+        assert node.raft.deadline >= begun + node.raft.timer.timeout
 
     play(scene, leads=False)
 
@@ -280,12 +283,13 @@ def test_large_messages_have_a_connection_of_their_own_and_more_time(size, used,
         return SimpleNamespace(AppendEntries=take, SetVal=take)
 
     async def ask(value: str) -> None:
-        peer = peers.Peer("127.0.0.1:1")  # never connects
-        channels = peer.link._channels
+        link = Link("127.0.0.1:1")  # never connects
+        peer = peers.Peer(link, core_server().timer)
+        channels = link._channels
         channels.small_stub, channels.large_stub = stub("small"), stub("large")
         peer._pace.part_size = 10**6  # as on a fast link
         entries = (protocol.Entry(1, "a", value),)
-        await peer.ask(protocol.AppendEntriesRequest(1, 0, 0, 0, entries, 0))
+        await peer.ask(protocol.AppendEntriesRequest(1, 0, 0, 0, entries, 0), protocol.Headers())
         await peer.set_value(messages.SetValRequest(key="a", value=value), 1.0)
 
     taken = []

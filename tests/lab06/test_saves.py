@@ -113,7 +113,7 @@ def test_a_candidate_asks_for_votes_only_when_its_own_vote_is_on_disk(play, disk
         node.step(node.raft.tick, node.raft.deadline)
         await until(lambda: disk.begun)
         assert node.peers[1].asked == []
-        assert node._due() == math.inf  # the candidacy does not end before it has begun
+        assert node.raft.deadline == math.inf  # the candidacy does not end before it has begun
         disk.may_save.release()
         await until(lambda: node.peers[1].asked)
         assert isinstance(node.peers[1].asked[0], protocol.RequestVoteRequest)
@@ -123,13 +123,13 @@ def test_a_candidate_asks_for_votes_only_when_its_own_vote_is_on_disk(play, disk
 
 def test_the_time_for_votes_begins_when_they_are_asked_for(play, disk, executor):
     async def scene(node):
-        node.raft.deadline = 0.0
+        node.raft.timer.ends_at = 0.0
         node.step(node.raft.tick, 0.0)
         await until(lambda: disk.begun)
         on_disk = node.loop.time()
         disk.may_save.release()
         await until(lambda: node.peers[1].asked)
-        assert node.raft.deadline >= on_disk + node.raft.timeout
+        assert node.raft.deadline >= on_disk + node.raft.timer.timeout
 
     play(scene, leads=False, save=disk.save, executor=executor)
 
@@ -140,10 +140,10 @@ def test_a_follower_stands_for_no_election_while_it_saves(play, disk, executor):
     async def scene(node):
         reply = asyncio.create_task(node.answer(node.raft.request_vote, vote(1)))
         await until(lambda: disk.begun)
-        assert node._due() == math.inf
+        assert node.raft.deadline == math.inf
         disk.may_save.release()
         await reply
-        assert node._due() == node.raft.deadline
+        assert node.raft.deadline == node.raft.timer.ends_at
 
     play(scene, leads=False, save=disk.save, executor=executor)
 

@@ -74,7 +74,7 @@ def test_election_timeouts_are_spread_from_150_to_300_ms():
         with cluster.simulated():
             cluster.begin(clients=0, until=0.0)
             cluster.advance(0.001)
-            timeouts += [process.raft.timeout for process in cluster.processes.values()]
+            timeouts += [process.raft.timer.timeout for process in cluster.processes.values()]
     assert 0.15 <= min(timeouts) < 0.17 and 0.28 < max(timeouts) <= 0.3
 
 
@@ -117,7 +117,7 @@ def test_a_follower_that_stood_still_briefly_replaces_a_dead_leader_soon(seed):
         follower, *others = followers(cluster, leader)
         for other in others:
             other.loop.pause()
-        cluster.advance(follower.raft.deadline - cluster.world.now - 0.01)
+        cluster.advance(follower.raft.timer.ends_at - cluster.world.now - 0.01)
         follower.loop.pause()
         cluster.advance(0.04)  # its timer is 30 ms late
         follower.loop.go_on()
@@ -132,10 +132,10 @@ def test_a_leader_that_stood_still_sends_its_heartbeats_at_once(seed):
     with led(seed) as (cluster, leader):
         cluster.processes[leader].loop.pause()
         cluster.advance(0.09)  # its timer is late, but no follower's has run out
-        before = [follower.raft.deadline for follower in followers(cluster, leader)]
+        before = [follower.raft.timer.ends_at for follower in followers(cluster, leader)]
         cluster.processes[leader].loop.go_on()
         cluster.advance(0.002)  # a heartbeat takes 1 ms
-        after = [follower.raft.deadline for follower in followers(cluster, leader)]
+        after = [follower.raft.timer.ends_at for follower in followers(cluster, leader)]
         assert all(new > old for old, new in zip(before, after, strict=True))
         assert list(cluster.leaders.values()) == [leader]
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
-from tests.lab06.core import protocol, raft
+from tests.lab06.core import protocol, raft, timer
 from tests.lab06.sim_core.disk import write
 from tests.lab06.sim_core.faults import Faults
 from tests.lab06.sim_core.properties import History, Properties, Violation, state
@@ -82,7 +82,7 @@ class Cluster:
         if self.amnesia:
             self.disks[member] = raft.Saved()
         saved = copy.deepcopy(self.disks[member])
-        new_timeout = partial(self.random.uniform, *raft.ELECTION_TIMEOUT_RANGE)
+        new_timeout = partial(self.random.uniform, *timer.ELECTION_TIMEOUT_RANGE)
         server = self.server_class(
             member, self.members, new_timeout, self.sim.now, saved, self.limits
         )
@@ -184,7 +184,7 @@ class Cluster:
         now = self.sim.now
         if now >= server.deadline:
             self.step(server, lambda: server.tick(now))
-        next_check = min(max(server.deadline, now + 0.001), now + raft.HEARTBEAT_INTERVAL)
+        next_check = min(max(server.deadline, now + 0.001), now + timer.HEARTBEAT_INTERVAL)
         self.sim.at(next_check, lambda: self.wake(server))
 
     def receive(self, member: int, source: int, message) -> None:

@@ -22,7 +22,7 @@ from tests.support.harness import load
 
 server = load(ROOT / "lab06_raft/server.py")
 grpc = server.grpc
-messages = load(ROOT / "lab06_raft/network/peers.py").messages
+messages = server.messages
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 DEADLINE_EXCEEDED = grpc.StatusCode.DEADLINE_EXCEEDED

@@ -46,10 +46,11 @@ class Process:
         now = self.loop.time()
         self.raft = Watched(self.member, addresses, new_timeout, now, saved, limits)
         self.raft.observe_with(cluster.properties, cluster.world.errors)
-        others = {peer: server.Peer(addresses[peer]) for peer in self.raft.peers}
         executor = self.disk if cluster.saves_in_thread else None
         guard = server.Guard(self.raft, saved.record, chance.randrange(1, 2**31))
-        self.node = server.Node(self.raft, others, self.disk.save, executor, self.announce, guard)
+        self.node = server.Node(
+            self.raft, addresses, self.disk.save, executor, self.announce, guard
+        )
         servicer = server.RaftServicer(self.node, addresses, self)
         cluster.network.listen(addresses[self.member], self.loop, servicer)
         self.node.start()

@@ -1,0 +1,98 @@
+"""A server's one timer: it alone decides when an election begins, and when a heartbeat is due.
+
+An election is due one election timeout after the timer's last restart (§5.2). As in the lab's text,
+a server keeps its timeout, and draws a new one only when an election of its own has failed.
+
+A silent leader need not be dead, so four things put an election off:
+  * Overload stretches the timeout (`note_lateness`).
+  * After a stall of this process, heartbeats may still wait in its sockets (`note_lateness`).
+  * While a save runs, a candidate could not save its own vote (`is_saving`).
+  * A leader checks an address before it sends heartbeats there (`restart_for_check`).
+A stall and a check each do so only once between two restarts, or they could prevent every election.
+"""
+
+import math
+from collections import deque
+from collections.abc import Callable
+
+HEARTBEAT_INTERVAL = 0.050  # s between a leader's AppendEntries
+ELECTION_TIMEOUT_RANGE = (0.150, 0.300)  # s: a server draws its election timeout from it
+STALL_TIMEOUT = 0.02  # s: a wake-up that is so late shows that this process was not running
+_MAX_SLOWDOWN = 10.0
+_SAMPLES = 20  # wake-ups, about those of a second
+
+
+class Timer:
+    """All times are in seconds.
+
+    Args:
+        new_timeout: draws an election timeout. now: the time at the start.
+    """
+
+    def __init__(self, new_timeout: Callable[[], float], now: float) -> None:
+        self._new_timeout = new_timeout
+        self.timeout = new_timeout()
+        self.slowdown = 1.0  # the factor by which overload slows this process
+        self.is_saving = False
+        self._lateness = deque([0.0] * _SAMPLES, maxlen=_SAMPLES)
+        self._quiet_until = 0.0  # after a stall, no election begins before this time
+        self.restart(now)
+
+    @property
+    def deadline(self) -> float:
+        """When the server has to act."""
+        if self._leads:
+            return self.ends_at
+        if self.is_saving:
+            return math.inf
+        return max(self.ends_at + self.slack, self._quiet_until)
+
+    @property
+    def slack(self) -> float:
+        """What overload adds to the election timeout."""
+        return (self.slowdown - 1) * self.timeout
+
+    def restart(self, now: float, leads: bool = False) -> None:
+        """Start the election timeout again, or a leader's time to its next heartbeat."""
+        self.ends_at = now + (HEARTBEAT_INTERVAL if leads else self.timeout)  # if not put off
+        self._leads = leads
+        self._has_stalled = False
+        self._runs_from_check = False
+
+    def draw_timeout(self) -> None:
+        self.timeout = self._new_timeout()
+
+    # A leader's check, see rule 6 in network/trust.py
+
+    def restart_for_check(self, now: float) -> bool:
+        """Restart as for a heartbeat, unless the last restart was for a check; tell which."""
+        if self._leads or self._runs_from_check:
+            return False
+        self.restart(now)
+        self._runs_from_check = True
+        return True
+
+    def restart_after_check(self, now: float) -> None:
+        """Restart once more when that check has passed: the heartbeat is a round trip away."""
+        if self._runs_from_check:
+            self.restart(now)
+            self._runs_from_check = True
+
+    # A process that does not get the processor
+
+    def note_lateness(self, late: float, usual: float, now: float) -> None:
+        """Note how late the server has woken up; so late as `usual` is no sign of overload.
+
+        A message waits for the processor as long as a wake-up does, and many times on its way. With
+        fixed timeouts the server would take that for a dead leader or a lost call, and elections
+        and retries would add to the load. The upper quartile ignores single stalls, so the timeouts
+        stay as assigned on a machine that has time to spare.
+        """
+        self._lateness.append(late)
+        upper_quartile = sorted(self._lateness)[_SAMPLES * 3 // 4]
+        self.slowdown = min(max(1.0, upper_quartile / usual), _MAX_SLOWDOWN)
+        if late > STALL_TIMEOUT and not self._has_stalled:
+            self._has_stalled = True
+            # After a long stall the leader has closed its connection, and has to open a new one.
+            _, longest = ELECTION_TIMEOUT_RANGE
+            self._quiet_until = now + (HEARTBEAT_INTERVAL if late < longest else longest)

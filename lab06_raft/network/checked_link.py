@@ -1,0 +1,186 @@
+"""Carries calls only to the process that counts as a certain peer; trust.py has the rules."""
+
+import asyncio
+import math
+from dataclasses import dataclass
+
+import cli
+from core.raft import Raft
+
+from .codec import messages
+from .link import DISCONNECTED, CallFailed, Failure, Link
+from .peer_warnings import Warnings
+from .trust import Message, StatusReply, Trust, Verdict, has_other_id
+
+_CALL_BACK_TIMEOUT = 1.0  # s for each of two attempts
+_CHECK_TIMEOUT = 2.5  # s; it covers the call back
+_OVERDUE = 0.5  # s after which a check may have been lost
+_WITH_SENDER = "RequestVote", "AppendEntries", "InstallSnapshot"  # in request and reply
+
+
+@dataclass
+class Caller:
+    """This server, as all its links see it."""
+
+    raft: Raft
+    trust: Trust
+    warnings: Warnings
+    is_suspended: bool = False  # then no call goes out
+
+
+class CheckedLink:
+    """The link to one peer, and the checks of its address."""
+
+    def __init__(self, caller: Caller, peer_id: int, link: Link) -> None:
+        self._caller = caller
+        self._trust = caller.trust
+        self._peer_id = peer_id
+        self._link = link
+        self._now = asyncio.get_running_loop().time
+        self._running: list[asyncio.Task[None]] = []  # the checks in flight
+        self._latest: asyncio.Task[None] | None = None  # the check that began last
+        self._last_begun = -math.inf  # and when
+        self._last_judged = -math.inf  # when that check began whose result counts
+        self.address = link.address
+        self.finding = caller.trust.findings[peer_id]
+        self.checked_at = -math.inf  # when the last check ended
+
+    async def call(
+        self, method: str, message: Message, timeout: float, is_large: bool = False
+    ) -> Message:
+        """Do as Link.call, but also raise CallFailed if the peer's own process is not there."""
+        if self.finding.verdict is Verdict.UNKNOWN:
+            timeout = await self._await_check(timeout)
+        stands_back = method == "RequestVote" and self._trust.should_stand_back()
+        if self._caller.is_suspended or stands_back or not self.finding.counts:
+            raise CallFailed(Failure.NOT_SENT)
+        message.addressee = self.finding.name
+        if method in _WITH_SENDER:
+            message.sender = self._trust.name
+        try:
+            reply = await self._link.call(method, message, timeout, is_large)
+            self._check_sender(method, message, reply)
+        except CallFailed as error:
+            await self._note_failure(error.failure)
+            raise
+        return reply
+
+    async def _await_check(self, timeout: float) -> float:
+        """Wait for a check of the address, and return what is left of the timeout."""
+        deadline = self._now() + timeout
+        self.begin_check()
+        await asyncio.wait(self._running, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+        left = deadline - self._now()
+        if left <= 0:
+            raise CallFailed(Failure.NOT_SENT)
+        return left
+
+    def _check_sender(self, method: str, request: Message, reply: Message) -> None:
+        if method == "SendPart" and (kind := reply.WhichOneof("reply")):
+            reply = getattr(reply, kind)  # The last part gets the reply to the whole request.
+        elif method not in _WITH_SENDER:
+            return
+        if not self._trust.is_reply_of(self._peer_id, request.addressee, reply.sender):
+            raise CallFailed(Failure.MISDELIVERED)
+
+    async def _note_failure(self, failure: Failure) -> None:
+        if failure in (*DISCONNECTED, Failure.NOT_A_PEER, Failure.MISDELIVERED):
+            self._trust.doubt(self._peer_id)
+        if failure is Failure.MISDELIVERED:
+            await self._link.reopen()
+
+    # This server checks the peer
+
+    def begin_check(self) -> None:
+        """Begin a check, unless one is in flight. No call should wait for one that was lost."""
+        is_in_flight = self._latest and not self._latest.done()
+        is_overdue = not self.finding.counts and self._now() - self._last_begun >= _OVERDUE
+        if is_in_flight and not is_overdue:
+            return
+        self._last_begun = self._now()
+        check = asyncio.create_task(self._run_check(self._last_begun))
+        check.add_done_callback(self._running.remove)
+        check.add_done_callback(cli.report_crash)
+        self._running.append(check)
+        self._latest = check
+
+    async def _run_check(self, begun: float) -> None:
+        question = self._question()
+        timeout = _CHECK_TIMEOUT * self._caller.raft.timer.slowdown
+        status = await self._ask_status(question, timeout)
+        # A dead peer gets no new channels, since the old ones find it when it is back.
+        if self._is_other_server(status):
+            await self._link.abandon()
+            status = await self._ask_status(question, timeout, anew=True)
+        if status is Failure.NOT_SENT:
+            return
+        if begun == self._last_begun:  # An earlier one that times out must not put the next off.
+            self.checked_at = self._now()
+        if status is Failure.TIMED_OUT or begun < self._last_judged:
+            return  # A slow peer is still the same process, and a later check knows better.
+        self._last_judged = begun
+        await self._judge(status)
+
+    def _question(self) -> Message:
+        raft = self._caller.raft
+        return messages.StatusRequest(
+            at_once=True,
+            peer_id=raft.node_id,
+            process=self._trust.process,
+            ids=[raft.node_id, *raft.peers],
+            leader_term=raft.current_term if raft.leadership else 0,
+        )
+
+    async def _judge(self, status: StatusReply | Failure) -> None:
+        if status is Failure.DECLINED:
+            self._trust.note_declined(self._peer_id)
+        elif isinstance(status, Failure):
+            self._trust.doubt(self._peer_id)
+        else:
+            self._trust.note_status(self._peer_id, status, self._now())
+            self._caller.warnings.about_peer(self._peer_id, self.address, status)
+            if not self.finding.counts:
+                await self._link.abandon()
+
+    # The peer, or a client, asks which process this server reaches
+
+    async def call_back(self) -> int | None:
+        """Return the peer's process; 0 if it is slow or tells none, None if it cannot be called."""
+        request = messages.StatusRequest(at_once=True)
+        status: StatusReply | Failure = Failure.UNREACHABLE
+        if self._link.is_resolved:  # Else it could wait for a look-up from before the peer's start.
+            status = await self._ask_status(request, _CALL_BACK_TIMEOUT)
+        # The old channels may have a stale IP address, or still back off.
+        is_stale = self._is_other_server(status)
+        if is_stale:
+            await self._link.abandon()
+        if is_stale or status in DISCONNECTED:
+            status = await self._ask_status(request, _CALL_BACK_TIMEOUT, anew=True)
+        if status is Failure.TIMED_OUT:
+            return 0
+        if isinstance(status, Failure) or self._is_other_server(status):
+            if self.finding.counts:
+                self._trust.doubt(self._peer_id)
+            return None
+        if status.process != self.finding.process:
+            self._trust.doubt(self._peer_id)
+        if self.finding.verdict is Verdict.UNKNOWN:
+            self.begin_check()
+        return status.process
+
+    async def _ask_status(
+        self, request: Message, timeout: float, anew: bool = False
+    ) -> StatusReply | Failure:
+        """Call Status, on new channels if `anew`. A plain solution's reply counts as empty."""
+        if self._caller.is_suspended:
+            return Failure.NOT_SENT
+        call = self._link.call_anew if anew else self._link.call
+        try:
+            return await call("Status", request, timeout)
+        except CallFailed as error:
+            if error.failure in (*DISCONNECTED, Failure.TIMED_OUT):
+                return error.failure
+            return messages.StatusReply()
+
+    def _is_other_server(self, status: StatusReply | Failure) -> bool:
+        return not isinstance(status, Failure) and has_other_id(status, self._peer_id)
