@@ -126,6 +126,7 @@ SERVER_SEEDS ?= 1000
 sim: venv
 	$(RUN) -m tests.lab06.sim_core $(SEEDS)
 	$(RUN) -m tests.lab06.sim_servers $(SERVER_SEEDS)
+	$(RUN) -m tests.lab06.sim_servers.restarts $(SERVER_SEEDS)
 
 # SEED=elections and SEED=log draw a sequence of events that breaks lab 6's rules, if there is one.
 SEED ?= 0

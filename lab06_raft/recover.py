@@ -3,8 +3,8 @@
     python3 recover.py 0 data recovered
 
 This is for a cluster that has lost half of its disks or more, and for a trial copy of a cluster;
-../docs/labs/raft.md has the steps. The new files have new ids (core/guard.py), so they form a new
-cluster.
+../docs/labs/raft.md has the steps. The new files have new ids (core/disk_guard.py), so they form a
+new cluster.
 """
 
 import argparse

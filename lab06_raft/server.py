@@ -12,12 +12,14 @@ import random
 import sqlite3
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 import cli
-from core.guard import Guard
+from core.disk_guard import DiskGuard
+from core.memory_guard import MemoryGuard
 from core.raft import Raft
 from core.timer import ELECTION_TIMEOUT_RANGE
 from disk.data_dir import new_id
@@ -51,7 +53,10 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     new_timeout = partial(random.uniform, *ELECTION_TIMEOUT_RANGE)
     saved = store.load()
     raft = Raft(args.id, addresses, new_timeout, now, saved)
-    guard = Guard(raft, saved.record, new_id()) if args.data_dir else None
+    if args.data_dir:
+        guard = DiskGuard(raft, saved.record, new_id(), cache(cli.complain))
+    else:
+        guard = MemoryGuard(raft, lambda: time.time_ns() // 1000, cli.complain)
     del saved  # This function never returns, and would keep the first log in memory.
     saver = ThreadPoolExecutor(1) if args.data_dir else None
     node = Node(raft, addresses, store.save, saver, printer.announce, guard)

@@ -7,7 +7,11 @@
     log.py             the entries that follow the snapshot
     replica.py         a server's log together with its state: applies entries, compacts the log
     snapshots.py       snapshots for followers that are far behind
-    guard.py           keeps a server that has lost its disk from voting
+
+    guard.py           how a server that has lost its data recovers before it counts again
+    memory_guard.py    that for a server without a data directory, which forgets at each stop
+    disk_guard.py      and for one whose data directory was lost
+    histories.py       notices a leader whose log does not continue the committed entries
 
     commands.py        what each command does to a value; add your own here
     state_machine.py   the values, and the sessions that make retries harmless

@@ -73,8 +73,9 @@ Reply = RequestVoteReply | AppendEntriesReply | InstallSnapshotReply
 class Headers(NamedTuple):
     """What goes with a request or reply, and is no part of Raft. A plain solution sends none."""
 
-    directories: str = ""  # the ids of the data directories, see guard.py
-    digest: str = ""  # of the entry that a request continues, likewise
+    directories: str = ""  # the ids of the data directories, see disk_guard.py
+    digest: str = ""  # of the entry that a request continues, see histories.py
+    memory: bytes = b""  # what a sender without a data directory has, see memory_guard.py
     versions: str = ""  # all that the sender knows, see versions.py
     older: str = ""  # those of a leader's older followers, likewise
 
@@ -117,7 +118,7 @@ class Snapshot:
 
 
 class Record(NamedTuple):
-    """What a server saves so that a lost disk is noticed, see guard.py."""
+    """What a server saves so that a lost disk is noticed, see disk_guard.py."""
 
     directories: Mapping[int, int]  # the id of each server's data directory, as far as known
     is_recovering: bool = False
@@ -137,11 +138,6 @@ class Unsaved(NamedTuple):
     compacted: Snapshot | None
     versions: Mapping[int, int] | None = None  # None leaves those on disk as they are
     record: Record | None = None  # likewise
-
-    @property
-    def starts_over(self) -> bool:
-        """Whether it erases committed entries, see Replica.contradicts."""
-        return self.installed is not None and self.installed.index == 0
 
 
 def ids_to_text(ids: Mapping[int, int]) -> str:

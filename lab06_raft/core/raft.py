@@ -15,9 +15,6 @@ Consensus Algorithm (Extended Version)".
          +----------------------------------------------------------+
                  a higher term is seen
 
-Without a disk a server forgets its vote when it restarts. Then a term can have two leaders; the one
-that hears the other becomes a follower.
-
 The rules that make it safe:
   * a server votes once per term (`_may_vote`), and only for a log no older than its own
     (`_is_up_to_date`); a vote counts in the election that asked for it (`_vote_counts`);
@@ -25,6 +22,7 @@ The rules that make it safe:
   * an entry of the leader's own term is committed when a majority has it on disk, and so are then
     all entries before it (leader.py, §5.4.2); a committed entry is never lost, and all servers
     apply it in log order.
+They assume that no server forgets its vote or its log. guard.py deals with those that do.
 
 How to drive it (serving/node.py does):
   1. Call a receiver when a message arrives, and `tick` at `deadline`. Times are in seconds.
@@ -51,6 +49,7 @@ from .protocol import (
     RequestVoteReply,
     RequestVoteRequest,
     Saved,
+    Snapshot,
     Unsaved,
 )
 from .replica import DEFAULT_LIMITS, Limits, Replica
@@ -173,24 +172,22 @@ class Raft:
 
     def append_entries(self, request: AppendEntriesRequest, now: float) -> AppendEntriesReply:
         """Follow the leader of this term and copy its log (Figure 2, AppendEntries RPC; §5.3)."""
-        if not self._follow(request, now):
+        if not self.follow(request, now):
             return AppendEntriesReply(self.current_term, False)
         prev, prev_term = request.prev_log_index, request.prev_log_term
         if prev > self.commit_index and not self.log.holds(prev, prev_term):
             return AppendEntriesReply(self.current_term, False, self.log.conflict_index(prev))
-        if not self.replica.copy(prev, prev_term, request.entries):
-            return AppendEntriesReply(self.current_term, False, 1)  # the log is empty now
+        self.replica.copy(prev, request.entries)
         last_new_index = request.prev_log_index + len(request.entries)
         self.replica.commit(min(request.leader_commit, last_new_index))
         return AppendEntriesReply(self.current_term, True)
 
     def install_snapshot(self, request: InstallSnapshotRequest, now: float) -> InstallSnapshotReply:
         """Follow the leader and take a piece of its snapshot (Figure 13)."""
-        if not self._follow(request, now):
+        if not self.follow(request, now):
             return InstallSnapshotReply(self.current_term, 0)
-        index, term = request.last_included_index, request.last_included_term
-        if index <= self.commit_index:
-            return InstallSnapshotReply(self.current_term, 0, self.replica.copy(index, term, ()))
+        if request.last_included_index <= self.commit_index:
+            return InstallSnapshotReply(self.current_term, 0, True)
         if not self._incoming or not self._incoming.belongs(request):
             self._incoming = Incoming(request)
         incoming = self._incoming
@@ -200,7 +197,7 @@ class Raft:
             self.replica.install(incoming.snapshot)
         return InstallSnapshotReply(self.current_term, incoming.offset, incoming.is_complete)
 
-    def _follow(self, request: AppendEntriesRequest | InstallSnapshotRequest, now: float) -> bool:
+    def follow(self, request: AppendEntriesRequest | InstallSnapshotRequest, now: float) -> bool:
         """Become the sender's follower, unless its term is over."""
         self.observe(request.term, now)
         if request.term < self.current_term:
@@ -277,6 +274,19 @@ class Raft:
         elif self.leader_id is not None:
             self.replica.compact(self.commit_index)
 
+    # For a server that has lost its data, see guard.py
+
+    def ask_for_terms(self, peers: list[int]) -> None:
+        """Ask for votes in term 0. No peer gives one, but even a plain solution tells its term."""
+        question = RequestVoteRequest(0, self.node_id, 0, 0)
+        self._outbox += [Call(peer, question) for peer in peers]
+
+    def start_over(self, now: float) -> None:
+        """Drop the log and the values, which belong to another history than the cluster's."""
+        self.resign(now)
+        self._incoming = None
+        self.replica.restart(Snapshot(), [])
+
     # Transitions
 
     def resign(self, now: float) -> None:
@@ -316,7 +326,8 @@ class Raft:
 
     def _may_vote(self, request: RequestVoteRequest) -> bool:
         """Once per term (§5.2; the lab's text: "it can vote only once in a single term")."""
-        return request.term == self.current_term and self.voted_for is None
+        is_election = request.term > 0  # see `ask_for_terms`
+        return is_election and request.term == self.current_term and self.voted_for is None
 
     def _is_up_to_date(self, request: RequestVoteRequest) -> bool:
         """The later last term wins, and only within one term the longer log (§5.4.1)."""

@@ -55,32 +55,13 @@ class Replica:
         self._shrunk_at = 0  # the index at which the state last became much smaller
         self._peak_size = 0  # of the state since then
 
-    def contradicts(self, index: int, term: int, committed: int = 0) -> bool:
-        """Tell whether no log can have both this entry and those that are committed here.
-
-        Committed entries are never erased. That blocks no leader, because a majority has elected
-        it, and so it has them all (§5.4). A leader can contradict them only if servers have lost
-        their data. A server with a disk then exits and keeps the last copy: guard.py asks here,
-        with its saved commit index. One without a disk has promised nothing, and starts over.
-        """
-        if index < self.log.snapshot_index:
-            return term > self.log.snapshot_term
-        return index <= max(committed, self.commit_index) and not self.log.holds(index, term)
-
-    def copy(self, prev: int, prev_term: int, entries: tuple[Entry, ...]) -> bool:
-        """Take over the entries after (prev, prev_term); what is there already stays (§5.3).
-
-        If they contradict what is committed, start over with an empty log, and return False.
-        """
-        for index, term in enumerate((prev_term, *(entry.term for entry in entries)), prev):
-            if self.contradicts(index, term):
-                self._restart(Snapshot(), [])
-                return False
-            if index > self.commit_index and not self.log.holds(index, term):
+    def copy(self, prev: int, entries: tuple[Entry, ...]) -> None:
+        """Take over the entries after the index `prev`; what is there already stays (§5.3)."""
+        for index, entry in enumerate(entries, prev + 1):
+            if index > self.commit_index and not self.log.holds(index, entry.term):
                 self.log.truncate(index)
                 self.log.append(entries[index - prev - 1 :])
-                break
-        return True
+                return
 
     def commit(self, index: int) -> None:
         """Advance the commit index and apply what it has passed (§5.3).
@@ -145,9 +126,10 @@ class Replica:
         """
         fits = self.log.holds(snapshot.index, snapshot.term)
         kept = self.log.entries[snapshot.index - self.log.snapshot_index :] if fits else []
-        self._restart(snapshot, kept)
+        self.restart(snapshot, kept)
 
-    def _restart(self, snapshot: Snapshot, entries: list[Entry]) -> None:
+    def restart(self, snapshot: Snapshot, entries: list[Entry]) -> None:
+        """Replace the state by a snapshot, and the log by the entries that follow it."""
         self.log.restart(snapshot.index, snapshot.term, entries)
         self.machine.restore(dict(snapshot.values), dict(snapshot.sessions), snapshot.results)
         self.commit_index = snapshot.index

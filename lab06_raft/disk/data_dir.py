@@ -55,7 +55,7 @@ def find(directory: Path, owner: Owner) -> tuple[Path, str | None]:
 
 
 def new_id() -> int:
-    """Return an id for a server's files, see core/guard.py. It is short: each message has it."""
+    """Return an id for a server's files (core/disk_guard.py). It is short: each message has it."""
     return secrets.randbits(31) + 1
 
 

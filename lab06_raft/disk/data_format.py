@@ -4,7 +4,7 @@ Today's format is 6, which `PRAGMA user_version` shows. Each row has a `checksum
 
     state     One row: node_id, members, current_term, voted_for, snapshot_index, snapshot_term and
               last_index. `saves` counts the disk writes. `snapshot_sum` has the number of rows and
-              the sum of checksums of `snapshot`, and then of `session`. For core/guard.py,
+              the sum of checksums of `snapshot`, and then of `session`. For core/disk_guard.py,
               `directories` has the known ids, such as "0:5f3a91c2 2:7e44d1b0", `is_recovering`
               marks a lost disk, and `committed` is the commit index.
     log       `position`, and the `entry` as a serialized message Entry of raft.proto.

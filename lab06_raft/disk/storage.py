@@ -61,7 +61,7 @@ def _record(directories: str = "", is_recovering: int = 0, committed: int = 0) -
 
 
 class Memory:
-    """Keeps nothing: a start begins at term 0, as assigned, and a restart may vote twice."""
+    """Keeps nothing: a start begins at term 0, as assigned. See core/memory_guard.py."""
 
     def load(self) -> Saved:
         return Saved()
@@ -219,15 +219,9 @@ class Disk:
     def save(self, unsaved: Unsaved) -> None:
         """Write a change to the disk; a crash meanwhile leaves all of it there or nothing.
 
-        Raises sqlite3.Error if it cannot be written, StorageError if committed entries would go or
-        if the files are gone or overwritten.
+        Raises sqlite3.Error if it cannot be written, StorageError if the files are gone or
+        overwritten.
         """
-        if unsaved.starts_over:
-            raise StorageError(
-                "the leader lacks entries that this server has committed: a majority has forgotten"
-                " them, as after a restart without --data-dir. This server keeps its files and"
-                ' exits; see "Two histories" in docs/labs/raft.md'
-            )
         owner, (index, term, last_index, total, saves, *record) = self._state[:2], self._state[4:]
         self.check_files()
         self.db.execute("BEGIN")

@@ -44,6 +44,7 @@ class CheckedLink:
         self.address = link.address
         self.finding = caller.trust.findings[peer_id]
         self.checked_at = -math.inf  # when the last check ended
+        self._is_refused = False  # and whether the port had refused it
 
     async def call(
         self, method: str, message: Message, timeout: float, is_large: bool = False
@@ -67,10 +68,12 @@ class CheckedLink:
 
     async def _await_check(self, timeout: float) -> float:
         """Wait for a check of the address, and return what is left of the timeout."""
-        deadline = self._now() + timeout
+        begun = self._now()
         self.begin_check()
         await asyncio.wait(self._running, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
-        left = deadline - self._now()
+        if self._is_refused and self.checked_at >= begun:
+            raise CallFailed(Failure.REFUSED)
+        left = begun + timeout - self._now()
         if left <= 0:
             raise CallFailed(Failure.NOT_SENT)
         return left
@@ -115,6 +118,7 @@ class CheckedLink:
         if status is Failure.NOT_SENT:
             return
         if begun == self._last_begun:  # An earlier one that times out must not put the next off.
+            self._is_refused = status is Failure.REFUSED
             self.checked_at = self._now()
         if status is Failure.TIMED_OUT or begun < self._last_judged:
             return  # A slow peer is still the same process, and a later check knows better.

@@ -16,7 +16,7 @@ with proto_stubs.up_to_date("raft.proto"):
 Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
 
 # For each kind of message, the headers that it carries, and in which of its fields.
-_GUARDS = {"directories": "directories"}
+_GUARDS = {"directories": "directories", "memory": "memory"}
 _HEADER_FIELDS = {
     "RequestVoteRequest": _GUARDS,
     "RequestVoteReply": _GUARDS,

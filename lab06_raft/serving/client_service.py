@@ -319,7 +319,7 @@ class RaftServicer(PeerServicer):
         reply = messages.StatusReply(
             id=self.raft.node_id,
             state=state_of(self.node),
-            recovering=self.node.is_recovering,
+            recovering=self.node.guard.is_recovering,
             addresses=self.addresses,
         )
         await self.node.checks.answer(request, reply)

@@ -18,11 +18,14 @@ from typing import Any, NamedTuple
 
 import cli
 from core.commands import CommandFailed
-from core.guard import Guard, OtherCluster, OtherHistory
+from core.disk_guard import OtherCluster, OtherHistory
+from core.guard import Guard
 from core.protocol import (
     Call,
     Headers,
     InstallSnapshotReply,
+    Reply,
+    Request,
     RequestVoteReply,
     RequestVoteRequest,
     Unsaved,
@@ -33,7 +36,7 @@ from core.raft import Raft, Role
 from core.timer import HEARTBEAT_INTERVAL, STALL_TIMEOUT
 from core.versions import Versions
 from disk.storage import StorageError
-from network.link import CallFailed
+from network.link import CallFailed, Failure
 from network.peer_checks import PeerChecks
 from network.peers import Peer
 
@@ -43,11 +46,6 @@ from .waiting import Waiting
 _USUAL_LATENESS = 0.005 if sys.platform == "linux" else STALL_TIMEOUT
 LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for another
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
-_RECOVERING = (
-    "this server has lost its data, and will not vote until a leader has sent it a copy;"
-    ' see "A new disk" in docs/labs/raft.md. If no server has the data any more, start over:'
-    " stop all servers, empty all their data directories, and start them again"
-)
 _OTHER_CLUSTER = (
     "ignoring calls from a server that has the files of another cluster. Either that cluster's"
     " config.conf names this server, or the servers have files from different runs of recover.py;"
@@ -87,7 +85,7 @@ class Node:
         raft: the core. addresses: "host:port" of each server, by id.
         save: writes a change to the disk. executor: runs it; None if it takes no time.
         announce: is called with the state before and after each step that has changed it.
-        guard: against lost disks; None without a disk.
+        guard: decides which messages the core gets, see core/guard.py.
     """
 
     def __init__(
@@ -97,7 +95,7 @@ class Node:
         save: Callable[[Unsaved], None],
         executor: Executor | None,
         announce: Callable[[Announced, Announced], None],
-        guard: Guard | None = None,
+        guard: Guard,
     ):
         self.loop = asyncio.get_running_loop()
         self.raft = raft
@@ -106,7 +104,7 @@ class Node:
         self.waiting = Waiting(raft, self.step)
         self.versions = Versions(raft)
         self.watchers: tuple = ()  # see reports.py
-        self._guard = guard
+        self.guard = guard
         self._warn = cache(cli.complain)  # Each warning is printed once.
         self._has_had_leader = False
         self._save = save
@@ -121,8 +119,7 @@ class Node:
 
     def start(self) -> None:
         """Apply what is known to be committed, announce the first state, and let the timer run."""
-        if self._guard:
-            _call_core(self._guard.restore_commit_index)
+        _call_core(self.guard.start)
         state = self._announced()
         self._announce(state._replace(role=None), state)
         self.raft.restart_timer(self.loop.time())
@@ -148,16 +145,45 @@ class Node:
             watcher.look()
         return result
 
-    async def answer(self, receive: Callable, request):
-        """Return the core's reply to a peer's request, once all that it relies on is on disk."""
+    async def answer(self, receive: Callable, request: Request, headers: Headers) -> Reply | None:
+        """Return the core's reply to a peer's request, once all that it relies on is on disk.
+
+        Return None if the guard does not admit the request.
+        """
         call = Call(self.raft.node_id, request)  # as its sender has made it
         self._tell_watchers(True, call)
-        reply = self.step(receive, request, self.loop.time())
-        if self.is_recovering:
-            self.step(self._guard.note_copied, request)
-        await self.saved()
-        self._tell_watchers(False, call, reply)
+        reply = self.step(self._take_request, receive, request, headers, self.loop.time())
+        if reply:
+            await self.saved()
+            self._tell_watchers(False, call, reply)
         return reply
+
+    def _take_request(
+        self, receive: Callable, request: Request, headers: Headers, now: float
+    ) -> Reply | None:
+        if not self._admits(request, headers, now):
+            return None
+        reply = receive(request, now)
+        self.guard.note_answered(request)
+        return reply
+
+    def _admits(self, request: Request, headers: Headers, now: float) -> bool:
+        """Ask the guard; end the process if the request would do harm to the data directory."""
+        try:
+            return self.guard.admits_request(request, headers, now)
+        except OtherHistory as error:
+            # A wrong address in another cluster's config.conf must not end a server of this one.
+            goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
+            if not (isinstance(error, OtherCluster) and goes_on):
+                os._exit(cli.complain(_OTHER_HISTORY.format(request.leader_id)))
+            self._warn(_OTHER_CLUSTER)
+            return False
+
+    def headers(self, request: Request | None = None) -> Headers:
+        """Return what goes with a request of this server, or with any reply."""
+        versions = versions_to_text(self.versions.known())
+        older = versions_to_text(self.versions.older_followers())
+        return self.guard.headers(request)._replace(versions=versions, older=older)
 
     async def saved(self) -> None:
         """Wait until all changes so far are on disk."""
@@ -181,44 +207,6 @@ class Node:
     def _announced(self) -> Announced:
         return Announced(self.raft.role, self.raft.current_term, self.raft.voted_for)
 
-    # Lost disks, see core/guard.py
-
-    @property
-    def is_recovering(self) -> bool:
-        return bool(self._guard and self._guard.is_recovering)
-
-    def headers(self, request: tuple | None = None) -> Headers:
-        """Return what goes with a request of this server, or with any reply."""
-        guard = self._guard
-        return Headers(
-            guard.tell() if guard else "",
-            guard.digest(request) if guard else "",
-            versions_to_text(self.versions.known()),
-            versions_to_text(self.versions.older_followers()),
-        )
-
-    def admits(self, request: tuple, headers: Headers) -> bool:
-        """Tell whether a peer's request may be answered; end the process if it would do harm."""
-        try:
-            return not self._guard or self._guard.admits_request(request, *headers[:2])
-        except OtherHistory as error:
-            # A wrong address in another cluster's config.conf must not end a server of this one.
-            goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
-            if not (isinstance(error, OtherCluster) and goes_on):
-                os._exit(cli.complain(_OTHER_HISTORY.format(request.leader_id)))
-            self._warn(_OTHER_CLUSTER)
-            return False
-
-    def _tick(self, now: float) -> None:
-        if self.is_recovering:
-            self._warn(_RECOVERING)
-        if self.checks.trust.should_stand_back():
-            self.raft.resign(now)
-            self.raft.restart_timer(now)
-            return
-        for call in (self._guard or self.raft).tick(now) or ():
-            self._make(call)
-
     # The disk
 
     @property
@@ -226,15 +214,13 @@ class Node:
         return self.raft.timer.is_saving
 
     def _is_unsaved(self, is_idle: bool = False) -> bool:
-        return self.raft.is_unsaved or bool(self._guard and self._guard.is_unsaved(is_idle))
+        return self.raft.is_unsaved or self.guard.is_unsaved(is_idle)
 
     def _begin_save(self, is_idle: bool = False) -> None:
         """Save what has changed; if a save is under way, the next one follows it."""
         if self._is_saving or not self._is_unsaved(is_idle):
             return
-        unsaved = self.raft.take_unsaved()
-        if self._guard:
-            unsaved = self._guard.add_record(unsaved)
+        unsaved = self.guard.add_record(self.raft.take_unsaved())
         if self._executor is None:
             self._save(unsaved)
             _call_core(self.raft.mark_saved, unsaved)
@@ -305,6 +291,13 @@ class Node:
             self._arm_timer()
         self._begin_save(is_idle=now - self._save_ended > HEARTBEAT_INTERVAL)
 
+    def _tick(self, now: float) -> None:
+        if self.checks.trust.should_stand_back():
+            self.raft.resign(now)
+            self.raft.restart_timer(now)
+        else:
+            self.guard.tick(now)
+
     @property
     def suspended(self) -> bool:
         return self.checks.caller.is_suspended
@@ -330,7 +323,7 @@ class Node:
 
     def _ask_for_vote(self, call: Call) -> None:
         """Ask when the own vote is on disk; only then the time for an answer begins."""
-        if self.raft.role is Role.CANDIDATE:
+        if self.raft.role is Role.CANDIDATE and call.request.term:
             self.raft.restart_timer(self.loop.time())
         self._make(call)
 
@@ -345,18 +338,30 @@ class Node:
 
     async def _ask(self, call: Call, own_headers: Headers) -> None:
         """Make a call, and give its reply to the core."""
-        raft = self.raft
         try:
             reply, headers = await self.peers[call.peer].ask(call.request, own_headers)
-        except CallFailed:
-            return raft.call_lost(call)
-        is_lost = self.suspended or not self.is_plausible(reply.term)
-        if is_lost or (self._guard and not self._guard.admits_reply(call, headers.directories)):
-            return raft.call_lost(call)
+        except CallFailed as error:
+            self._note_lost(call, is_refused=error.failure is Failure.REFUSED)
+            return
+        if self.suspended or not self.is_plausible(reply.term):
+            self._note_lost(call, is_refused=False)
+            return
         self._tell_watchers(True, call, reply)
-        receive = raft.request_vote_reply
-        if not isinstance(reply, RequestVoteReply):
+        self.step(self._take_reply, call, reply, headers, self.loop.time())
+
+    def _note_lost(self, call: Call, is_refused: bool) -> None:
+        self.raft.call_lost(call)
+        if not self.suspended:
+            self.step(self.guard.note_failure, call, is_refused, self.loop.time())
+
+    def _take_reply(self, call: Call, reply: Reply, headers: Headers, now: float) -> None:
+        raft = self.raft
+        if not self.guard.admits_reply(call, reply, headers, now):
+            raft.call_lost(call)
+        elif isinstance(reply, RequestVoteReply):
+            raft.request_vote_reply(call, reply, now)
+        else:
             self.versions.learn_from_follower(call.peer, versions_from_text(headers.versions))
             is_piece = isinstance(reply, InstallSnapshotReply)
             receive = raft.install_snapshot_reply if is_piece else raft.append_entries_reply
-        self.step(receive, call, reply, self.loop.time())
+            receive(call, reply, now)

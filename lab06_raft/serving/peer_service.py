@@ -126,13 +126,13 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
                 grpc.StatusCode.FAILED_PRECONDITION,
                 "an entry has a command that this server does not know; upgrade this server",
             )
-        if not self.node.admits(request, headers_of(message)):
+        answer = await self.node.answer(receive, request, headers_of(message))
+        if answer is None:
             await context.abort(
                 grpc.StatusCode.UNAVAILABLE,
-                "this server is recovering from a lost disk, or the caller's data does not fit its"
-                ' own; see "Lost disks" in docs/labs/raft.md',
+                "this server has lost its data and recovers, or the caller's data does not fit its"
+                ' own; see "Restarts" and "Lost disks" in docs/labs/raft.md',
             )
-        answer = await self.node.answer(receive, request)
         await self._check(context)
         reply = to_message(answer, self.node.headers())
         reply.sender = self.node.checks.trust.name

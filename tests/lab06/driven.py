@@ -6,6 +6,7 @@ from labtools.catalog import ROOT
 from tests.support.harness import load
 
 core = load(ROOT / "lab06_raft/serving/node.py")
+memory_guard = load(ROOT / "lab06_raft/core/memory_guard.py")
 waiting = load(ROOT / "lab06_raft/serving/waiting.py")
 protocol = load(ROOT / "lab06_raft/core/protocol.py")
 replica = load(ROOT / "lab06_raft/core/replica.py")
@@ -29,8 +30,9 @@ class Driven(core.Node):
         limits = replica.Limits(**limits)
         raft = core.Raft(0, range(3), lambda: 0.2, 0.0, limits=limits)
         self.said = []
+        guard = memory_guard.MemoryGuard(raft, lambda: 1, print)
         addresses = dict.fromkeys(raft.peers, "nowhere:1")
-        super().__init__(raft, addresses, save, executor, self._note)
+        super().__init__(raft, addresses, save, executor, self._note, guard)
         self.peers = {1: Silent(), 2: Silent()}
 
     def _note(self, before, after) -> None:

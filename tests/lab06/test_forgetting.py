@@ -2,49 +2,114 @@
 
 import pytest
 
-from tests.lab06.core import LOG, Entry, append, raft, server
+from labtools.catalog import ROOT
+from tests.lab06.core import LOG, Entry, append, protocol, raft, server, vote
+from tests.support.harness import load
+
+rules = load(ROOT / "lab06_raft/core/memory_guard.py")
+NOW = 500  # the time of day
 
 
-def test_a_server_starts_over_when_a_majority_has_forgotten_its_committed_entries():
-    it = server(log=LOG, term=2)
-    it.append_entries(append(2, (3, 2), commit=3), 0.0)
-    assert it.commit_index == 3
-    assert it.append_entries(append(5, (1, 1), [Entry(5)], commit=2), 0.0) == (5, False, 1)
-    assert (it.commit_index, it.values, it.log.entries) == (0, {}, [])
-    assert it.append_entries(append(5, (0, 0), [LOG[0], Entry(5)], commit=2), 0.0).success
-    assert (it.commit_index, it.values) == (2, {"a": "1"})
+class Guarded:
+    """Server 0 of three, which has committed LOG if it is told its history."""
+
+    def __init__(self, history=None, **limits):
+        self.core = server(**limits)
+        self.warnings = []
+        self.guard = rules.MemoryGuard(self.core, lambda: NOW, self.warnings.append)
+        if history is not None:
+            self.receive(vote(2, last_index=3, last_term=2), report(history))
+            self.receive(append(2, (0, 0), LOG, commit=3), report(history))
+            self.core.mark_saved(self.core.take_unsaved())
+            self.core.compact()
+            assert self.core.commit_index == 3
+
+    def receive(self, request, headers):
+        """Return the core's reply, or None if the guard does not admit the request."""
+        if not self.guard.admits_request(request, headers, 0.0):
+            return None
+        receivers = {
+            protocol.RequestVoteRequest: self.core.request_vote,
+            protocol.AppendEntriesRequest: self.core.append_entries,
+            protocol.InstallSnapshotRequest: self.core.install_snapshot,
+        }
+        reply = receivers[type(request)](request, 0.0)
+        self.guard.note_answered(request)
+        return reply
+
+    def has_started_over(self):
+        is_empty = (self.core.commit_index, self.core.values, self.core.log.last_index) == (
+            0,
+            {},
+            0,
+        )
+        assert len(self.warnings) == is_empty
+        return is_empty
 
 
-def server_with_a_snapshot():
-    it = server(log=LOG, term=2, snapshot_after=3)
-    it.append_entries(append(2, (3, 2), commit=3), 0.0)
-    it.compact()
-    assert it.log.snapshot_index == 3
-    return it
+def report(history, has_committed=True):
+    """Return the headers of a server that remembers three entries of this history."""
+    return protocol.Headers(memory=b"1 1 %d %d 2 3" % (has_committed, history))
 
 
-@pytest.mark.parametrize("index, term, starts_over", [(3, 4, True), (2, 3, True), (2, 2, False)])
-def test_a_snapshot_of_a_majority_that_has_forgotten_is_taken(index, term, starts_over):
-    it = server_with_a_snapshot()
-    piece = raft.InstallSnapshotRequest(5, 1, index, term, 0, (("a", "9"),), (), True)
-    assert it.install_snapshot(piece, 0.0).installed is not starts_over
-    assert it.install_snapshot(piece, 0.0).installed
-    assert it.values == {"a": "9"} if starts_over else it.commit_index == 3
+PLAIN = protocol.Headers()
+
+
+@pytest.mark.parametrize("request_", [vote(1), append(1), append(9)])
+@pytest.mark.parametrize(
+    "headers, starts_over",
+    [
+        (report(200), True),
+        (report(100), False),
+        (report(50), False),
+        (report(200, has_committed=False), False),
+    ],
+)
+def test_only_a_later_history_with_a_commit_replaces_one_whatever_the_terms(
+    request_, headers, starts_over
+):
+    old = Guarded(100)
+    old.receive(request_, headers)
+    assert old.has_started_over() == starts_over
+
+
+def test_the_leader_of_an_earlier_history_is_not_followed():
+    new = Guarded(100)
+    assert new.receive(append(9, (3, 2), [Entry(9)]), report(50)) is None
+    assert (new.core.current_term, new.core.log.last_index) == (2, 3)
+
+
+def test_a_question_for_the_term_gets_no_vote():
+    new = Guarded()
+    assert new.receive(vote(0), report(100)) == (0, False)
+    assert new.core.voted_for is None
 
 
 @pytest.mark.parametrize(
     "request_",
     [
-        append(5, (3, 4), [Entry(5)]),  # the snapshot ends with (3, 2)
+        append(5, (3, 4), [Entry(5)]),  # the log ends with (3, 2)
         append(5, (1, 1), [Entry(1), Entry(4), Entry(5)]),
         append(5, (3, 4)),
         append(5, (0, 0), [Entry(3)]),
         append(5, (1, 3)),
+        raft.InstallSnapshotRequest(5, 1, 3, 4, 0, (("a", "9"),), (), True),
+        raft.InstallSnapshotRequest(5, 1, 2, 3, 0, (("a", "9"),), (), True),
     ],
 )
-def test_a_server_starts_over_when_a_majority_has_forgotten_its_snapshot(request_):
-    it = server_with_a_snapshot()
-    assert it.append_entries(request_, 0.0) == (5, False, 1)
-    assert (it.commit_index, it.values, it.log.snapshot_index) == (0, {}, 0)
-    assert it.append_entries(append(5, (0, 0), [LOG[0], Entry(5)], commit=2), 0.0).success
-    assert (it.commit_index, it.values) == (2, {"a": "1"})
+@pytest.mark.parametrize("snapshot_after", [3, 100])
+def test_a_server_starts_over_when_its_leader_lacks_committed_entries(request_, snapshot_after):
+    """A plain leader names no history, so only its entries can show that."""
+    old = Guarded(100, snapshot_after=snapshot_after)
+    assert old.receive(request_, PLAIN) is None
+    assert old.has_started_over()
+    assert old.receive(append(5, (0, 0), [LOG[0], Entry(5)], commit=2), PLAIN).success
+    assert (old.core.commit_index, old.core.values) == (2, {"a": "1"})
+
+
+def test_a_snapshot_that_the_log_continues_changes_nothing():
+    old = Guarded(100, snapshot_after=3)
+    piece = raft.InstallSnapshotRequest(5, 1, 2, 2, 0, (("a", "9"),), (), True)
+    assert old.core.log.snapshot_index == 3
+    assert old.receive(piece, report(100)).installed
+    assert not old.has_started_over()

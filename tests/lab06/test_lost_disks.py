@@ -4,14 +4,21 @@ import itertools
 
 import pytest
 
+from labtools.catalog import ROOT
 from tests.lab06.core import Entry, answer, append, leader, match_index, protocol, raft, server
 from tests.lab06.sim_core.properties import Properties, Violation
 from tests.lab06.sim_servers import network
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.faults import violation
+from tests.support.harness import load
 from tests.support.marks import seeds
 
-Guard = network.server.Guard
+disk_guard = load(ROOT / "lab06_raft/core/disk_guard.py")
+Guard = disk_guard.DiskGuard
+
+
+def admits(guard, request):
+    return guard.admits_request(request, protocol.Headers(), 0.0)
 
 
 class Three(Cluster):
@@ -157,8 +164,8 @@ def test_after_an_unnoticed_loss_the_last_copy_is_kept(cluster, first, emptied, 
 
 def test_a_snapshot_does_not_pass_for_the_entries_of_another_leader_of_its_term():
     core = raft.Raft(0, range(3), lambda: 0.2, 0.0, raft.Saved(1, None, protocol.Snapshot(50, 1)))
-    guard = Guard(core, protocol.Record({}), 7)
-    admitted = [guard.admits_request(append(1, (2, 1), commit=index), "") for index in (2, 50)]
+    guard = Guard(core, protocol.Record({}), 7, print)
+    admitted = [admits(guard, append(1, (2, 1), commit=index)) for index in (2, 50)]
     assert admitted == [False, True]
 
 
@@ -181,17 +188,18 @@ def test_a_leader_no_longer_counts_the_entries_that_a_follower_has_lost():
 @pytest.mark.parametrize("entry", [Entry(2), Entry(1, "a", "other")])
 def test_a_file_of_an_earlier_format_keeps_its_first_write_but_not_its_last(entry):
     core = server(log=[Entry(1), Entry(1, "a", "1"), Entry(1, "b", "2")], term=1)
-    guard = Guard(core, protocol.Record({}), 7)
-    assert guard.admits_request(append(2, (2, 1), [Entry(2)]), "")
-    assert guard._contradicts(append(2, (1, 1), [entry]))
+    guard = Guard(core, protocol.Record({}), 7, print)
+    assert admits(guard, append(2, (2, 1), [Entry(2)]))
+    with pytest.raises(disk_guard.OtherHistory):
+        admits(guard, append(2, (1, 1), [entry]))
 
 
 def test_the_first_write_of_an_earlier_format_is_not_applied_on_that_assumption():
     core = server(log=[Entry(1), Entry(1, "a", "1")], term=1)
     record = protocol.Record({})
     for _ in range(2):  # The second start finds the assumption on the disk.
-        guard = Guard(core, record, 7)
-        guard.restore_commit_index()
+        guard = Guard(core, record, 7, print)
+        guard.start()
         record = guard.add_record(core.take_unsaved()).record
         assert (record.committed, core.values) == (2, {})
 
@@ -200,7 +208,7 @@ def test_a_snapshot_may_lack_a_session_that_has_made_room():
     core = server(log=[Entry(1, "a", "1", 7, 1)], term=1)
     sessions = tuple((client, 1) for client in range(100, 10_100))
     piece = raft.InstallSnapshotRequest(1, 1, 20_000, 1, 0, (), sessions, True)
-    assert Guard(core, protocol.Record({0: 7}, committed=1), 7).admits_request(piece, "")
+    assert admits(Guard(core, protocol.Record({0: 7}, committed=1), 7, print), piece)
 
 
 @pytest.mark.slow

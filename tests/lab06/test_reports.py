@@ -52,7 +52,7 @@ def test_a_watcher_that_does_not_read_costs_bounded_memory(play):
         node.watchers = (watcher,)
         request = protocol.AppendEntriesRequest(1, 1, 0, 0, (), 0)
         for _ in range(reports.MAX_RECORDS + 10):
-            await node.answer(node.raft.append_entries, request)
+            await node.answer(node.raft.append_entries, request, protocol.Headers())
         assert len(watcher.report().traffic) == reports.MAX_RECORDS
 
     play(scene, leads=False)
@@ -68,8 +68,10 @@ def test_a_watcher_is_told_what_a_server_receives_and_what_it_answers():
         node.watchers = (watcher := reports.Watcher(node),)
         entries = (protocol.Entry(1, "a", "1"),)
         request = protocol.AppendEntriesRequest(1, 1, 0, 0, entries, 0)
-        await node.answer(node.raft.append_entries, request)
-        await node.answer(node.raft.request_vote, protocol.RequestVoteRequest(1, 2, 1, 1))
+        await node.answer(node.raft.append_entries, request, protocol.Headers())
+        await node.answer(
+            node.raft.request_vote, protocol.RequestVoteRequest(1, 2, 1, 1), protocol.Headers()
+        )
         node.step(node.raft.tick, node.raft.deadline)
         await until(lambda: node.raft.leadership)
         return watcher.report().traffic

@@ -39,7 +39,9 @@ def executor():
 
 def test_a_vote_is_sent_only_when_it_is_on_disk(play, disk, executor):
     async def scene(node):
-        reply = asyncio.create_task(node.answer(node.raft.request_vote, vote(1)))
+        reply = asyncio.create_task(
+            node.answer(node.raft.request_vote, vote(1), protocol.Headers())
+        )
         await until(lambda: disk.begun)
         assert not reply.done()
         assert node.said == []
@@ -53,10 +55,16 @@ def test_a_vote_is_sent_only_when_it_is_on_disk(play, disk, executor):
 
 def test_what_comes_while_a_save_is_under_way_waits_for_the_next_one(play, disk, executor):
     async def scene(node):
-        first = asyncio.create_task(node.answer(node.raft.request_vote, vote(1)))
+        first = asyncio.create_task(
+            node.answer(node.raft.request_vote, vote(1), protocol.Headers())
+        )
         await asyncio.sleep(0)
-        second = asyncio.create_task(node.answer(node.raft.request_vote, vote(2)))
-        again = asyncio.create_task(node.answer(node.raft.request_vote, vote(2, candidate=2)))
+        second = asyncio.create_task(
+            node.answer(node.raft.request_vote, vote(2), protocol.Headers())
+        )
+        again = asyncio.create_task(
+            node.answer(node.raft.request_vote, vote(2, candidate=2), protocol.Headers())
+        )
         await asyncio.sleep(0)
         disk.may_save.release()
         assert await first == (1, True)
@@ -82,7 +90,9 @@ def test_calls_that_peers_give_up_leave_nothing_while_the_disk_hangs(play, disk,
     async def scene(node):
         for term in 1, 2:  # what follows waits for the first save, and then for the second one
             for _ in range(50):
-                call = asyncio.create_task(node.answer(node.raft.request_vote, vote(term)))
+                call = asyncio.create_task(
+                    node.answer(node.raft.request_vote, vote(term), protocol.Headers())
+                )
                 await asyncio.sleep(0)
                 call.cancel()
                 await asyncio.wait([call])
@@ -97,7 +107,8 @@ def test_a_reply_that_changes_nothing_waits_for_the_save_that_it_relies_on(play,
         entry = protocol.Entry(1, "a", "1")
         request = protocol.AppendEntriesRequest(1, 1, 0, 0, (entry,), 0)
         tasks = [
-            asyncio.create_task(node.answer(node.raft.append_entries, request)) for _ in range(2)
+            asyncio.create_task(node.answer(node.raft.append_entries, request, protocol.Headers()))
+            for _ in range(2)
         ]
         await until(lambda: disk.begun)
         assert not any(task.done() for task in tasks)
@@ -138,7 +149,9 @@ def test_a_follower_stands_for_no_election_while_it_saves(play, disk, executor):
     """It could not save its own vote, and would refuse a leader that is heard again."""
 
     async def scene(node):
-        reply = asyncio.create_task(node.answer(node.raft.request_vote, vote(1)))
+        reply = asyncio.create_task(
+            node.answer(node.raft.request_vote, vote(1), protocol.Headers())
+        )
         await until(lambda: disk.begun)
         assert node.raft.deadline == math.inf
         disk.may_save.release()
@@ -185,7 +198,9 @@ def test_a_save_that_fails_ends_the_process_before_anything_is_answered(play, ex
             raise SystemExit
 
         node._fail = end
-        reply = asyncio.create_task(node.answer(node.raft.request_vote, vote(1)))
+        reply = asyncio.create_task(
+            node.answer(node.raft.request_vote, vote(1), protocol.Headers())
+        )
         with pytest.raises(SystemExit):
             await asyncio.wait_for(ended, 10)
         assert await ended == "no space left"

@@ -77,15 +77,6 @@ def test_an_installed_snapshot_replaces_all(reopen):
     assert list(found.snapshot.sessions) == [5, 4]
 
 
-def test_what_is_committed_stays_on_disk_though_a_majority_without_disks_has_forgotten_it(reopen):
-    saved = Snapshot(9, 2, {"z": "1"}, {5: 3})
-    disk = reopen()
-    disk.save(unsaved(2, None, 10, [], saved))
-    with pytest.raises(StorageError, match="a majority has forgotten"):
-        disk.save(unsaved(3, None, 1, [], Snapshot()))
-    assert reopen().load() == protocol.Saved(2, None, saved)
-
-
 def test_the_sessions_on_disk_are_as_bounded_as_those_in_memory(reopen, monkeypatch):
     monkeypatch.setattr(storage, "MAX_SESSIONS", 3)
     disk = reopen()

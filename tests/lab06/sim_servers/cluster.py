@@ -36,9 +36,10 @@ class Cluster:
 
     Args:
         seed: decides everything. size: how many servers, if the seed should not decide that.
+        has_disks: whether the servers run as with --data-dir.
     """
 
-    def __init__(self, seed: int, size: int = 0):
+    def __init__(self, seed: int, size: int = 0, has_disks: bool = True):
         self.world = World(seed)
         self.random = self.world.random
         self.network = Network(self.world)
@@ -50,6 +51,7 @@ class Cluster:
             waiting_entries=self.pick(3, 100),
             snapshot_after=self.pick(1, 3, 10, 100),
         )
+        self.has_disks = has_disks
         self.saves_in_thread = True  # in a thread of their own, as with --data-dir
         self.disks = {member: Disk(self.random, SYNC_TIME) for member in self.addresses}
         self.properties = Properties()
@@ -165,7 +167,7 @@ class Cluster:
         first = rafts[0]
         return (
             len(processes) == len(self.addresses)
-            and not any(node.suspended or node.is_recovering for node in nodes)
+            and not any(node.suspended or node.guard.is_recovering for node in nodes)
             and sum(process.leads for process in processes) == 1
             and len(states) == 1
             and first.commit_index == first.log.last_index

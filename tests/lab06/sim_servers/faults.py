@@ -203,25 +203,30 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
         cluster.begin(cluster.pick(2, 4, 6), FAULTY, swappers=2)
         Faults(cluster)
         cluster.advance(FAULTY)
-        cluster.end_faults()
-        cluster.advance(LATE)
-        _end_large_calls(cluster)
-        cluster.wait(
-            cluster.agreed, RECOVERY, "no leader, or no agreement, after the faults have ended"
-        )
-        finished = cluster.world.outside.create_task(_use_all_servers(cluster))
-        leaders = dict(cluster.leaders)
-        cluster.advance(QUIET)
-        if cluster.leaders != leaders:
-            raise Violation("Liveness: an election without a fault")
-        if not finished.done():
-            raise Violation("Liveness: a write or read after all faults takes too long")
-        cluster.wait(cluster.is_idle, RECOVERY, "a request waits although all clients have gone")
-        cluster.wait(cluster.agreed, QUIET, "no agreement without a fault")
-        if cluster.random.random() < 0.3:
-            lasting.endure(cluster, cluster.pick(*lasting.FAULTS))
+        settle(cluster)
     cluster.check_answers()
     return cluster
+
+
+def settle(cluster: Cluster) -> None:
+    """End the faults; raise Violation unless the cluster then serves as if there had been none."""
+    cluster.end_faults()
+    cluster.advance(LATE)
+    _end_large_calls(cluster)
+    cluster.wait(
+        cluster.agreed, RECOVERY, "no leader, or no agreement, after the faults have ended"
+    )
+    finished = cluster.world.outside.create_task(_use_all_servers(cluster))
+    leaders = dict(cluster.leaders)
+    cluster.advance(QUIET)
+    if cluster.leaders != leaders:
+        raise Violation("Liveness: an election without a fault")
+    if not finished.done():
+        raise Violation("Liveness: a write or read after all faults takes too long")
+    cluster.wait(cluster.is_idle, RECOVERY, "a request waits although all clients have gone")
+    cluster.wait(cluster.agreed, QUIET, "no agreement without a fault")
+    if cluster.random.random() < 0.3:
+        lasting.endure(cluster, cluster.pick(*lasting.FAULTS))
 
 
 def _end_large_calls(cluster: Cluster) -> None:

@@ -27,6 +27,7 @@ messages = server.messages
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 DEADLINE_EXCEEDED = grpc.StatusCode.DEADLINE_EXCEEDED
 NO_CONNECTION = UNAVAILABLE, "failed to connect to all addresses"
+REFUSED = UNAVAILABLE, "failed to connect to all addresses; last error: Connection refused"
 DISCONNECT = 0.55  # s: after a longer stop, other processes have closed their connections
 RECONNECT = 0.15  # s until they have opened new ones
 LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.1}  # s until a server has an answer
@@ -160,7 +161,8 @@ class Network:
         if loop and not self._is_disconnected(loop):
             loop.call_soon(self._begin, loop, call, find(call.path))
         else:
-            self._send(call.target, call.source, 0, call.fail, *NO_CONNECTION)
+            failure = NO_CONNECTION if loop else REFUSED
+            self._send(call.target, call.source, 0, call.fail, *failure)
 
     def _is_disconnected(self, loop: Loop) -> bool:
         """Tell whether a process has no connections, because it is or was stopped for long."""

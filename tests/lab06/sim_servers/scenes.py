@@ -6,9 +6,9 @@ from tests.lab06.sim_servers.cluster import Cluster
 
 
 @contextlib.contextmanager
-def led(seed: int, size: int = 0, **limits):
+def led(seed: int, size: int = 0, has_disks: bool = True, **limits):
     """Yield a cluster with a leader that all follow, and the leader's id."""
-    cluster = Cluster(seed, size)
+    cluster = Cluster(seed, size, has_disks)
     cluster.limits = cluster.limits._replace(waiting_entries=100, **limits)
     with cluster.simulated():
         cluster.begin(clients=6, until=0.0)

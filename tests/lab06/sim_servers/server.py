@@ -1,6 +1,6 @@
 """One server in virtual time: the parts that `serve` in server.py connects, on a simulated loop."""
 
-from functools import partial
+from functools import cache, partial
 
 from tests.lab06.sim_core.properties import History, Properties, Violation, state
 from tests.lab06.sim_servers.loop import Loop
@@ -33,6 +33,7 @@ class Process:
         self.cluster = cluster
         self.member = member
         self.disk = cluster.disks[member]
+        self.warnings: list[str] = []  # of its guard
         self.loop = Loop(cluster.world)
         self.loop.call_soon(self._serve)
 
@@ -41,16 +42,19 @@ class Process:
         addresses = self.cluster.addresses
         chance = cluster.world.random
         new_timeout = partial(chance.uniform, *server.ELECTION_TIMEOUT_RANGE)
-        saved = self.disk.load()
+        store = self.disk if cluster.has_disks else server.Memory()
+        saved = store.load()
         limits = cluster.limits
         now = self.loop.time()
         self.raft = Watched(self.member, addresses, new_timeout, now, saved, limits)
         self.raft.observe_with(cluster.properties, cluster.world.errors)
-        executor = self.disk if cluster.saves_in_thread else None
-        guard = server.Guard(self.raft, saved.record, chance.randrange(1, 2**31))
-        self.node = server.Node(
-            self.raft, addresses, self.disk.save, executor, self.announce, guard
-        )
+        executor = self.disk if cluster.has_disks and cluster.saves_in_thread else None
+        if cluster.has_disks:
+            new_id = chance.randrange(1, 2**31)
+            guard = server.DiskGuard(self.raft, saved.record, new_id, cache(self.warn))
+        else:
+            guard = server.MemoryGuard(self.raft, lambda: int(self.loop.time() * 1e6), self.warn)
+        self.node = server.Node(self.raft, addresses, store.save, executor, self.announce, guard)
         servicer = server.RaftServicer(self.node, addresses, self)
         cluster.network.listen(addresses[self.member], self.loop, servicer)
         self.node.start()
@@ -59,6 +63,10 @@ class Process:
         """Note a new leader, in place of Printer.announce."""
         if after.role.value == "leader" and after.role is not before.role:
             self.cluster.elected(self, after.term)
+
+    def warn(self, line: str) -> None:
+        self.warnings.append(line)
+        self.cluster.complaints.append(line)
 
     def print(self, *lines: str) -> None:
         """Print nothing, in place of Printer.print."""

@@ -1,0 +1,208 @@
+"""Servers without a disk that restart, in virtual time: play seeds and name those that fail.
+
+    python -m tests.lab06.sim_servers.restarts 1000
+
+A server counts as restarted until it has applied what was committed before its start, and at least
+one entry. The seed picks one of three kinds of run, each with its own promise:
+
+  minority   All faults of faults.py, but only a minority counts as restarted at a time. Nothing is
+             lost, and every property of a cluster with disks holds.
+  keeper     Any servers restart and fall silent, except one. No acknowledged write that it has is
+             lost.
+  anything   All servers restart and fall silent at will. Writes after the last restart survive, and
+             a server that drops committed entries says so.
+
+In the end, all servers have the same values, and any majority of them takes writes.
+"""
+
+import asyncio
+import itertools
+import sys
+
+from tests.lab06.sim_core.properties import Violation
+from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.sim_servers.faults import FAULTY, Faults, settle
+from tests.lab06.sim_servers.network import Line
+from tests.lab06.sim_servers.server import Process
+from tests.support import seeds
+
+SHORTEST_RESTART = 0.3  # s that Python takes to start; no call lasts longer, see core/guard.py
+
+
+class Restarts(Faults):
+    """The faults of a cluster with disks, with a restart in place of each fault of a disk."""
+
+    def _crash(self, member: int) -> None:
+        if self.world.now < FAULTY and member in self.cluster.processes:
+            self._restart([member])
+
+    def _lose_disk(self, member: int) -> None:
+        self._crash(member)
+
+    _slow_down = _break_disk = _lose_disk
+
+    def _restart(self, members: list[int]) -> None:
+        downtime = SHORTEST_RESTART + self.random.uniform(0, 0.5)
+        for member in members:
+            self.cluster.kill(member)
+            self.world.after(downtime + self.pick(0, 0.001, 0.1), self.cluster.start, member)
+
+
+class MinorityRestarts(Restarts):
+    def __init__(self, cluster: Cluster):
+        super().__init__(cluster)
+        self._owed = dict.fromkeys(self.addresses, 1)  # by server: the index that it has to apply
+
+    def _counts_as_restarted(self, member: int) -> bool:
+        process = self.cluster.processes.get(member)
+        if not (process and process.is_started):
+            return True
+        return process.raft.commit_index < self._owed[member]
+
+    def _restart(self, members: list[int]) -> None:
+        restarted = {*members, *filter(self._counts_as_restarted, self.addresses)}
+        if 2 * len(restarted) >= len(self.addresses):
+            return
+        # Its acknowledgements may still help to commit any entry that it has now.
+        for member in members:
+            if self.cluster.processes[member].is_started:
+                last_index = self.cluster.processes[member].raft.log.last_index
+                self._owed[member] = max(self._owed[member], last_index)
+        super()._restart(members)
+
+
+class ManyRestarts(Restarts):
+    """Restarts several servers at once, while a client writes one new key after the other.
+
+    Args:
+        keeper: the server that keeps running and answers, if any.
+    """
+
+    def __init__(self, cluster: Cluster, keeper: int | None):
+        super().__init__(cluster)
+        self.keeper = keeper
+        self.promised: set[str] = set()  # the keys that have to survive
+        self._at_risk: set[str] = set()  # the keys that were written before some restart
+        self._begun: list[str] = []
+        if keeper is not None:
+            self.network.line = Line(doubled=0.3, delay=(0.0005, self.pick(0.001, 0.03, 0.06)))
+        self.world.outside.create_task(self._write())
+
+    def _elected(self, member: int) -> None:
+        """Leave a new leader alone."""
+
+    async def _write(self) -> None:
+        client = self.cluster.clients[0]
+        for number in itertools.count():
+            if self.world.now >= FAULTY:
+                return
+            key = f"key-{number}"
+            self._begun.append(key)
+            if await client.write(key, 0.3) and key not in self._at_risk:
+                self.promised.add(key)
+            await asyncio.sleep(0.02)
+
+    def _fault(self) -> None:
+        if self.keeper is None:
+            super()._fault()
+        elif self.world.now < FAULTY:
+            member = self.pick(*self.addresses.keys() - {self.keeper})
+            self.pick(self._crash, self._crash, self._stop, self._suspend, self._isolate)(member)
+            self._again()
+
+    def _restart(self, members: list[int]) -> None:
+        """Restart further servers too. In half of the runs, the others are cut off meanwhile."""
+        running = [member for member in self.cluster.processes if member != self.keeper]
+        victims = {*members, *self.random.sample(running, self.random.randint(0, len(running)))}
+        self._at_risk |= set(self._begun) - self._keys_of_keeper()
+        self.promised -= self._at_risk
+        super()._restart(sorted(victims))
+        if self.keeper is None and self.pick(True, False):
+            for member in set(running) - victims:
+                self.cluster.processes[member].loop.pause()
+
+    def _keys_of_keeper(self) -> set[str]:
+        if self.keeper is None or not self.cluster.processes[self.keeper].is_started:
+            return set()
+        raft = self.cluster.processes[self.keeper].raft
+        return {*raft.values, *(entry.key for entry in raft.log.entries)}
+
+
+def run_with_minority(cluster: Cluster) -> None:
+    cluster.begin(cluster.pick(2, 4, 6), FAULTY, swappers=2)
+    MinorityRestarts(cluster)
+    cluster.advance(FAULTY)
+    settle(cluster)
+    cluster.check_answers()
+
+
+def run_with_many(cluster: Cluster, keeper: int | None) -> None:
+    cluster.properties.check = lambda *ignored: None  # Figure 3 holds only within one history.
+    cluster.elected = lambda process, term: cluster.leaders.update({term: process.member})
+    cluster.begin(clients=1, until=0.0)
+    cluster.advance(cluster.pick(0.01, 0.5))
+    faults = ManyRestarts(cluster, keeper)
+    commit_indices: dict[Process, int] = {}
+    for duration in FAULTY - cluster.world.now, cluster.pick(0.0, 3.0):  # Pauses may last longer.
+        cluster.wait(lambda: _drops_entries_silently(cluster, commit_indices), duration)
+    cluster.end_faults()
+    cluster.wait(lambda: _drops_entries_silently(cluster, commit_indices), 1.0)
+    cluster.wait(cluster.agreed, 10.0, "the servers keep different values, or have no leader")
+    if lost := faults.promised - cluster.processes[0].raft.values.keys():
+        raise Violation(f"acknowledged writes are lost: {sorted(lost)}")
+    _restart_but_for_a_minority(cluster)
+
+
+def _drops_entries_silently(cluster: Cluster, commit_indices: dict[Process, int]) -> bool:
+    for process in cluster.processes.values():
+        index = process.raft.commit_index if process.is_started else 0
+        has_said_so = any("starts over" in line for line in process.warnings)
+        if index < commit_indices.get(process, 0) and not has_said_so:
+            raise Violation(f"server {process.member} drops committed entries without a word")
+        commit_indices[process] = index
+    return False
+
+
+def _restart_but_for_a_minority(cluster: Cluster) -> None:
+    """Stop all but one server, and start just enough for a majority. That must lose nothing."""
+    survivor, *stopped = cluster.random.sample(list(cluster.addresses), len(cluster.addresses))
+    values = dict(cluster.processes[survivor].raft.values)
+    for member in stopped:
+        cluster.kill(member)
+    cluster.advance(SHORTEST_RESTART)
+    for member in stopped[: len(cluster.addresses) // 2]:
+        cluster.start(member)
+    cluster.advance(SHORTEST_RESTART)
+    processes = cluster.processes.values()
+
+    def has_copies() -> bool:
+        is_led = any(process.leads for process in processes)
+        return is_led and all(process.raft.values == values for process in processes)
+
+    cluster.wait(has_copies, 10.0, "a majority is back, but has no leader or lacks the values")
+
+
+def run(seed: int) -> Cluster:
+    """Run one seed; raise Violation if a promise is broken."""
+    cluster = Cluster(seed, has_disks=False)
+    with cluster.simulated():
+        kind = cluster.pick("minority", "keeper", "anything")
+        if kind == "minority":
+            run_with_minority(cluster)
+        else:
+            run_with_many(cluster, cluster.pick(*cluster.addresses) if kind == "keeper" else None)
+    return cluster
+
+
+def violation(seed: int) -> str | None:
+    """Run one seed; return what went wrong, if anything, and how to see it again."""
+    try:
+        run(seed)
+    except Violation as error:
+        return f"{error}: python -m tests.lab06.sim_servers.restarts 1 --first {seed}"
+    return None
+
+
+if __name__ == "__main__":
+    args = seeds.parser("lab06.sim_servers.restarts", __doc__.splitlines()[0]).parse_args()
+    sys.exit(seeds.play(args, violation))
