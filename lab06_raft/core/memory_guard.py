@@ -49,8 +49,9 @@ ELECTIONS_IN_VAIN = 3  # that a candidate gives up for silent peers, before rule
 LONG_WAIT = 1.0  # s after which a server says for which peers it waits
 _REPORT = re.compile(rb"([01]) ([01]) ([01]) (\d{1,20}) (\d{1,20}) (\d{1,20})")
 _WAITING = (
-    "waiting for {servers}, which may have writes that a server has forgotten in a restart. To go"
-    ' on, let {them} answer again, or stop {them}; see "Restarts" in docs/labs/raft.md'
+    "waiting for {servers}, which may have writes that a server has forgotten in a restart. The"
+    " wait for a server ends when it answers, or when its port refuses connections; see"
+    ' "Restarts" in docs/labs/raft.md'
 )
 _STARTING_OVER = (
     "server {id} has another history, which began when a majority restarted and could not reach"
@@ -301,8 +302,7 @@ class MemoryGuard:
             return
         self._told = set(self._silent)
         servers = " and ".join(f"server {peer}" for peer in sorted(self._silent))
-        them = "it" if len(self._silent) == 1 else "them"
-        self._warn(_WAITING.format(servers=servers, them=them))
+        self._warn(_WAITING.format(servers=servers))
 
     def _end_wait(self) -> None:
         self._waiting_since = math.inf

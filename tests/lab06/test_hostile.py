@@ -107,6 +107,7 @@ def test_a_term_in_a_reply_has_the_same_limit_as_one_in_a_request(step, obeyed, 
         async def answer(request, headers):
             return protocol.AppendEntriesReply(before + step, False), protocol.Headers()
 
+        await until(lambda: node.peers[1].asked)
         before, count = node.raft.current_term, len(node._tasks)
         node.peers[1].ask = answer
         node.step(node.raft.tick, node.raft.deadline)

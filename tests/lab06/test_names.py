@@ -12,6 +12,7 @@ from tests.support.machine import needs_ipv6
 from tests.support.marks import next_stage
 
 links = load(ROOT / "lab06_raft/network/link.py")
+ON_DISK = "--data-dir", "data"  # Else a restarted server waits for a dead one whose name is gone.
 grpc = rpc.grpc
 
 
@@ -164,7 +165,7 @@ def start_with_names(count, name_server, spawn, options):
     lines = (f"{n} raft{n} 50000\n" for n in range(count))
     (options["cwd"] / "config.conf").write_text("".join(lines))
     name_server.publish(ips_of(range(count)))
-    return [spawn(SERVER, n, **options) for n in range(count)]
+    return [spawn(SERVER, n, *ON_DISK, **options) for n in range(count)]
 
 
 @next_stage
@@ -194,7 +195,7 @@ def test_a_server_at_a_dead_one_s_old_ip_address_causes_no_warning(name_server, 
     servers[dead].kill()
     servers[heir].kill()
     name_server.publish(ips_of([leader]) | {f"raft{heir}": f"127.0.0.{10 + dead}"})
-    servers[heir] = spawn(SERVER, heir, **options)
+    servers[heir] = spawn(SERVER, heir, *ON_DISK, **options)
     commands = "-c", f"connect raft{heir}:50000", "-c", "setval a b"
     wait_until(lambda: spawn(CLIENT, *commands, **options).wait() == 0, "a write")
     pass_time(3)  # A warning needs two checks, a second apart.

@@ -60,8 +60,8 @@ def test_a_watcher_that_does_not_read_costs_bounded_memory(play):
 
 def test_a_watcher_is_told_what_a_server_receives_and_what_it_answers():
     async def scene():
-        async def vote(request):
-            return protocol.RequestVoteReply(2, True)
+        async def vote(request, headers):
+            return protocol.RequestVoteReply(2, True), protocol.Headers()
 
         node = Driven()
         node.peers[2].ask = vote

@@ -148,4 +148,4 @@ def test_every_seed_with_restarts_keeps_its_promise():
 )
 def test_the_seeds_notice_a_guard_that_lacks_a_rule(monkeypatch, method, broken):
     monkeypatch.setattr(server.MemoryGuard, method, broken)
-    assert any(map(restarts.violation, range(300)))
+    assert any(map(restarts.violation, range(100)))

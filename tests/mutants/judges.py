@@ -42,7 +42,7 @@ JUDGES = {
     "raft": """
         core replication fuzz storage damage migration snapshots sending forgetting state_machine
         swaps log lost_disks node reads saves times reports timeline lines parts follower_reads
-        simulated_servers trust names
+        simulated_servers trust timer restarts names
         tests/lab06/test_simulation.py::test_no_seed_violates_a_property_or_loses_what_was_acknowledged
         service durability hostile faults client library store growth operators commands watch
         assignment scripts

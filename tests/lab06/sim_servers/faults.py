@@ -23,7 +23,9 @@ ABSURD_TERM = 2**62
 
 
 class Faults:
-    """Begins one fault after the other, up to the instant FAULTY."""
+    """Begins one fault after the other, up to an instant."""
+
+    ends_at = FAULTY
 
     def __init__(self, cluster: Cluster):
         self.cluster = cluster
@@ -52,7 +54,7 @@ class Faults:
 
     def _fault(self) -> None:
         """Begin a random fault, half the time at a leader, and plan the next one."""
-        if self.world.now >= FAULTY:
+        if self.world.now >= self.ends_at:
             return
         member = self.pick(*self.addresses)
         leading = [node_id for node_id, process in self.cluster.processes.items() if process.leads]
@@ -67,7 +69,7 @@ class Faults:
 
     def _elected(self, member: int) -> None:
         """Read at a new leader at once; perhaps kill it soon, as in the paper's Figure 8."""
-        if self.world.now >= FAULTY:
+        if self.world.now >= self.ends_at:
             return
         client = self.pick(*self.cluster.clients)
         for key in KEYS:
@@ -78,7 +80,7 @@ class Faults:
 
     def _crash(self, member: int) -> None:
         """Kill -9, and a start a moment later."""
-        if self.world.now >= FAULTY:  # planned at an election before
+        if self.world.now >= self.ends_at:  # planned at an election before
             return
         self.cluster.kill(member)
         self.world.after(self.random.uniform(0, 0.5), self.cluster.start, member)
@@ -124,10 +126,10 @@ class Faults:
         other = self.pick(*self.addresses)
         self._lose([(self.addresses[member], self.addresses[other])])
 
-    def _lose(self, pairs: list) -> None:
+    def _lose(self, pairs: list, duration: float = 0.0) -> None:
         self.network.cut.update(pairs)
         heal = partial(self.network.cut.difference_update, pairs)
-        self.world.after(self.random.uniform(0, 1.5), heal)
+        self.world.after(duration or self.random.uniform(0, 1.5), heal)
 
     def _misdeliver(self, member: int) -> None:
         """Let one peer get a server's calls to the others, which may not reach these two."""

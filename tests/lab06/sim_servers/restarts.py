@@ -2,8 +2,8 @@
 
     python -m tests.lab06.sim_servers.restarts 1000
 
-A server counts as restarted until it has applied what was committed before its start, and at least
-one entry. The seed picks one of three kinds of run, each with its own promise:
+A server counts as restarted until it has applied as many entries as it had before, and at least
+one. The seed picks one of three kinds of run, each with its own promise:
 
   minority   All faults of faults.py, but only a minority counts as restarted at a time. Nothing is
              lost, and every property of a cluster with disks holds.
@@ -18,19 +18,31 @@ In the end, all servers have the same values, and any majority of them takes wri
 import asyncio
 import itertools
 import sys
+from functools import partial
 
 from tests.lab06.sim_core.properties import Violation
 from tests.lab06.sim_servers.cluster import Cluster
-from tests.lab06.sim_servers.faults import FAULTY, Faults, settle
+from tests.lab06.sim_servers.faults import Faults, settle
 from tests.lab06.sim_servers.network import Line
 from tests.lab06.sim_servers.server import Process
 from tests.support import seeds
 
+FAULTY = 8.0  # s with faults; a restarted majority waits some seconds for a silent server
 SHORTEST_RESTART = 0.3  # s that Python takes to start; no call lasts longer, see core/guard.py
 
 
 class Restarts(Faults):
     """The faults of a cluster with disks, with a restart in place of each fault of a disk."""
+
+    ends_at = FAULTY
+
+    def __init__(self, cluster: Cluster):
+        """In most runs, make faults rare enough for leaders and writes between them."""
+        super().__init__(cluster)
+        if self.random.random() < 0.8:
+            self.network.line = Line(doubled=0.3, delay=(0.0005, self.pick(0.001, 0.03)))
+            self.pause = self.pick(0.6, 1.2, 2.4)
+            self.short_lived = 0
 
     def _crash(self, member: int) -> None:
         if self.world.now < FAULTY and member in self.cluster.processes:
@@ -43,7 +55,7 @@ class Restarts(Faults):
 
     def _restart(self, members: list[int]) -> None:
         downtime = SHORTEST_RESTART + self.random.uniform(0, 0.5)
-        for member in members:
+        for member in self.cluster.processes.keys() & members:
             self.cluster.kill(member)
             self.world.after(downtime + self.pick(0, 0.001, 0.1), self.cluster.start, member)
 
@@ -51,7 +63,23 @@ class Restarts(Faults):
 class MinorityRestarts(Restarts):
     def __init__(self, cluster: Cluster):
         super().__init__(cluster)
+        self.world.after(self.random.uniform(0.5, 4.0), self._leave_behind)
         self._owed = dict.fromkeys(self.addresses, 1)  # by server: the index that it has to apply
+
+    def _leave_behind(self) -> None:
+        """Cut a minority off. Then let it meet a restarted one, while the others are cut off."""
+        members = self.random.sample(list(self.addresses), len(self.addresses))
+        minority = len(members) // 2
+        behind, restarted, others = members[:minority], members[minority:-1], members[-1:]
+        duration = self.random.uniform(0.5, 1.5)
+        self._cut_off(behind, duration)
+        self.world.after(duration, self._restart, restarted)
+        self.world.after(duration, self._cut_off, others, FAULTY)
+
+    def _cut_off(self, members: list[int], duration: float) -> None:
+        group = {self.addresses[member] for member in members}
+        pairs = itertools.permutations(self.addresses.values(), 2)
+        self._lose([pair for pair in pairs if len(group & set(pair)) == 1], duration)
 
     def _counts_as_restarted(self, member: int) -> bool:
         process = self.cluster.processes.get(member)
@@ -65,9 +93,9 @@ class MinorityRestarts(Restarts):
             return
         # Its acknowledgements may still help to commit any entry that it has now.
         for member in members:
-            if self.cluster.processes[member].is_started:
-                last_index = self.cluster.processes[member].raft.log.last_index
-                self._owed[member] = max(self._owed[member], last_index)
+            process = self.cluster.processes.get(member)
+            if process and process.is_started:
+                self._owed[member] = max(self._owed[member], process.raft.log.last_index)
         super()._restart(members)
 
 
@@ -104,22 +132,38 @@ class ManyRestarts(Restarts):
 
     def _fault(self) -> None:
         if self.keeper is None:
-            super()._fault()
+            self.pick(super()._fault, self._restart_unseen)()
         elif self.world.now < FAULTY:
             member = self.pick(*self.addresses.keys() - {self.keeper})
             self.pick(self._crash, self._crash, self._stop, self._suspend, self._isolate)(member)
             self._again()
 
+    def _restart_unseen(self) -> None:
+        """Restart a majority while the others are paused, often for long enough to go unnoticed."""
+        if self.world.now >= FAULTY:
+            return
+        members = self.random.sample(list(self.addresses), len(self.addresses))
+        minority = len(members) // 2
+        duration = self.random.uniform(0, 6.0)
+        for member in members[:minority]:
+            if process := self.cluster.processes.get(member):
+                process.loop.pause()
+                self.world.after(duration, process.loop.go_on)
+        self._restart(members[minority:])
+        self.world.after(duration, self._again)
+
+    def _crash(self, member: int) -> None:
+        """Restart further servers too."""
+        if self.world.now < FAULTY:
+            others = [other for other in self.addresses if other not in (member, self.keeper)]
+            self._restart(
+                [member, *self.random.sample(others, self.random.randint(0, len(others)))]
+            )
+
     def _restart(self, members: list[int]) -> None:
-        """Restart further servers too. In half of the runs, the others are cut off meanwhile."""
-        running = [member for member in self.cluster.processes if member != self.keeper]
-        victims = {*members, *self.random.sample(running, self.random.randint(0, len(running)))}
         self._at_risk |= set(self._begun) - self._keys_of_keeper()
         self.promised -= self._at_risk
-        super()._restart(sorted(victims))
-        if self.keeper is None and self.pick(True, False):
-            for member in set(running) - victims:
-                self.cluster.processes[member].loop.pause()
+        super()._restart(members)
 
     def _keys_of_keeper(self) -> set[str]:
         if self.keeper is None or not self.cluster.processes[self.keeper].is_started:
@@ -140,13 +184,13 @@ def run_with_many(cluster: Cluster, keeper: int | None) -> None:
     cluster.properties.check = lambda *ignored: None  # Figure 3 holds only within one history.
     cluster.elected = lambda process, term: cluster.leaders.update({term: process.member})
     cluster.begin(clients=1, until=0.0)
-    cluster.advance(cluster.pick(0.01, 0.5))
+    cluster.advance(cluster.pick(0.01, 0.5, 0.5))
     faults = ManyRestarts(cluster, keeper)
     commit_indices: dict[Process, int] = {}
-    for duration in FAULTY - cluster.world.now, cluster.pick(0.0, 3.0):  # Pauses may last longer.
-        cluster.wait(lambda: _drops_entries_silently(cluster, commit_indices), duration)
+    check = partial(_drops_entries_silently, cluster, commit_indices)
+    cluster.wait(check, FAULTY - cluster.world.now)
     cluster.end_faults()
-    cluster.wait(lambda: _drops_entries_silently(cluster, commit_indices), 1.0)
+    cluster.wait(check, 1.0)
     cluster.wait(cluster.agreed, 10.0, "the servers keep different values, or have no leader")
     if lost := faults.promised - cluster.processes[0].raft.values.keys():
         raise Violation(f"acknowledged writes are lost: {sorted(lost)}")
