@@ -210,7 +210,7 @@ class RaftServicer(PeerServicer):
                 return self._reply(entry, place)
             if request.forwarded or self.raft.leader_id is None:
                 break
-            if reply := await self._ask_leader(request, left):
+            if reply := await self._ask_leader(self.raft.leader_id, request, left):
                 return await self._copied(reply, deadline - self.node.loop.time())
             if not request.client_id:
                 break
@@ -224,9 +224,9 @@ class RaftServicer(PeerServicer):
             lambda: self.raft.current_term > term and self.raft.leader_id is not None, timeout
         )
 
-    async def _ask_leader(self, request: Message, timeout: float) -> Message:
+    async def _ask_leader(self, leader_id: int, request: Message, timeout: float) -> Message:
         """Pass a command to the leader; return None if that fails, or once another server leads."""
-        leader = self.node.peers[self.raft.leader_id]
+        leader = self.node.peers[leader_id]
         asked = asyncio.ensure_future(leader.set_value(request, timeout))
         moved = asyncio.ensure_future(self._await_leader(self.raft.current_term, timeout))
         try:
