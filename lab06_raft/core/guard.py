@@ -2,7 +2,7 @@
 
 Raft assumes that a server never forgets a vote or an entry. One that has forgotten looks like a new
 one. It would vote for any log, and so help to elect a leader that lacks entries which it has once
-acknowledged. So a guard lets such a server *recover* before it counts again:
+acknowledged. So a guard lets such a server *recover* before it counts like any other:
   1. It asks its peers for their terms, and takes no entries until enough of them have answered. It
      may have helped to depose the leader that now calls it.
   2. It copies the leader's log, up to a committed entry of the leader's own term. It then has every
@@ -10,6 +10,7 @@ acknowledged. So a guard lets such a server *recover* before it counts again:
 This assumes that no call or election lasts from before the loss until after the new start.
 
 A server with a data directory has the guard of disk_guard.py, any other that of memory_guard.py.
+The second has shortcuts, since there every start is a loss.
 """
 
 from typing import Protocol

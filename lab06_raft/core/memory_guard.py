@@ -10,12 +10,12 @@ A *silent* peer, such as a suspended one, may have the only copy of a write.
 Elections. A candidate with a majority of votes may lead if
   1. that majority remembers, as in Raft; or
   2. every peer is gone, or has answered in this election and has no better log; or
-  3. it has waited for the silent peers in vain, and neither it nor a peer that answers knows of any
-     entry. That is what a first start looks like while a machine is off.
+  3. it has waited for the silent peers in vain, and neither it nor a peer that answers has ever
+     heard of an entry. That is what a first start looks like while a machine is off.
 
-Entries. A server that may have forgotten takes them from a leader that it has voted for. For any
-other it needs the terms of all peers that are not gone, or of so many that remember that every
-majority with this server in it has one of them.
+Entries. A server that may have forgotten takes them from a leader that it has voted for. Before it
+takes those of another, it must hear from all peers that are not gone. It is also enough to hear
+from n - quorum + 1 that remember, such as 3 in a cluster of 5: every majority has one of those.
 
 Histories. Rule 3 also lets a restarted majority go on while the servers with entries are silent.
 So the first leader names its history by the time of day, and every message carries that name. Of
@@ -25,7 +25,6 @@ A plain solution reports nothing. It counts as one that remembers, and so does a
 one, since waiting would make such a cluster no safer.
 """
 
-import math
 import re
 from collections.abc import Callable
 from typing import NamedTuple
@@ -46,7 +45,8 @@ from .protocol import (
 from .raft import Raft, Role
 
 ELECTIONS_IN_VAIN = 3  # that a candidate gives up for silent peers, before rule 3 lets it lead
-LONG_WAIT = 1.0  # s after which a server says for which peers it waits
+FIRST_WARNING = 1.0  # s after which a server says for which peers it waits
+WARNING_INTERVAL = 10.0  # s until it says so again, since the lines of elections bury the warning
 _REPORT = re.compile(rb"([01]) ([01]) ([01]) (\d{1,20}) (\d{1,20}) (\d{1,20})")
 _WAITING = (
     "waiting for {servers}, which may have writes that a server has forgotten in a restart. The"
@@ -64,7 +64,7 @@ class Report(NamedTuple):
     """What a message tells of its sender's memory. The defaults stand for a plain solution."""
 
     remembers: bool = True
-    knows_of_entries: bool = False  # in its own log, or at a peer that is not gone
+    knows_of_entries: bool = False  # it has had one, or has heard that a peer has
     has_committed: bool = False
     history: int = 0  # of its log; 0 if that has no name
     last_term: int = 0
@@ -75,8 +75,9 @@ class Report(NamedTuple):
 
     def replaces(self, other: "Report") -> bool:
         """Tell whether the other's history has to give way to this one."""
-        is_later = not other.has_committed or self.history > other.history
-        return self.differs_from(other) and self.has_committed and is_later
+        if not (self.has_committed and self.differs_from(other)):
+            return False
+        return not other.has_committed or self.history > other.history
 
 
 class _Vote(NamedTuple):
@@ -99,25 +100,19 @@ class MemoryGuard:
         self._time_of_day = time_of_day
         self._warn = warn
         self._remembers = False
+        self._knows_of_entries = False
         self._history = 0
         self._reports: dict[int, Report] = {}  # the latest of each peer that is not gone
         self._silent = set(raft.peers)  # not heard yet, or not since a call has failed
         # The election in which this server stands.
         self._rivals: set[int] = set()  # the peers that have, or may have, a better log
         self._votes: list[_Vote] = []  # held back from the core
-        self._elections_in_vain = 0
-        # The wait for silent peers.
-        self._waiting_since = math.inf
-        self._told: set[int] = set()  # the peers that the last warning has named
+        self._majorities = 0  # the elections in which it has had enough votes
+        self._warn_at: float | None = None  # while it waits for silent peers
 
     @property
     def is_recovering(self) -> bool:
-        return not self._remembers and self._knows_of_entries()
-
-    def _knows_of_entries(self) -> bool:
-        if self._raft.log.last_index:
-            return True
-        return any(report.last_index for report in self._reports.values())
+        return self._knows_of_entries and not self._remembers
 
     # Reports
 
@@ -130,7 +125,7 @@ class MemoryGuard:
         has_committed = self._raft.commit_index > 0
         return Report(
             self._remembers,
-            self._knows_of_entries(),
+            self._knows_of_entries,
             has_committed,
             self._history,
             log.last_term,
@@ -144,6 +139,7 @@ class MemoryGuard:
             report = Report._make(map(int, match.groups()))
         else:
             self._remembers = True
+        self._knows_of_entries |= bool(report.knows_of_entries)
         self._reports[peer] = report
         self._silent.discard(peer)
         return report
@@ -171,7 +167,7 @@ class MemoryGuard:
         report = self._hear(request.candidate_id, headers)
         if report.replaces(self._report()):
             self._start_over(request.candidate_id, now)
-        if request.term and self.is_recovering:
+        if self.is_recovering and not request.is_question:
             self._ask_peers(report, now)
 
     def _admits_leader(
@@ -181,8 +177,9 @@ class MemoryGuard:
         leader = self._hear(request.leader_id, headers)
         own = self._report()
         if any(report.replaces(leader) for report in (own, *self._reports.values())):
-            return False
+            return False  # That leader will start over when it hears of the other history.
         is_current = request.term >= raft.current_term
+        # Of two histories without a commit, the leader's stays, as its entries would in Raft.
         is_other = leader.replaces(own) or (is_current and leader.differs_from(own))
         if is_other or histories.contradicts(raft, request, headers.digest, raft.commit_index):
             self._start_over(request.leader_id, now)
@@ -194,7 +191,8 @@ class MemoryGuard:
             self._ask_peers(leader, now)
             return False
         self._history = leader.history or self._history
-        self._end_wait()
+        self._knows_of_entries = True
+        self._warn_at = None
         return True
 
     def note_answered(self, request: Request) -> None:
@@ -235,24 +233,15 @@ class MemoryGuard:
 
     def tick(self, now: float) -> None:
         raft = self._raft
-        role_before = raft.role
+        stands = raft.role is Role.FOLLOWER
         raft.tick(now)
-        if role_before is Role.CANDIDATE:
-            self._note_lost_election(now)
-        elif role_before is Role.FOLLOWER:
+        if stands:
             self._rivals = set(raft.peers)
             self._votes = []
             self._note_if_elected()
 
-    def _note_lost_election(self, now: float) -> None:
-        has_majority = len(self._votes) + 1 >= self._raft.quorum
-        if self._looks_like_first_start():
-            self._elections_in_vain += has_majority
-        elif has_majority or self.is_recovering:
-            self._elections_in_vain = 0
-            self._note_wait(now)
-
     def admits_reply(self, call: Call, reply: Reply, headers: Headers, now: float) -> bool:
+        """Admit all but the replies to calls for votes; `_pass_votes_on` gives the core those."""
         report = self._hear(call.peer, headers)
         if report.replaces(self._report()):
             self._start_over(call.peer, now)
@@ -265,8 +254,15 @@ class MemoryGuard:
                 self._rivals.discard(call.peer)
             if reply.result:
                 self._votes.append(_Vote(call, reply, report.remembers))
+                if len(self._votes) + 1 == self._raft.quorum:
+                    self._note_majority(now)
             self._pass_votes_on(now)
         return False
+
+    def _note_majority(self, now: float) -> None:
+        self._majorities += 1
+        if self._knows_of_entries:
+            self._note_wait(now)
 
     def _is_of_own_election(self, call: Call) -> bool:
         return self._raft.role is Role.CANDIDATE and call.request.term == self._raft.current_term
@@ -274,16 +270,11 @@ class MemoryGuard:
     def _pass_votes_on(self, now: float) -> None:
         """Let the core count the votes, if a majority of them is enough; see "Elections" above."""
         remembering = self._remembers + sum(vote.remembers for vote in self._votes)
-        has_waited = self._elections_in_vain >= ELECTIONS_IN_VAIN and self._looks_like_first_start()
+        has_waited = self._majorities > ELECTIONS_IN_VAIN and not self._knows_of_entries
         if remembering >= self._raft.quorum or not self._rivals or has_waited:
             for vote in self._votes:
                 self._raft.request_vote_reply(vote.call, vote.reply, now)
             self._note_if_elected()
-
-    def _looks_like_first_start(self) -> bool:
-        return not any(
-            report.knows_of_entries for report in (self._report(), *self._reports.values())
-        )
 
     def _note_if_elected(self) -> None:
         leadership = self._raft.leadership
@@ -292,21 +283,18 @@ class MemoryGuard:
         if leadership.start_index == 1 or not self._history:
             self._history = self._time_of_day()
         self._remembers = True
-        self._end_wait()
+        self._knows_of_entries = True
+        self._warn_at = None
 
     # Saying for which peers this server waits
 
     def _note_wait(self, now: float) -> None:
-        self._waiting_since = min(self._waiting_since, now)
-        if now - self._waiting_since < LONG_WAIT or self._silent <= self._told:
-            return
-        self._told = set(self._silent)
-        servers = " and ".join(f"server {peer}" for peer in sorted(self._silent))
-        self._warn(_WAITING.format(servers=servers))
-
-    def _end_wait(self) -> None:
-        self._waiting_since = math.inf
-        self._told = set()
+        if self._warn_at is None:
+            self._warn_at = now + FIRST_WARNING
+        elif now >= self._warn_at and self._silent:
+            self._warn_at = now + WARNING_INTERVAL
+            servers = " and ".join(f"server {peer}" for peer in sorted(self._silent))
+            self._warn(_WAITING.format(servers=servers))
 
     # There is no disk.
 

@@ -25,6 +25,11 @@ class RequestVoteRequest(NamedTuple):
     last_log_index: int
     last_log_term: int
 
+    @property
+    def is_question(self) -> bool:
+        """Whether it only asks for the peer's term, see Raft.ask_for_terms."""
+        return self.term == 0
+
 
 class RequestVoteReply(NamedTuple):
     term: int

@@ -326,8 +326,9 @@ class Raft:
 
     def _may_vote(self, request: RequestVoteRequest) -> bool:
         """Once per term (§5.2; the lab's text: "it can vote only once in a single term")."""
-        is_election = request.term > 0  # see `ask_for_terms`
-        return is_election and request.term == self.current_term and self.voted_for is None
+        if request.is_question:
+            return False
+        return request.term == self.current_term and self.voted_for is None
 
     def _is_up_to_date(self, request: RequestVoteRequest) -> bool:
         """The later last term wins, and only within one term the longer log (§5.4.1)."""

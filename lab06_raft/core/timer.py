@@ -1,4 +1,4 @@
-"""A server's one timer: it alone decides when an election begins, and when a heartbeat is due.
+"""A server's one timer: it alone decides when an election or a heartbeat is due.
 
 An election is due one election timeout after the timer's last restart (§5.2). As in the lab's text,
 a server keeps its timeout, and draws a new one only when an election of its own has failed.
@@ -8,7 +8,7 @@ A silent leader need not be dead, so four things put an election off:
   * After a stall of this process, heartbeats may still wait in its sockets (`note_lateness`).
   * While a save runs, a candidate could not save its own vote (`is_saving`).
   * A leader checks an address before it sends heartbeats there (`restart_for_check`).
-A stall and a check each do so only once between two restarts, or they could prevent every election.
+A second stall or check in a row does not, or these could prevent every election.
 """
 
 import math
@@ -65,7 +65,7 @@ class Timer:
     # A leader's check, see rule 6 in network/trust.py
 
     def restart_for_check(self, now: float) -> bool:
-        """Restart as for a heartbeat, unless the last restart was for a check; tell which."""
+        """Restart as for a heartbeat; but return False if the last restart was for a check too."""
         if self._leads or self._runs_from_check:
             return False
         self.restart(now)
@@ -81,7 +81,7 @@ class Timer:
     # A process that does not get the processor
 
     def note_lateness(self, late: float, usual: float, now: float) -> None:
-        """Note how late the server has woken up; so late as `usual` is no sign of overload.
+        """Note how late the server has woken up. A lateness up to `usual` is normal.
 
         A message waits for the processor as long as a wake-up does, and many times on its way. With
         fixed timeouts the server would take that for a dead leader or a lost call, and elections

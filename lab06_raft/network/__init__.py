@@ -1,8 +1,8 @@
-"""The way to the other servers.
+"""The way to the other servers. A call arrives there in serving/peer_service.py.
 
     config.py          config.conf: the id and address of each server
     peers.py           the calls to a peer; begin here
-    checked_link.py    lets a call go only to the right process
+    checked_link.py    lets a call go only to the right process; read trust.py first
     link.py            the gRPC channels to one address, and why a call can fail
     codec.py           the core's requests and replies as messages
     encoding.py        a log entry as a message, which is also its form on the disk

@@ -15,7 +15,8 @@ with proto_stubs.up_to_date("raft.proto"):
 
 Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
 
-# For each kind of message, the headers that it carries, and in which of its fields.
+# For each kind of message, the headers that it carries, and in which of its fields. The fields of
+# the versions have other names. In a reply, `upgraded` is only a flag, which peer_service.py sets.
 _GUARDS = {"directories": "directories", "memory": "memory"}
 _HEADER_FIELDS = {
     "RequestVoteRequest": _GUARDS,

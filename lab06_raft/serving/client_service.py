@@ -260,7 +260,8 @@ class RaftServicer(PeerServicer):
         await self._check_addressee(request, context)
         logger.info("%s: getval %s", context.peer(), request.key)
         leads = bool(self.raft.leadership)
-        if not leads and self.raft.commit_index < self._last_forwarded:
+        lacks_own_write = self.raft.commit_index < self._last_forwarded
+        if not leads and (lacks_own_write or self.node.guard.is_recovering):
             return await self._read_at_leader(request, context)
         confirmed = leads and await self.node.waiting.confirm_read()
         await self._check(context)
@@ -270,7 +271,7 @@ class RaftServicer(PeerServicer):
         )
 
     async def _read_at_leader(self, request: Message, context: Context) -> Message:
-        """Answer with the leader's value, since this server lacks a write that went through it."""
+        """Answer with the leader's value, since this server lacks writes that it has confirmed."""
         reply = None
         if self.raft.leader_id is not None:
             with contextlib.suppress(CallFailed):

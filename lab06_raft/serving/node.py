@@ -323,7 +323,7 @@ class Node:
 
     def _ask_for_vote(self, call: Call) -> None:
         """Ask when the own vote is on disk; only then the time for an answer begins."""
-        if self.raft.role is Role.CANDIDATE and call.request.term:
+        if self.raft.role is Role.CANDIDATE and not call.request.is_question:
             self.raft.restart_timer(self.loop.time())
         self._make(call)
 

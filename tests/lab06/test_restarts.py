@@ -8,6 +8,7 @@ from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.network import Line, server
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.lab06.test_lasting_faults import is_written
+from tests.lab06.test_simulated_servers import lose
 from tests.support.marks import next_stage, seeds
 
 # Real servers
@@ -33,7 +34,9 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
     cluster.servers[behind].resume()
     waiting = f"waiting for server {leader},"
     wait_until(lambda: waiting in cluster.servers[restarted].err, "a line on stderr")
+    wait_until(lambda: waiting in cluster.servers[behind].err, "a line of the other server")
     assert not cluster.setval(behind, "city", "Perm")
+    assert cluster.getval(restarted, "city") is None  # no answer, rather than "no value"
     cluster.servers[leader].resume()
     assert all_have(cluster, "city") == ["Kazan"] * 3
 
@@ -119,14 +122,28 @@ def test_a_restarted_follower_waits_for_a_silent_one_until_that_is_stopped(seed)
         assert is_written(cluster, leader)
 
 
-@pytest.mark.parametrize("fault, seconds", [("kill", 0.7), ("pause", 6.0)])
+@pytest.mark.parametrize("seed", seeds(5))
+def test_servers_that_restart_one_after_the_other_wait_for_a_silent_leader(seed):
+    with led(seed, size=3, has_disks=False) as (cluster, leader):
+        assert is_written(cluster, leader)
+        cluster.processes[leader].loop.pause()
+        for process in followers(cluster, leader):
+            restart(cluster, process.member)
+            cluster.advance(5.0)
+        assert all(process.warnings for process in followers(cluster, leader))
+        cluster.end_faults()
+        cluster.wait(cluster.agreed, 5.0, "no agreement")
+        assert "a" in cluster.processes[0].raft.values
+
+
+@pytest.mark.parametrize("fault, seconds", [("kill", 0.7), ("stop", 6.0)])
 @pytest.mark.parametrize("seed", seeds(5))
 def test_a_first_start_needs_only_a_majority(seed, fault, seconds):
     cluster = Cluster(seed, size=3, has_disks=False)
     with cluster.simulated():
         cluster.begin(clients=1, until=0.0)
         cluster.advance(0.01)
-        cluster.kill(2) if fault == "kill" else cluster.processes[2].loop.pause()
+        lose(cluster, 2, fault)
         cluster.wait(lambda: bool(cluster.leaders), seconds, "no leader")
         assert cluster.complaints == []
 
@@ -142,10 +159,10 @@ def test_every_seed_with_restarts_keeps_its_promise():
     "method, broken",
     [
         ("_knows_terms", lambda guard, leader: True),
-        ("_looks_like_first_start", lambda guard: True),
+        ("_knows_of_entries", property(lambda guard: False, lambda guard, value: None)),
         ("_start_over", lambda guard, peer, now: None),
     ],
 )
 def test_the_seeds_notice_a_guard_that_lacks_a_rule(monkeypatch, method, broken):
-    monkeypatch.setattr(server.MemoryGuard, method, broken)
+    monkeypatch.setattr(server.MemoryGuard, method, broken, raising=False)
     assert any(map(restarts.violation, range(100)))
