@@ -186,4 +186,6 @@ def test_no_request_stops_a_server(three):
         three.call(follower, method, request)
     three.followers()
     three.write("a", "1", through=[follower])
-    assert [server.err for server in three.servers] == ["", "", ""]
+    # A forged leader whose log contradicts the follower's makes it start over.
+    errors = [line for server in three.servers for line in server.err.splitlines()]
+    assert all("starts over" in line for line in errors)
