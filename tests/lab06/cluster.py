@@ -116,8 +116,13 @@ class Cluster:
         return wait_until(leading, "a leader of the latest term", timeout)[0]
 
     def roles(self) -> tuple[int, list[int]]:
-        """Wait for a leader that all the others follow; return it and the others."""
+        """Wait for a leader that all the others follow; return it and the others.
+
+        A server that has started late must have caught up too, or a pause of another stops both.
+        """
         leader = wait_for_followers(self.servers)
+        members = range(len(self.servers))
+        wait_until(lambda: not any(map(self.is_recovering, members)), "all servers to catch up")
         return leader, [n for n in range(len(self.servers)) if n != leader]
 
     def followers(self) -> list[int]:
@@ -158,6 +163,10 @@ class Cluster:
 
     def answers(self, n: int) -> bool:
         return self.call(n, "GetLeader", messages.GetLeaderRequest()) is not None
+
+    def is_recovering(self, n: int) -> bool:
+        reply = self.call(n, "Status", messages.StatusRequest(at_once=True), timeout=1.0)
+        return bool(reply and reply.recovering)
 
     def setval(self, n: int, key: str, value: str, timeout=5.0, **session) -> bool | None:
         request = messages.SetValRequest(key=key, value=value, **session)

@@ -19,7 +19,9 @@ def start(spawn, tmp_path):
 
 @pytest.fixture(scope="module")
 def running_three(shared_spawn, tmp_path_factory):
-    return Cluster(shared_spawn, tmp_path_factory.mktemp("three"), 3)
+    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("three"), 3)
+    cluster.roles()
+    return cluster
 
 
 @pytest.fixture

@@ -12,7 +12,6 @@ from tests.support.machine import needs_ipv6
 from tests.support.marks import next_stage
 
 links = load(ROOT / "lab06_raft/network/link.py")
-ON_DISK = "--data-dir", "data"  # Else a restarted server waits for a dead one whose name is gone.
 grpc = rpc.grpc
 
 
@@ -161,11 +160,16 @@ def ips_of(members):
     return {f"raft{member}": f"127.0.0.{10 + member}" for member in members}
 
 
+def on_disk(member):
+    """Without a disk, a restarted server would wait for a dead one whose name is gone."""
+    return member, "--data-dir", f"data{member}"
+
+
 def start_with_names(count, name_server, spawn, options):
     lines = (f"{n} raft{n} 50000\n" for n in range(count))
     (options["cwd"] / "config.conf").write_text("".join(lines))
     name_server.publish(ips_of(range(count)))
-    return [spawn(SERVER, n, *ON_DISK, **options) for n in range(count)]
+    return [spawn(SERVER, *on_disk(n), **options) for n in range(count)]
 
 
 @next_stage
@@ -195,7 +199,7 @@ def test_a_server_at_a_dead_one_s_old_ip_address_causes_no_warning(name_server, 
     servers[dead].kill()
     servers[heir].kill()
     name_server.publish(ips_of([leader]) | {f"raft{heir}": f"127.0.0.{10 + dead}"})
-    servers[heir] = spawn(SERVER, heir, *ON_DISK, **options)
+    servers[heir] = spawn(SERVER, *on_disk(heir), **options)
     commands = "-c", f"connect raft{heir}:50000", "-c", "setval a b"
     wait_until(lambda: spawn(CLIENT, *commands, **options).wait() == 0, "a write")
     pass_time(3)  # A warning needs two checks, a second apart.

@@ -44,6 +44,7 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
 @next_stage
 def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
     cluster = start(3)
+    cluster.roles()
     cluster.write("city", "Kazan")
     wait_until(lambda: cluster.value(2, "city"))
     cluster.servers[2].pause()
@@ -61,6 +62,7 @@ def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
 @next_stage
 def test_two_stops_and_one_start_leave_a_cluster_with_its_values(start):
     cluster = start(3)
+    cluster.roles()
     cluster.write("city", "Kazan")
     wait_until(lambda: cluster.value(2, "city"))
     for member in 0, 1:
