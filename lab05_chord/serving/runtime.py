@@ -34,6 +34,7 @@ from network.rpc import SERVER_OPTIONS, bind, connect_timeout, grpc, is_refused,
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
 SHORTEST_SLEEP = 0.001  # s
 CLOSE_INTERVAL = 0.1  # s between two checks whether an old channel still has calls
+_FEW_CALLS = 4  # in flight to a peer; beyond that, hops too take the stream, which is far cheaper
 PROBE_TIMEOUT = 5.0  # s; it leaves time for a retry within OPERATION_TIMEOUT
 # Windows reports a closed port only after 2 s, when gRPC has given up. On loopback a process that
 # listens is connected at once, even if it hangs, so a connection that takes long means no process.
@@ -222,6 +223,9 @@ async def _call_small(
 
     A peer that replies is only slow. It will answer this call too, and a retry would add work.
     """
+    # On a quiet ring each hop is a call of its own, so that `labs check` can follow a lookup.
+    if method == "route" and channel.calls <= _FEW_CALLS:
+        return await send(message, timeout=timeout)
     sent = time.monotonic()
 
     def left() -> float:
