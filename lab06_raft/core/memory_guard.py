@@ -44,7 +44,7 @@ from .protocol import (
 )
 from .raft import Raft, Role
 
-ELECTIONS_IN_VAIN = 3  # that a candidate gives up for silent peers, before rule 3 lets it lead
+ELECTIONS_IN_VAIN = 6  # that a candidate gives up for silent peers, before rule 3 lets it lead
 FIRST_WARNING = 1.0  # s after which a server says for which peers it waits
 WARNING_INTERVAL = 10.0  # s until it says so again, since the lines of elections bury the warning
 _REPORT = re.compile(rb"([01]) ([01]) ([01]) (\d{1,20}) (\d{1,20}) (\d{1,20})")
