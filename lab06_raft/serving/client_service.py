@@ -226,14 +226,17 @@ class RaftServicer(PeerServicer):
 
     async def _ask_leader(self, leader_id: int, request: Message, timeout: float) -> Message:
         """Pass a command to the leader; return None if that fails, or once another server leads."""
-        leader = self.node.peers[leader_id]
-        asked = asyncio.ensure_future(leader.set_value(request, timeout))
+
+        async def ask() -> Message:
+            # Caught within the task: if the client goes away, no one would collect the exception.
+            with contextlib.suppress(CallFailed):
+                return await self.node.peers[leader_id].set_value(request, timeout)
+
+        asked = asyncio.ensure_future(ask())
         moved = asyncio.ensure_future(self._await_leader(self.raft.current_term, timeout))
         try:
             await asyncio.wait((asked, moved), return_when=asyncio.FIRST_COMPLETED)
             return asked.result() if asked.done() else None
-        except CallFailed:
-            return None
         finally:  # also if the client goes away
             for task in (asked, moved):
                 task.cancel()
