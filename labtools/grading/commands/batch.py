@@ -3,9 +3,10 @@
 import contextlib
 import sys
 import time
+from collections import defaultdict
 from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tqdm import tqdm
@@ -13,7 +14,8 @@ from tqdm import tqdm
 from labtools.catalog import LabId, label
 from labtools.grading import reports
 from labtools.grading.commands import cli
-from labtools.grading.commands.settings import Settings
+from labtools.grading.commands.settings.due_labs import in_words
+from labtools.grading.commands.settings.resolver import Settings
 from labtools.grading.common import seen_rules
 from labtools.grading.common.results import LabResult
 from labtools.grading.common.simulations import SIMULATED_LABS, Simulation
@@ -29,6 +31,15 @@ Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
 
 
+@dataclass(frozen=True)
+class _Part:
+    """The labs of a run that have the same seed and packages, which the engine grades together."""
+
+    labs: list[LabId]
+    packages: list[str]  # with those that a teacher's lab asks for
+    planned: Work
+
+
 def say(line: str) -> None:
     print(reports.plain(line), file=sys.stderr, flush=True)
 
@@ -36,6 +47,7 @@ def say(line: str) -> None:
 def _grade_all(
     work: Work,
     settings: Settings,
+    packages: list[str],
     warn: Callable[[str], object] = str,
     method: Method = Grader.grade,
 ) -> Generator[Graded, None, None]:
@@ -49,7 +61,7 @@ def _grade_all(
             work, settings.scheduler, settings.deadline, method, settings.no_sandbox
         )
         return
-    with cli.installed(settings.packages) as site, cli.this_machine(settings) as machine:
+    with cli.installed(packages) as site, cli.this_machine(settings) as machine:
         # A sandbox that has worked at the start of the run may fail now.
         if not settings.no_sandbox:
             cli.require_sandbox(machine)
@@ -96,9 +108,10 @@ def require_sandbox(settings: Settings, term: Term, hand_ins: list[HandIn]) -> N
     if settings.no_sandbox or settings.scheduler:  # Each worker answers for its own machine.
         return
     by_name = _by_name(hand_ins)
-    planned = _plan(by_name, settings.options)
-    may_search = settings.simulate and not set(settings.labs).isdisjoint(SIMULATED_LABS)
-    if may_search or _outdated(settings, term, by_name, planned):
+    parts = _parts(settings, by_name)
+    if any(
+        _to_simulate(settings, part) or _outdated(settings, term, by_name, part) for part in parts
+    ):
         with cli.this_machine(settings) as machine:
             cli.require_sandbox(machine)
 
@@ -111,19 +124,41 @@ def bring_up_to_date(
     Return False if --deadline has left a check unjudged.
     """
     by_name = _by_name(hand_ins)
-    planned = _plan(by_name, settings.options)
+    parts = _parts(settings, by_name)
     begun = time.monotonic()
-    is_all_judged = _grade_outdated(settings, term, by_name, planned, student_reports)
+    is_all_judged = True
+    for part in parts:
+        if len(parts) > 1:
+            say(f"{in_words(part.labs)}:")
+        in_time = _with_time_left(settings, begun)
+        is_all_judged &= _grade_outdated(in_time, term, by_name, part, student_reports)
     is_late = settings.deadline is not None and time.monotonic() >= begun + settings.deadline
     # A search keeps a processor busy, which must not delay a check. So they come last.
-    labs: list[LabId] = [lab for lab in settings.labs if lab in SIMULATED_LABS]
-    if settings.simulate and labs:
-        _simulate_outdated(_with_time_left(settings, begun), term, by_name, planned, labs)
+    for part in parts:
+        if labs := _to_simulate(settings, part):
+            _simulate_outdated(_with_time_left(settings, begun), term, by_name, part, labs)
     return is_all_judged or not is_late
 
 
 def _by_name(hand_ins: list[HandIn]) -> dict[str, HandIn]:
     return {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
+
+
+def _parts(settings: Settings, by_name: dict[str, HandIn]) -> list[_Part]:
+    due = {lab for hand_in in by_name.values() for lab in hand_in.labs}
+    groups = defaultdict(list)
+    for lab, options in settings.by_lab.items():
+        if lab in due:
+            groups[options.seed, tuple(options.packages)].append(lab)
+    parts = []
+    for (seed, packages), labs in groups.items():
+        planned = _plan(by_name, replace(settings.options, seed=seed))
+        parts.append(_Part(labs, cli.with_those_of_labs(packages, settings.options.labs), planned))
+    return parts
+
+
+def _to_simulate(settings: Settings, part: _Part) -> list[LabId]:
+    return [lab for lab in part.labs if lab in SIMULATED_LABS and settings.by_lab[lab].simulate]
 
 
 def _plan(by_name: dict[str, HandIn], options: Options) -> Work:
@@ -146,10 +181,11 @@ def _with_time_left(settings: Settings, begun: float) -> Settings:
     return replace(settings, deadline=max(seconds_left, sys.float_info.min))
 
 
-def _outdated(settings: Settings, term: Term, by_name: dict[str, HandIn], planned: Work) -> Work:
+def _outdated(settings: Settings, term: Term, by_name: dict[str, HandIn], part: _Part) -> Work:
     work: Work = {}
-    for name, (path, own) in planned.items():
-        if labs := by_name[name].outdated(term, own, settings.packages, settings.new_marks):
+    for name, (path, own) in part.planned.items():
+        outdated = by_name[name].outdated(term, own, part.packages, settings.new_marks)
+        if labs := [lab for lab in outdated if lab in part.labs]:
             work[name] = path, replace(own, labs=labs)
     return work
 
@@ -158,14 +194,14 @@ def _grade_outdated(
     settings: Settings,
     term: Term,
     by_name: dict[str, HandIn],
-    planned: Work,
+    part: _Part,
     student_reports: StudentReports,
 ) -> bool:
     """Grade the works in SUBS that have no result by today's rubric, grader and overrides.
 
     Return whether all their checks were judged.
     """
-    work = _outdated(settings, term, by_name, planned)
+    work = _outdated(settings, term, by_name, part)
     if before := len(by_name) - len(work):
         say(f"{reports.submissions(before)} graded before")
     warnings: list[str] = []
@@ -180,7 +216,7 @@ def _grade_outdated(
             one.name in term.to_regrade for one, _ in hand_in.works
         )
         options, sandbox = work[name][1], "".join(warnings)
-        accounts = hand_in.record(results, options, settings.packages, sandbox, is_forced)
+        accounts = hand_in.record(results, options, part.packages, sandbox, is_forced)
         term.save(*accounts)
         most = most_by_lab(term.graded())
         for account in accounts:
@@ -188,7 +224,7 @@ def _grade_outdated(
         marks = {result.lab: accounts[0].mark(result.lab) for result in results}
         return Sheet(hand_in.submission, marks)
 
-    with contextlib.closing(_grade_all(work, settings, warnings.append)) as outcomes:
+    with contextlib.closing(_grade_all(work, settings, part.packages, warnings.append)) as outcomes:
         _show_progress((record(*outcome) for outcome in outcomes), len(work))
     return not unjudged
 
@@ -197,23 +233,23 @@ def _simulate_outdated(
     settings: Settings,
     term: Term,
     by_name: dict[str, HandIn],
-    planned: Work,
+    part: _Part,
     labs: list[LabId],
 ) -> None:
     """Search these labs of the works in SUBS, unless today's simulation has searched them."""
     work: Work = {}
-    for name, (path, options) in planned.items():
+    for name, (path, options) in part.planned.items():
         hand_in = by_name[name]
         results = [one.result for _, one in hand_in.works if one.lab in labs]
         ignored = {result.lab: seen_rules.to_ignore(result) for result in results}
         own = replace(options, ignored=ignored)
         due = []
         for lab in labs:
-            if not hand_in.needs_search(term, lab, own, settings.packages):
+            if not hand_in.needs_search(term, lab, own, part.packages):
                 continue
             if hand_in.of(lab).content == STARTER:  # Its gaps would count as bugs of the class.
                 skipped = Simulation(obstacle="it is still the starter")
-                term.save(*hand_in.record_search(lab, skipped, own, settings.packages))
+                term.save(*hand_in.record_search(lab, skipped, own, part.packages))
             else:
                 due.append(lab)
         if due:
@@ -224,13 +260,12 @@ def _simulate_outdated(
         verdicts = []
         for result in results:
             simulation = simulation_in(result)
-            accounts = by_name[name].record_search(
-                result.lab, simulation, options, settings.packages
-            )
+            accounts = by_name[name].record_search(result.lab, simulation, options, part.packages)
             term.save(*accounts)
             verdicts.append(f"lab {label(result.lab)}: {simulations.verdict(simulation)}")
         return f"{name}, {'; '.join(verdicts)}"
 
     say(f"{reports.submissions(len(work))} to simulate")
-    with contextlib.closing(_grade_all(work, settings, method=Grader.simulate)) as outcomes:
+    outcomes = _grade_all(work, settings, part.packages, method=Grader.simulate)
+    with contextlib.closing(outcomes):
         _count_off((record(*outcome) for outcome in outcomes), len(work))

@@ -1,8 +1,8 @@
 """Grade a class, and add the marks to those of the semester in OUT.
 
-OUT remembers the options that decide marks and reports, so an option that you leave out stays as it
-was. The same command continues a run that was stopped. The exit status is 0 if every submission is
-judged and every mark is in the gradebook, and 2 otherwise.
+A download keeps the options that you have given for it. For the others, each lab takes the values
+by which its class was graded. The same command continues a run that was stopped. The exit status is
+0 if every submission is judged and every mark is in the gradebook, and 2 otherwise.
 """
 
 import argparse
@@ -14,87 +14,60 @@ from pathlib import Path
 
 from labtools.catalog import label
 from labtools.common.arguments import Parser
-from labtools.common.words import counted
+from labtools.common.words import counted, typed
 from labtools.grading import reports
-from labtools.grading.commands import (
-    aligning,
-    batch,
-    check_lab,
-    cli,
-    due_labs,
-    guessing,
-    regrading,
-    removing,
-)
+from labtools.grading.commands import batch, check_lab, cli, lab_folders, regrading, removing
 from labtools.grading.commands.batch import say
 from labtools.grading.commands.cli import parse_path
-from labtools.grading.commands.request import REMEMBERED, Request
-from labtools.grading.commands.settings import Resolver, Settings
-from labtools.grading.commands.survey import Survey
+from labtools.grading.commands.settings import due_labs, lines
+from labtools.grading.commands.settings.request import REMEMBERED, Request
+from labtools.grading.commands.settings.resolver import Resolver, Settings
 from labtools.grading.commands.undo import undo
 from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab
+from labtools.grading.reports.pages import local_time
 from labtools.grading.reports.review import Overview, undecided_packages
-from labtools.grading.submissions.rubrics import ignored_fields, labs_left_out, lost_caps
-from labtools.grading.term import (
-    decisions,
-    intake,
-    publishing,
-    rubric_versions,
-    settings_lines,
-)
+from labtools.grading.submissions import Unusable
+from labtools.grading.term import decisions, intake, publishing, saved_settings
 from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
-from labtools.grading.term.guesses import WouldGuess
 from labtools.grading.term.migrations.migration import Migration
 from labtools.grading.term.record import Run, Term
 from labtools.grading.term.removal import MissingStudents
-from labtools.grading.term.saved_settings import SavedSettings
 from labtools.grading.term.student_reports import StudentReports
-from labtools.grading.term.upgrades import have_same_rows
 
 
-def grade_class(args: argparse.Namespace, scratch: Path) -> int:
+def grade_class(request: Request, scratch: Path) -> int:
     """Add SUBS to the term, grade what needs it, and write the reports; return the exit status."""
-    request = Request.of(args)
     say(f"grading {request.subs} into {request.out}")
-    survey = Survey(request.subs, request.out)
-    copies = Copies(request.out, scratch)
-    attempt = functools.partial(_attempt, request, survey, copies, scratch)
-    return guessing.repeat_without_guesses(request, attempt)
-
-
-def _attempt(
-    request: Request, survey: Survey, copies: Copies, scratch: Path, guesses: list[WouldGuess]
-) -> int:
-    """Do the run without the options of these guesses; raise WouldGuess for a further one."""
     with Term(request.out) as term:
         migration = Migration(term)
         missing = MissingStudents(term)
-        resolver = Resolver(request, term, migration.settings, survey, copies, missing, guesses)
+        saved = migration.complete(lab_folders.default_rubric)
+        if migration.lacks_class_list and "roster" not in request.given:
+            raise Unusable(
+                f"earlier runs had a class list, which {term.out} has not saved: give --roster "
+                "FILE, or --reset roster to go without one"
+            )
+        resolver = Resolver(request, term, saved, Copies(request.out, scratch), missing)
         settings = resolver.resolve()
-        run = _new_run(request, settings, resolver.earlier.saved)
-        migration.complete_record(run)
-        hand_ins = intake.take_in(term, run, settings.subs, scratch, settings.options, settings.map)
-        resolver.require_no_guess(settings, hand_ins, run.due)
-        resolver.keep_checks_hidden(settings.rubric, hand_ins, run.due)
-        run.notices += resolver.notices
-        if "labs" not in request.given and settings.are_labs_named:
-            run.notices += due_labs.left_out(request, survey, term, hand_ins, settings.labs)
-        for line in resolver.lines:
-            say(f"  {line}")
+        run = _new_run(resolver, settings)
+        run.notices += migration.notices
+        hand_ins = intake.take_in(
+            term, run, settings.subs, scratch, settings.options, settings.maps
+        )
+        resolver.complete(settings, hand_ins, run.due)
+        _tell_settings(resolver, settings, term, run, hand_ins)
         batch.require_sandbox(settings, term, hand_ins)
-        marked = due_labs.with_marks(term)
-        guessing.confirm(request, resolver.guesses, resolver.dropped, run.due, marked)
         may_erase = removing.confirm(missing, term.out)
         resolver.try_new_packages()
         term.claim()  # Up to here, nothing of this run was written.
         migration.keep_reports(say)
         resolver.save(settings, hand_ins, run.due)
         migration.remove_unused_files()
-        run.named_labs = resolver.earlier.saved.named_labs
+        run.named_labs = saved.named_labs()
         term.save()
         student_reports = StudentReports(term)
         has_finished = batch.bring_up_to_date(settings, term, hand_ins, student_reports)
@@ -103,59 +76,51 @@ def _attempt(
             may_erase = False
         # This comes before the pages are written, since they would name an erased classmate.
         removing.carry_out(missing, may_erase, term.out, run)
-        run.settings = _describe_settings(settings, resolver.earlier.saved, term, run)
-        _warn_of_guesses(request, survey, resolver, term, run)
+        run.settings = list(lines.of_semester(saved, term))
         status = _publish(settings, term, run, hand_ins, student_reports)
         term.journal.end()
         return status
 
 
-def _new_run(request: Request, settings: Settings, saved: SavedSettings) -> Run:
-    run = Run(settings.labs, settings.are_labs_named, class_list=settings.class_list)
-    run.named_labs = saved.named_labs
+def _new_run(resolver: Resolver, settings: Settings) -> Run:
+    run = Run(list(settings.by_lab), bool(resolver.download.labs), class_list=settings.class_list)
+    run.named_labs = resolver.saved.named_labs()
     if settings.overrides:
         *run.more_overrides, run.overrides = settings.overrides
     run.stand_ins = settings.stand_ins
-    run.remembered = REMEMBERED.keys() - request.given.keys()
+    run.remembered = REMEMBERED.keys() - settings.given.keys()
     run.to_regrade = functools.partial(regrading.commands, settings, run)
-    run.to_align = aligning.Aligner(settings, saved, run).advice
-    if not settings.are_labs_named:
-        run.left_out = labs_left_out(settings.rubric, settings.labs)
-    if request.given.get("simulate") and set(settings.labs).isdisjoint(SIMULATED_LABS):
+    if not run.are_labs_named:
+        run.left_out = resolver.rubrics.left_out()
+    if settings.given.get("simulate") and set(run.labs).isdisjoint(SIMULATED_LABS):
         run.facts.append(cli.NOTHING_TO_SIMULATE)
     return run
 
 
-def _describe_settings(settings: Settings, saved: SavedSettings, term: Term, run: Run) -> list[str]:
-    """Return lines on the options by which the marks are given."""
-    counting = (work for account in term for work in account.current.values())
-    works = [work for work in counting if work.basis or work.download]
-    of_this_run = (work for work, _ in run.handed_in)
-    rows = settings.options.tests
-    up_to_date = {work for work in of_this_run if have_same_rows(work.tests, rows(work.lab))}
-    behind = rubric_versions.behind(saved, set(works) - up_to_date)
-    return settings_lines.describe(saved, term.out, works, behind)
-
-
-def _warn_of_guesses(
-    request: Request, survey: Survey, resolver: Resolver, term: Term, run: Run
+def _tell_settings(
+    resolver: Resolver, settings: Settings, term: Term, run: Run, hand_ins: list[HandIn]
 ) -> None:
-    """Tell the reports which downloads were graded with an option in doubt."""
-    saved = resolver.earlier.saved
-    own = saved.downloads[survey.digest]
-    in_use = {work.download for account in term for work in account.current.values()}
-    by_path = {
-        download.path: download
-        for digest, download in saved.downloads.items()
-        if digest in in_use and download.dropped
-    }
-    if own.dropped:
-        by_path.pop(own.path, None)
-    run.notices += map(guessing.reminder, by_path.values())
-    step = term.journal.last_step()
-    can_undo = step is not None and step.command == request.command()
-    if warning := guessing.warning(request, resolver.guesses, own, can_undo):
-        run.warnings.append(warning)
+    """Print what is in force, and give the reports what the teacher must know about it."""
+    for line in lines.of_run(resolver, settings, run.due):
+        say(f"  {line}")
+    if not any(term.out.glob("*")):
+        say(f"  {term.out} is a new folder, so no earlier option applies")
+    elif not (term.out / saved_settings.FILE).exists():
+        examples = "such as --task-edition or --with"  # The record does not always show them.
+        say(f"  {term.out} has saved no options, so give any that is missing above, {examples}")
+    run.facts += resolver.rubrics.remarks(run.due)
+    roster = settings.class_list
+    if roster and roster.lms and "roster" not in settings.given:
+        run.facts.append(
+            f"the roster is from {local_time(roster.date)}; if grades have changed in {roster.lms} "
+            "since, give a new export as --roster before you import gradebook.csv"
+        )
+    if "labs" in settings.given:
+        return
+    if run.are_labs_named:
+        run.notices += due_labs.left_out(resolver.survey, term, hand_ins, run.labs)
+    elif not resolver.download.options:
+        run.warnings += due_labs.perhaps_not_due(term, resolver.saved, hand_ins, run.due)
 
 
 def _publish(
@@ -171,10 +136,7 @@ def _publish(
     run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
     for name, doubt in run.doubts:  # They make the exit status 2, so the terminal must say why.
         say(f"{name}: {doubt}")
-    rubric = settings.rubric
-    due_tests = [test for test in rubric.tests if test.lab in run.due]
-    warnings = ignored_fields(rubric), lost_caps(rubric.path, due_tests), run.left_out
-    run.facts += filter(None, warnings)
+    run.facts += filter(None, [run.left_out])
     run.facts += decisions.unread_files(term, settings.overrides)
     overview = publishing.publish(term, run)
     student_reports.remember(most)
@@ -203,7 +165,8 @@ def _conclude(settings: Settings, term: Term, run: Run, overview: Overview) -> i
     of_this_run = [sheet.only(run.due) for sheet in sheets]
     print(f"{reports.describe_class(of_this_run)}: {settings.out / 'index.html'}")
     if missing := list(undecided_packages(sheets)):
-        names = " ".join([*settings.packages, *missing])
+        allowed = (name for lab in run.due for name in settings.by_lab[lab].packages)
+        names = " ".join(dict.fromkeys([*allowed, *missing]))
         say(f"submissions miss packages; if you know and allow them, add: --with {names}")
     if doubtful := overview.to_review(sheets):
         say(f'{counted(len(doubtful), "student")} under "Needs review" on that page')
@@ -278,8 +241,11 @@ def main(argv: list[str] | None = None) -> int:
         rubric = args.rubric or own.rubric
         vars(own).update(vars(args), lab=own.lab, rubric=rubric, verbose=True)
         return cli.run("labs grade", lambda: check_lab.check(own))
+    command = typed(["grade", *(sys.argv[1:] if argv is None else argv)])
     with tempfile.TemporaryDirectory(prefix="export-") as scratch:
-        return cli.run("labs grade", lambda: grade_class(args, Path(scratch)), interrupted)
+        return cli.run(
+            "labs grade", lambda: grade_class(Request.of(command, args), Path(scratch)), interrupted
+        )
 
 
 if __name__ == "__main__":

@@ -18,6 +18,7 @@ from labtools.grading.commands.last_failures import cache_folder
 from labtools.grading.common.files import Unusable
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
+from labtools.grading.submissions import rubrics
 from labtools.grading.submissions.folders import is_source, lab_in_name
 
 _FOR_TEACHERS = "For a teacher's own lab, write the path of its folder, which has checks.py"
@@ -82,7 +83,9 @@ def _lab_in(folder: Path) -> LabId | None:
 
 
 def default_rubric(lab: LabId) -> list[Test]:
-    """Return the rubric of a teacher's lab that this run has not loaded; none if it is gone."""
+    """Return a lab's built-in rubric, also if this run has not loaded it; none if it is gone."""
+    if tests := rubrics.built_in(lab):
+        return tests
     folder = _recall(str(lab))
     try:
         return known.read(folder).rubric() if folder else []

@@ -14,14 +14,12 @@ def known_to(term: Term, saved: SavedSettings) -> list[Path]:
 
 
 def _in_settings(saved: SavedSettings) -> Iterator[Path]:
-    files = [saved.roster, saved.overrides, saved.rubric_of_last_new_lab]
-    lab_options = [saved.of_new_labs, *saved.of_labs.values()]
+    files = [saved.class_list, saved.overrides, *saved.rubrics]
     for download in saved.downloads.values():
-        yield download.path
+        if download.path:
+            yield download.path
         files += [download.roster, download.overrides]
-        lab_options += download.of_labs.values()
-    for options in lab_options:
-        files += [options.rubric, options.map]
+    files += [file for options in saved.lab_options() for file in (options.rubric, options.map)]
     yield from (file.path for file in files if file)
     yield from saved.lab_folders.values()
 

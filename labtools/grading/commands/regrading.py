@@ -6,7 +6,7 @@ from pathlib import Path
 from labtools.catalog import LabId
 from labtools.common.words import typed
 from labtools.grading.commands import cli
-from labtools.grading.commands.settings import Settings
+from labtools.grading.commands.settings.resolver import Settings
 from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import basis
 from labtools.grading.term.record import Run, Work
@@ -29,7 +29,7 @@ def commands(settings: Settings, run: Run, works: list[Work]) -> list[str]:
     searched = settings.subs.resolve() if lab in run.due else None
     downloads = set()
     for work in outdated:
-        downloads.add(str(settings.subs) if work in in_this_run else download_of(work, searched))
+        downloads.add(str(settings.subs) if work in in_this_run else _download_of(work, searched))
     return [_command(settings, run, lab, download) for download in sorted(downloads)]
 
 
@@ -37,7 +37,7 @@ def _is_of_another_grader(work: Work) -> bool:
     return basis.KEPT in work.basis or basis.edition_of(work.basis) != basis.edition()
 
 
-def download_of(work: Work, searched: Path | None) -> str:
+def _download_of(work: Work, searched: Path | None) -> str:
     """Return the path under which a submission came, unless it is gone or `searched`."""
     place = Path(work.receipt.place)
     # A download may lie inside an archive, which is then what the teacher has given.
@@ -52,11 +52,11 @@ def _command(settings: Settings, run: Run, lab: LabId, download: str) -> str:
     labs = run.due if roster and roster.lms == MOODLE and lab in run.due else [lab]
     named = ",".join(map(cli.as_argument, labs))
     words = ["grade", download, settings.out, "--labs", named, "--new-marks"]
-    return typed([*words, *unsaved_options(settings, run, lab)])
+    return typed([*words, *_unsaved_options(settings, run, lab)])
 
 
-def unsaved_options(settings: Settings, run: Run, lab: LabId) -> list[object]:
-    """Return the options of this run that a run on a lab needs, and OUT does not remember."""
+def _unsaved_options(settings: Settings, run: Run, lab: LabId) -> list[object]:
+    """Return the options of this run that another download would not get from OUT."""
     words: list[object] = []
     roster = settings.class_list
     # A worksheet of Moodle belongs to one assignment.

@@ -6,12 +6,15 @@ from pathlib import Path
 from labtools.catalog import LabId, label
 from labtools.common.words import counted, typed
 from labtools.grading import reports
+from labtools.grading.commands import lab_folders
+from labtools.grading.commands.settings import lines
 from labtools.grading.reports.marks import labs_in_order, most_by_lab
 from labtools.grading.reports.pages import local_time
 from labtools.grading.submissions import Unusable
-from labtools.grading.term import saved_settings, settings_lines
+from labtools.grading.term import saved_settings
 from labtools.grading.term.journal import Journal, Step
 from labtools.grading.term.later_runs import has_run_after
+from labtools.grading.term.migrations import saved_options
 from labtools.grading.term.record import Account, Term, locked, read_account
 from labtools.grading.term.removal import MissingStudents
 from labtools.grading.term.student_reports import write_reports_of
@@ -42,8 +45,9 @@ def undo(out: Path, number: int | None) -> int:
     _say(f"restored the records of {counted(len(records), 'student')}, and {others}")
     if out / saved_settings.FILE in discarded:
         if saved := saved_settings.read(out):
+            saved = saved_options.completed(saved, restored, lab_folders.default_rubric)
             heading = f"restored the settings (with paths from {out}):"
-            _say("\n  ".join([heading, *settings_lines.describe(saved, out)]))
+            _say("\n  ".join([heading, *lines.of_semester(saved, restored)]))
         else:
             _say("removed the settings, so give all your options again")
     _say(f"the replaced files are in {term.journal.undone}, until a run changes something")

@@ -9,7 +9,7 @@ from labtools.grading.common.failures import Failure
 from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 
-VERSION = 13  # the format of OUT
+VERSION = 14  # the format of OUT
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
 BUSY = "The machine was busy, which may have cost points: check again when it is idle."

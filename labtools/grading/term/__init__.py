@@ -8,10 +8,6 @@ later_runs   finds a run that the journal lacks, by the seals of its steps
 undone_ties  keeps across --undo which submission an override was written for
 removal      erases a student whom the teacher has removed from the rest of OUT
 copies       of the teacher's files; saved_settings has the options that name them
-             settings_lines describes them; rubric_versions compares a result with its rubric
-inheritance  lets an appeal or late work follow the options of the class's download
-             unsaved_options finds in the record what the settings lack
-guesses      the signal that a remembered option may not suit a run
 violations   keeps a safety violation that a later run does not show
 migrations   brings what OUT has in an older format up to today's
 upgrades     keeps the marks of unchanged work after an upgrade

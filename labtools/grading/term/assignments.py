@@ -38,14 +38,14 @@ class Assignment:
                     self._retaken.add(lab)
 
     def labs(
-        self, named: Mapping[str, tuple[LabId, ...]], coming: Mapping[Account, set[LabId]] = {}
+        self, named: Mapping[str, list[LabId]], coming: Mapping[Account, set[LabId]] = {}
     ) -> set[LabId]:
         """Return the labs that were named for the class's download, or else those of most students.
 
         So the --labs of an appeal or of late work do not change the grades of the class.
 
         Args:
-            named: by the digest of each download, the labs of its --labs; the latest is last.
+            named: by the key of each download, the labs of its --labs; the latest is last.
             coming: the labs that students hand in now, and that the record lacks so far.
         """
         students: Counter[str] = Counter()

@@ -24,7 +24,7 @@ from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.grading.term import basis, programs, starters, upgrades, violations
 from labtools.grading.term.comparable import own_files, sources_among
 from labtools.grading.term.decisions import absent
-from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
+from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Run, Term, Work
 from labtools.grading.term.students import Directory, Members
 
 _MAX_SOURCES = 30  # files of a submission that are compared with others
@@ -211,26 +211,21 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
     return everything
 
 
-def follow_map(
-    term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId], is_remembered: bool = False
-) -> None:
-    """Scan the submissions that the map names again, with the folders that it gives.
-
-    Args:
-        is_remembered: the map was not given for this download, which may have another layout.
-    """
+def follow_maps(term: Term, run: Run, hand_ins: list[HandIn], maps: dict[LabId, Path]) -> None:
+    """Scan the submissions that a lab's map names again, with the folders that it gives."""
     roster = term.roster()
     for hand_in in hand_ins:
         for lab in hand_in.labs:
             for account, receipt in hand_in.members_in(lab):
                 roster.submissions[account.name].receipts[lab] = receipt
-    for (name, lab), folder in submissions.read_map(path, roster).items():
-        if lab not in labs:
-            continue
-        account = term.accounts[name]
-        own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
-        for hand_in in own:
-            _follow_row(hand_in, account, lab, folder, labs, is_remembered)
+    for path in dict.fromkeys(maps.values()):
+        for (name, lab), folder in submissions.read_map(path, roster).items():
+            if maps.get(lab) != path:
+                continue
+            account = term.accounts[name]
+            own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
+            for hand_in in own:
+                _follow_row(hand_in, account, lab, folder, run.labs, "map" in run.remembered)
 
 
 def _follow_row(
@@ -241,6 +236,7 @@ def _follow_row(
     labs: list[LabId],
     is_remembered: bool,
 ) -> None:
+    """Follow a row. A remembered map may be of a download that had another layout."""
     is_due = lab in hand_in.labs
     if is_remembered and not is_due and _is_for_other_labs(hand_in, account, lab):
         return

@@ -4,7 +4,7 @@ from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.catalog import LabId, label
+from labtools.catalog import REQUIRED, LabId, label
 from labtools.grading import submissions
 from labtools.grading.engine.grade import unjudged
 from labtools.grading.engine.options import Options
@@ -23,8 +23,8 @@ from labtools.grading.term import (
     students,
 )
 from labtools.grading.term.classroom import ClassroomDirectory
+from labtools.grading.term.copies import reading
 from labtools.grading.term.downloads import Files, HandIn
-from labtools.grading.term.guesses import reading
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
 
@@ -32,7 +32,7 @@ _Offer = tuple[HandIn, Work]
 
 
 def take_in(
-    term: Term, run: Run, subs: Path, scratch: Path, options: Options, map_file: Path | None
+    term: Term, run: Run, subs: Path, scratch: Path, options: Options, maps: dict[LabId, Path]
 ) -> list[HandIn]:
     """Add SUBS, the class list and the overrides to the semester; raise Unusable for a mistake.
 
@@ -56,13 +56,13 @@ def take_in(
     run.notices += students.renamings(names_before)
     for hand_in in hand_ins:
         groups.keep_members(term, run, hand_in)
-    if map_file:
-        is_remembered = "map" in run.remembered
-        with reading("map", is_remembered):
-            downloads.follow_map(term, hand_ins, map_file, run.labs, is_remembered)
+    if maps:
+        with reading("map", "map" in run.remembered):
+            downloads.follow_maps(term, run, hand_ins, maps)
     if not run.are_labs_named:
         assignments.leave_out_strays(term, run, hand_ins)
         earlier_labs.pass_over(hand_ins)
+    _require_fitting_maps(hand_ins, maps)
     _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     for path in *run.more_overrides, run.overrides:
@@ -73,9 +73,14 @@ def take_in(
     statuses.enter(term, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
-    _require_a_lab(run, hand_ins, subs)
+    _require_a_lab(term, run, hand_ins, subs)
     _add_notices(term, run, hand_ins, options)
-    paths = *run.more_overrides, run.overrides, map_file, run.class_list and run.class_list.path
+    paths = (
+        *run.more_overrides,
+        run.overrides,
+        *maps.values(),
+        run.class_list and run.class_list.path,
+    )
     own = [path.name for path in paths if path]
     if has_logins:
         own.append("scores.csv")  # Classroom 50 puts it beside the repositories.
@@ -91,7 +96,20 @@ def _date_tasks(term: Term, options: Options) -> None:
         options.tasks[lab] = tasks.of_record(task, releases)
 
 
-def _require_a_lab(run: Run, hand_ins: list[HandIn], subs: Path) -> None:
+def _require_fitting_maps(hand_ins: list[HandIn], maps: dict[LabId, Path]) -> None:
+    """Raise Unusable if a remembered map may pass over a student's repair in another folder."""
+    for hand_in in hand_ins:
+        left_alone = {lab for _, lab in hand_in.passed_over}
+        for lab in hand_in.changed_elsewhere:
+            if lab not in left_alone:
+                raise Unusable(
+                    f"{hand_in.submission.name} has changed, but not in the folder that "
+                    f"{maps[lab]} names for lab {label(lab)}: give the map as --map if it still "
+                    "holds, or else --reset map"
+                )
+
+
+def _require_a_lab(term: Term, run: Run, hand_ins: list[HandIn], subs: Path) -> None:
     """Raise Unusable if SUBS has nothing to grade, with the reason if one is known."""
     works = (work for hand_in in hand_ins for _, work in hand_in.works)
     has_commands = any(work.override.commands for work in works)
@@ -107,6 +125,8 @@ def _require_a_lab(run: Run, hand_ins: list[HandIn], subs: Path) -> None:
         why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
     elif run.left_out:
         why += f"; {run.left_out}"
+    elif not run.are_labs_named and set(term.labs) - set(REQUIRED):
+        why += " from 1 to 6: name any other with --labs"
     raise Unusable(f"no submission in {subs} holds a lab{why}")
 
 

@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterator
-from itertools import pairwise
 
 from labtools.catalog import LabId, label
 from labtools.common.words import counted, with_commands
@@ -14,7 +13,6 @@ from labtools.grading.submissions import tasks
 from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.term.basis import KEPT, RUBRIC, task_edition_of
 from labtools.grading.term.record import NOTHING, Run, Term, Work
-from labtools.grading.term.rubric_versions import hidden_checks
 from labtools.grading.term.upgrades import have_same_rows
 
 _Works = dict[str, Work]  # by student
@@ -26,7 +24,7 @@ def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
         work = account.current.get(lab)
         if work and _is_graded(work):
             works[account.name] = work
-    yield from _different_rubrics(run, lab, works)
+    yield from _different_rubrics(lab, works)
     yield from _waivers(lab, works)
     lines = [*_different_checks(lab, works), *_kept(lab, works)]
     if lines:
@@ -42,12 +40,32 @@ def _is_graded(work: Work) -> bool:
     return KEPT in work.basis or (is_there and Mark(work.result, work.override).is_given)
 
 
-def _different_rubrics(run: Run, lab: LabId, works: _Works) -> Iterator[str]:
-    recorded = {name: work for name, work in works.items() if RUBRIC in work.basis}
-    by_rubric = {work.basis[RUBRIC]: work.tests for work in recorded.values()}
-    has_same_points = all(have_same_rows(*pair) for pair in pairwise(by_rubric.values()))
-    if not has_same_points or len(set(map(hidden_checks, by_rubric.values()))) > 1:
-        yield f"The marks of lab {label(lab)} come from different rubrics. {run.to_align(recorded)}"
+def _different_rubrics(lab: LabId, works: _Works) -> Iterator[str]:
+    groups: list[tuple[Work, list[str]]] = []  # a submission with each rubric, and who has that
+    for name, work in sorted(works.items()):
+        if RUBRIC not in work.basis:
+            continue
+        names = next((names for sample, names in groups if _have_same_rubric(sample, work)), None)
+        if names:
+            names.append(name)
+        else:
+            groups.append((work, [name]))
+    if len(groups) > 1:
+        students = "; another for ".join(some(names) for _, names in groups)
+        yield (
+            f"The marks of lab {label(lab)} come from different rubrics (one for {students}). "
+            "Unless you intend that, grade the download with the wrong one again; a rubric that "
+            "you have given for that download holds until you give another"
+        )
+
+
+def _have_same_rubric(one: Work, other: Work) -> bool:
+    def hidden(work: Work) -> set[str]:
+        return {test.test for test in work.tests if test.visibility != "visible"}
+
+    if one.basis[RUBRIC] == other.basis[RUBRIC]:
+        return True
+    return have_same_rows(one.tests, other.tests) and hidden(one) == hidden(other)
 
 
 def _waivers(lab: LabId, works: _Works) -> Iterator[str]:

@@ -44,7 +44,6 @@ from labtools.grading.term.packed import pack
 FORMAT = VERSION  # Raise it with any change of the stored fields; see migrations/.
 FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
-SAME_RUBRIC = "Grade its downloads with the same one"
 
 
 @dataclass(eq=False)
@@ -70,7 +69,7 @@ class Work:
     rows_by_file: dict[str, list[dict[str, str]]] = field(default_factory=dict)
     # By file: the rows that another file has replaced; see migrations/replaced_rows.py.
     replaced_rows: dict[str, list[dict[str, str]]] = field(default_factory=dict)
-    download: str = ""  # the digest of the saved download whose options it has
+    download: str = ""  # the key of the saved download whose options it has
     programs: str = ""  # their digest; see programs.py
     # The digests of the programs that came in beside a new lab, and so did not replace it.
     passed_over: list[str] = field(default_factory=list)
@@ -186,8 +185,8 @@ class Run:
 
     labs: list[LabId]  # of --labs
     are_labs_named: bool = False  # by --labs, in this run or in the download's last
-    # By the digest of each saved download: the labs that --labs has named for it.
-    named_labs: dict[str, tuple[LabId, ...]] = field(default_factory=dict)
+    # By the key of each saved download: the labs that --labs has named for it.
+    named_labs: dict[str, list[LabId]] = field(default_factory=dict)
     due: list[LabId] = field(default_factory=list)  # of its downloads
     class_list: ClassList | None = None
     overrides: Path | None = None
@@ -200,8 +199,6 @@ class Run:
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
     # It returns the commands that give today's marks to these submissions of one lab.
     to_regrade: Callable[[list[Work]], list[str]] = lambda works: []
-    # It returns the advice on how to give these students' submissions of one lab the same rubric.
-    to_align: Callable[[dict[str, Work]], str] = lambda works: SAME_RUBRIC
     more_overrides: list[Path] = field(default_factory=list)  # that are read before `overrides`
     stand_ins: dict[Path, Path] = field(default_factory=dict)  # copies of overrides that are gone
     remembered: set[str] = field(default_factory=set)  # the options that were not typed

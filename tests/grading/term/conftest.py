@@ -5,6 +5,7 @@ import csv
 import io
 import itertools
 import os
+import re
 import shlex
 from pathlib import Path
 from unittest import mock
@@ -18,7 +19,7 @@ from labtools.grading.term import basis, similarity
 from tests.grading.samples import contents, put, zipped
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.term.released import unpack_course
-from tests.grading.term.works import RUBRIC, canvas
+from tests.grading.term.works import CHECKS, RUBRIC, canvas
 
 DAY = 86400  # seconds
 READING = """
@@ -40,6 +41,11 @@ class ReadingMachine(ScriptedMachine):
 
 class Killed(BaseException):
     pass
+
+
+def shows_hidden_check(lab):
+    report = Path("out/ann/report.html").read_text("utf-8")
+    return bool(re.search(rf"\b{CHECKS[lab][1]}\b", report))
 
 
 def offered(said):
@@ -99,19 +105,12 @@ class Teacher:
         ):
             return self.run(arguments, status)
 
-    def declined(self, arguments):
-        """Say no to a command's question; return the arguments of the commands that it offers."""
-        before = contents(self.out)
-        said = self.answer(arguments, "n\n", status=2)
-        assert "[y/N]" in said and contents(self.out) == before
-        return offered(said)
-
     def stopped(self, arguments):
-        """Run a command that must change nothing; return the arguments of those that it offers."""
+        """Run a command that must change nothing; return all that it prints."""
         before = contents(self.out)
         said = self.run(arguments, status=2)
         assert contents(self.out) == before
-        return offered(said)
+        return said
 
     def resume(self, course, grader):
         """Take over the files and the OUT of a course in released/courses.py."""

@@ -24,7 +24,7 @@ def shape(kind):
 print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
 """
 # An older grader takes an unknown field for damage. So raise results.VERSION, and add a row here.
-DIGESTS = {13: "79886bc922e7"}
+DIGESTS = {14: "79886bc922e7"}
 
 
 def stored_today():

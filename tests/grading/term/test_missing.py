@@ -14,7 +14,6 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.term.journal import KEPT_STEPS
-from tests.grading.samples import put
 from tests.grading.term.conftest import READING, Killed
 from tests.grading.term.test_removal import (
     CLASS,
@@ -26,7 +25,6 @@ from tests.grading.term.test_removal import (
     remove,
     traces,
 )
-from tests.grading.term.works import work
 from tests.support.marks import next_stage
 
 OF_ZED = "zed", "record/zed.json"
@@ -72,12 +70,6 @@ def penalised(teacher):
 def test_a_run_that_stops_changes_nothing(penalised, slip):
     with zed_is_away():
         penalised.stopped(slip)
-
-
-def test_a_run_that_is_declined_changes_nothing(penalised):
-    put(Path("week2"), work("bob/", 1))
-    with zed_is_away():
-        assert penalised.declined("week2 out")
 
 
 def test_a_run_that_is_interrupted_erases_nothing(penalised):

@@ -87,7 +87,7 @@ def test_an_out_that_was_moved_before_the_upgrade_goes_on_too(
 def test_the_saved_options_count_also_without_the_teacher_s_rubric(teacher):
     Path("rubric.csv").unlink()
     for command in "late.zip out --labs 2 --roster class.csv", "week2.zip out":
-        assert "seed: 7" in teacher.run(command)
+        assert "seed of lab 2: 7" in teacher.run(command)
         assert marks(teacher) == WITH_LATE
     assert "client_ends_when_the_server_goes" not in report(teacher, "bob_2")
 

@@ -12,7 +12,7 @@ import pytest
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.term.journal import KEPT_STEPS
 from tests.grading.samples import contents
-from tests.grading.term.conftest import Killed
+from tests.grading.term.conftest import Killed, offered
 from tests.grading.term.works import RUBRIC, canvas
 from tests.support.marks import next_stage
 
@@ -69,7 +69,7 @@ def test_a_mistake_is_taken_back_even_after_it_was_repeated(week1, link_error):
         week1.run(MISTAKE)
         said = week1.run("--undo out")
     assert semester() == before and not Path("out/cy_3").exists()
-    assert MISTAKE in said and "Lab 1: --rubric ../rubric.csv" in said
+    assert MISTAKE in said and "Lab 1 in ../week1.zip: --rubric ../rubric.csv" in said
     assert "ann_1: Lab 1: from 110 (submission 2) back to 60" in said
     assert "cy_3: Lab 2: from 110 back to no mark" in said
     week1.run("week1.zip out")
@@ -88,12 +88,12 @@ def test_the_teacher_s_own_files_stay_also_if_the_first_run_is_taken_back(week1)
 def test_only_the_printed_command_goes_further_back(week1):
     before = semester()
     week1.run(MISTAKE)
-    week1.run("week1.zip out")
+    week1.run("week1.zip out --seed 1")
     week1.run("--undo out")
-    [further] = week1.stopped("--undo out")
+    [further] = offered(week1.stopped("--undo out"))
     week1.run(further)
     assert semester() == before
-    assert week1.stopped(further) == ["--undo out --step 1"]
+    assert offered(week1.stopped(further)) == ["--undo out --step 1"]
 
 
 def test_a_regrade_by_a_deleted_folder_does_not_come_back(week1):
@@ -126,7 +126,7 @@ def test_an_undo_that_is_killed_blocks_grading_and_can_be_finished(week1):
     mistaken = semester()
     for _ in kills(week1, "--undo out"):
         if semester() != mistaken:
-            assert week1.stopped("week1.zip out") == ["--undo out"]
+            assert offered(week1.stopped("week1.zip out")) == ["--undo out"]
         week1.run("--undo out")
         assert semester() == before
 

@@ -16,7 +16,7 @@ These need more than one file, and come before a run enters its download:
 migration      calls the modules below; for an OUT of today, they find nothing to do
 results_files  formats 1 and 2 had no record; this also replaces a record that is lost
 set_aside      format 3: one release took the records of the next for damaged
-saved_options  formats up to 11 saved no options, or not all of them
+saved_options  formats up to 10 saved no options, or not those of each download
 code_pages     formats 10 to 12 have copies of rosters in the encoding of the original
 
 These need a file of the teacher, and so wait for a run that reads it:

@@ -6,24 +6,27 @@ from labtools.catalog import slug
 from labtools.grading import reports
 from labtools.grading.term import saved_settings
 from labtools.grading.term.migrations import code_pages, results_files, saved_options, set_aside
-from labtools.grading.term.record import FORMAT, Run, Term
+from labtools.grading.term.record import FORMAT, Term
+from labtools.grading.term.saved_settings import SavedSettings
 
 
 class Migration:
-    """Make it as soon as the term is open. `settings` then has OUT's options in today's format."""
+    """Make it as soon as the term is open, and `complete` the term before a run reads it."""
 
     def __init__(self, term: Term) -> None:
         self._term = term
-        stored = saved_settings.read(term.out)
-        self.settings = saved_options.completed(stored, term)
+        self._stored = saved_settings.read(term.out)
         self._unrecorded: dict[str, int] = {}  # the folders of formats 1 and 2
-        if not stored or stored.format < FORMAT:
+        self.notices: list[str] = []
+        self.lacks_class_list = not self._stored and saved_options.had_class_list(term)
+        if not self._stored or self._stored.format < FORMAT:
             code_pages.convert_copies(term)
 
-    def complete_record(self, run: Run) -> None:
-        """Enter the marks that OUT has outside of its record."""
-        set_aside.take_back(self._term, run)
+    def complete(self, built_in: saved_options.BuiltIn) -> SavedSettings:
+        """Enter the marks that OUT has outside of its record; return the options of all marks."""
+        self.notices += set_aside.take_back(self._term)
         self._unrecorded = results_files.adopt(self._term)
+        return saved_options.completed(self._stored, self._term, built_in)
 
     def keep_reports(self, say: Callable[[str], None]) -> None:
         """Copy the reports of formats 1 and 2 before the run replaces them, and say where to."""

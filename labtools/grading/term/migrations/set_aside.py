@@ -17,15 +17,18 @@ from labtools.grading.submissions.overrides import Override, apply_row
 from labtools.grading.term import identity, intake
 from labtools.grading.term.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.grading.term.downloads import Files
-from labtools.grading.term.record import Account, Run, Term, Work, read_account
+from labtools.grading.term.record import Account, Term, Work, read_account
 from labtools.grading.term.students import add_aliases
 from labtools.grading.term.upgrades import have_same_rows
 
 _ONE_RUN = 1.0  # s within which a run has renamed all its files
 
 
-def take_back(term: Term, run: Run) -> None:
-    """Enter each intact record among the *.damaged files. The next save removes those files."""
+def take_back(term: Term) -> list[str]:
+    """Enter each intact record among the *.damaged files, and return a notice if there is one.
+
+    The next save removes those files.
+    """
     paths = sorted(term.folder.glob("*.damaged"), key=_time_of, reverse=True)
     whole = {path: account for path in paths if (account := read_account(path))}
     oldest = {account.name: account for account in whole.values()}
@@ -38,11 +41,12 @@ def take_back(term: Term, run: Run) -> None:
             _merge(old, later, uploads)
             term.drop(later.name)
         term.restore(old, path)
-    if names := sorted(oldest):
-        run.notices.append(
-            f"An older grader had set the records of {some(names)} aside as damaged. They are "
-            "whole, and their marks count again"
-        )
+    if not oldest:
+        return []
+    return [
+        f"An older grader had set the records of {some(sorted(oldest))} aside as damaged. They are "
+        "whole, and their marks count again"
+    ]
 
 
 def _time_of(path: Path) -> float:

@@ -1,5 +1,7 @@
 """The steps for OUT/settings.json. Format 10 is the first that has it."""
 
+from pathlib import PurePosixPath
+
 from labtools.grading.term.migrations import steps
 from labtools.grading.term.migrations.steps import Steps, Stored
 
@@ -23,14 +25,53 @@ def _give_options_to_downloads(settings: Stored) -> None:
 
 
 def _add_following(settings: Stored) -> None:
-    """Let no download follow another; saved_options.py links them by the record."""
+    """Nothing tells which options were typed, so no download follows another."""
     settings["rubric_dates"] = {}
     for download in settings["downloads"].values():
         download |= {"follows": {}, "includes": []}
 
 
-def _require_sandbox(settings: Stored) -> None:
-    settings["no_sandbox"] = False
+def _note_typed_options(settings: Stored) -> None:
+    """A download keeps the options in which it has followed no other."""
+    old = settings["downloads"]
+    rubrics = [settings.pop("of_new_labs")["rubric"], settings.pop("rubric_of_last_new_lab")]
+    rubrics += [options["rubric"] for options in settings.pop("of_labs").values()]
+    settings["downloads"] = {}
+    for key, download in old.items():
+        dropped = download["dropped"]
+        new = {name: download[name] for name in ("path", "labs", "roster", "overrides")}
+        if "roster" in dropped:
+            new["roster"] = None
+        new["options"] = {}
+        for lab, options in download["of_labs"].items():
+            used = {name: value for name, value in options.items() if name not in dropped}
+            typed = [name for name in used if _is_typed(old, download, lab, name)]
+            new["options"][lab] = used | {"typed": typed}
+            rubrics.append(options["rubric"])
+        settings["downloads"][key] = new
+        for earlier in settings["downloads"].keys() & download["includes"]:
+            if old[earlier]["of_labs"].keys() == download["of_labs"].keys():
+                settings["downloads"][earlier]["labs"] = download["labs"]
+    dates = settings.pop("rubric_dates")
+    versions = {(rubric["path"], rubric["copy"]) for rubric in rubrics if rubric}
+    settings["rubrics"] = [
+        {"path": path, "copy": copy, "date": dates.get(PurePosixPath(copy).parent.name)}
+        for path, copy in sorted(versions)
+    ]
+    settings["class_list"] = settings.pop("roster")
+    del settings["needs_labs"]
 
 
-STEPS: Steps = {10: _give_options_to_downloads, 11: _add_following, 12: _require_sandbox}
+def _is_typed(downloads: Stored, download: Stored, lab: str, name: str) -> bool:
+    """A download that had grown was saved anew, and followed its own earlier version."""
+    for _ in downloads:  # An edit by hand may have made a cycle.
+        key = download["follows"].get(lab, {}).get(name)
+        if not key:
+            return True
+        if key not in download["includes"] and downloads[key]["path"] != download["path"]:
+            break
+        download = downloads[key]
+    return False
+
+
+STEPS: Steps = {10: _give_options_to_downloads, 11: _add_following, 13: _note_typed_options}

@@ -20,7 +20,7 @@ from tests.grading.samples import put
 FOLDER = Path(__file__).parent
 HANDOUTS = FOLDER / "handouts.tar.xz"
 HOME = "/home/teacher/course"
-# The format of OUT that each grader writes. No release had 4 or 5, so commits stand for them.
+# The format of OUT that each grader writes. No release had 4, 5 or 13, so commits stand for them.
 FORMATS = {
     "1.0.1": 1,
     "1.1.0": 2,
@@ -39,6 +39,7 @@ FORMATS = {
     "1.12.0": 11,
     "1.13.0": 12,
     "1.14.0": 12,
+    "b6af68f2": 13,
 }
 
 

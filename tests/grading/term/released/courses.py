@@ -332,7 +332,7 @@ def two_files_of_overrides(teacher, first, second):
     grade_with_row(teacher, "2.csv", second)
 
 
-# Formats 10 to 12
+# Formats 10 to 13
 
 
 @course("1.11.0")
@@ -367,6 +367,31 @@ def appeal_and_resit(teacher, has_grown):
         teacher.download("week1.zip", *works, work("di/"))
         teacher.run(WEEK1)
     teacher.run("resit.zip out --rubric resit.csv")
+
+
+@course("1.14.0", "b6af68f2")
+def grown_resit_and_appeal(teacher):
+    """Di joins the resit. Ann's appeal comes after that, and so inherits the resit's rubric."""
+    teacher.write("resit.csv", RUBRIC.replace("60", "30"))
+    teacher.download("week1.zip", work("ann/", 1, 0), work("bob/"), work("cy/"))
+    teacher.run(WEEK1)
+    teacher.download("resit.zip", work("eve/"))
+    teacher.run("resit.zip out --rubric resit.csv")
+    teacher.download("resit.zip", work("eve/"), work("di/"))
+    teacher.run("resit.zip out")
+    teacher.download("appeal.zip", work("ann/"))
+    teacher.run("appeal.zip out")
+
+
+@course("1.14.0")
+def dropped_rubric(teacher):
+    """Di's two labs had different rubrics, so the grader takes the built-in one."""
+    for lab, points in (1, "70"), (2, "30"):
+        teacher.write(f"{lab}.csv", RUBRIC.replace("60", points))
+        teacher.download(f"week{lab}.zip", work("ann/", lab), work("bob/", lab))
+        teacher.run(f"week{lab}.zip out --rubric {lab}.csv")
+    teacher.download("both.zip", work("di/lab1/"), work("di/lab2/", 2))
+    teacher.run("both.zip out --labs 1,2")
 
 
 @course("1.11.0")
