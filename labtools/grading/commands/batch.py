@@ -125,6 +125,8 @@ def bring_up_to_date(
     """
     by_name = _by_name(hand_ins)
     parts = _parts(settings, by_name)
+    if not parts:
+        say("nothing to grade: other submissions of these students count instead")
     begun = time.monotonic()
     is_all_judged = True
     for part in parts:

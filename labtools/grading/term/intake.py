@@ -125,8 +125,8 @@ def _require_a_lab(term: Term, run: Run, hand_ins: list[HandIn], subs: Path) -> 
         why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
     elif run.left_out:
         why += f"; {run.left_out}"
-    elif not run.are_labs_named and set(term.labs) - set(REQUIRED):
-        why += " from 1 to 6: name any other with --labs"
+    elif "labs" in run.remembered and set(term.labs) - set(REQUIRED):
+        why += f" among {', '.join(map(label, run.labs))}: name any other with --labs"
     raise Unusable(f"no submission in {subs} holds a lab{why}")
 
 

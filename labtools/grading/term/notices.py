@@ -1,11 +1,12 @@
 """Tell the teacher where the marks of one lab were not all given by the same rules."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from labtools.catalog import LabId, label
 from labtools.common.words import counted, with_commands
 from labtools.grading.common.editions import LATER_RULES, release_order
+from labtools.grading.common.results import Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.reports.review import some
@@ -41,31 +42,36 @@ def _is_graded(work: Work) -> bool:
 
 
 def _different_rubrics(lab: LabId, works: _Works) -> Iterator[str]:
-    groups: list[tuple[Work, list[str]]] = []  # a submission with each rubric, and who has that
-    for name, work in sorted(works.items()):
-        if RUBRIC not in work.basis:
-            continue
-        names = next((names for sample, names in groups if _have_same_rubric(sample, work)), None)
-        if names:
-            names.append(name)
-        else:
-            groups.append((work, [name]))
-    if len(groups) > 1:
-        students = "; another for ".join(some(names) for _, names in groups)
+    recorded = {name: work for name, work in sorted(works.items()) if RUBRIC in work.basis}
+    if groups := _groups(recorded, have_same_rows):
         yield (
-            f"The marks of lab {label(lab)} come from different rubrics (one for {students}). "
-            "Unless you intend that, grade the download with the wrong one again; a rubric that "
-            "you have given for that download holds until you give another"
+            f"The marks of lab {label(lab)} come from different rubrics (one for {groups}). The "
+            "top of index.html names the rubric of each download. Unless you intend this, grade "
+            "the others again, with the class's --rubric if you had given them another"
+        )
+    elif groups := _groups(recorded, lambda one, other: _hidden(one) == _hidden(other)):
+        yield (
+            f"The reports on lab {label(lab)} hide different checks (one set for {groups}). Unless "
+            "you intend this, give the same --rubric for each download"
         )
 
 
-def _have_same_rubric(one: Work, other: Work) -> bool:
-    def hidden(work: Work) -> set[str]:
-        return {test.test for test in work.tests if test.visibility != "visible"}
+def _groups(works: _Works, are_alike: Callable[[list[Test], list[Test]], bool]) -> str:
+    """Return the students in groups whose rubrics are alike, or "" if there is only one group."""
+    samples: list[list[Test]] = []
+    by_hash: dict[str, int] = {}  # the place of each rubric's sample
+    names = defaultdict(list)
+    for name, work in works.items():
+        key = work.basis[RUBRIC]
+        if key not in by_hash:
+            samples.append(work.tests)
+            by_hash[key] = [are_alike(sample, work.tests) for sample in samples].index(True)
+        names[by_hash[key]].append(name)
+    return "; another for ".join(map(some, names.values())) if len(names) > 1 else ""
 
-    if one.basis[RUBRIC] == other.basis[RUBRIC]:
-        return True
-    return have_same_rows(one.tests, other.tests) and hidden(one) == hidden(other)
+
+def _hidden(tests: list[Test]) -> set[str]:
+    return {test.test for test in tests if test.visibility != "visible"}
 
 
 def _waivers(lab: LabId, works: _Works) -> Iterator[str]:

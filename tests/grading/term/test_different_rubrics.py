@@ -27,13 +27,17 @@ def without_cy(week1):
     return week1
 
 
-@pytest.mark.parametrize("rubric", [RUBRIC.replace("60", "70"), HIDING], ids=["points", "hidden"])
-def test_the_notice_names_the_students_until_their_download_is_graded_again(week1, rubric):
+@pytest.mark.parametrize(
+    "rubric, start",
+    [(RUBRIC.replace("60", "70"), "different rubrics (one"), (HIDING, "different checks (one set")],
+    ids=["points", "hidden"],
+)
+def test_the_notice_names_the_students_until_their_download_is_graded_again(week1, rubric, start):
     week1.write("corrected.csv", rubric)
     week1.run("late.zip out")
-    notice = "different rubrics (one for ann, bob, cy; another for di)"
+    notice = f"{start} for ann, bob, cy; another for di)"
     assert notice in week1.run(CORRECTION) and notice in week1.section("review")
-    assert "different rubrics" not in week1.run("late.zip out")
+    assert "different" not in week1.run("late.zip out")
 
 
 @pytest.mark.parametrize("has_lost_settings", [False, True])

@@ -142,6 +142,12 @@ def test_the_class_is_the_download_with_most_marks_or_else_the_earlier(week1, re
     assert marks(week1)["di"] == mark
 
 
+def test_a_run_on_work_that_is_all_replaced_says_so(appealed):
+    appealed.download("resit.zip", work("ann/", 1, 60))
+    appealed.run(RESIT)
+    assert "nothing to grade" in appealed.run("appeal.zip out --rubric corrected.csv")
+
+
 def test_students_without_a_lab_do_not_make_their_download_its_class(week1):
     second = (work(f"{name}/lab2/", 2) for name in "wxyz")
     week1.download("mixed.zip", work("eve/lab1/"), *second)

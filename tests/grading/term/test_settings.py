@@ -150,6 +150,11 @@ def test_a_rubric_that_lacks_a_new_lab_stops_the_run(teacher, labs):
     assert teacher.marks()["bob"] == ["5"]
 
 
+def test_a_rubric_of_a_lab_that_is_not_loaded_names_the_lab_that_it_lacks(week1):
+    week1.write("rubric.csv", "lab,test,points\ncounter,counts,5\n")
+    assert "has no check of lab 2" in week1.stopped("week2.zip out --labs 2")
+
+
 # The files
 
 
@@ -214,7 +219,7 @@ def test_the_copy_of_the_overrides_has_their_last_edit(week1):
     week1.write("decided.csv", "submission,lab,adjust\nann,2,-9\n")
     week1.run("week1.zip out")
     os.remove("decided.csv")
-    week1.run("week2.zip out --labs 2")
+    assert "the saved copy of decided.csv" in week1.run("week2.zip out --labs 2")
     assert week1.marks()["ann"] == ["60", "91"]
 
 

@@ -33,15 +33,19 @@ class LabRubrics:
 
     def add(self, lab: LabId, choice: Choice, is_named: bool) -> None:
         """Read a lab's rubric. Without --labs, a rubric typed for the download may leave it out."""
+        is_typed = "rubric" in choice.options.typed
         try:
             with reading("rubric", not self._is_given):
-                rubric = self._read(lab, choice)
-            if "rubric" in choice.options.typed:
-                self._typed[rubric.path] = rubric
-            if any(test.lab == lab for test in rubric.tests):
+                path = self._version(lab, choice)
+                # Another lab's rubric cannot be loaded, if that lab is a teacher's own.
+                is_for_lab = self._is_given or path == DEFAULT_RUBRIC or rubrics.rows_of(path, lab)
+                rubric = self._load(path) if is_for_lab else None
+            if rubric and any(test.lab == lab for test in rubric.tests):
                 self.by_lab[lab] = rubric
-            elif is_named or "rubric" not in choice.options.typed:
-                lacks = f"the rubric {rubric.path} has no check of lab {label(lab)}"
+                if is_typed:
+                    self._typed[path] = rubric
+            elif is_named or not is_typed:
+                lacks = f"the rubric {path} has no check of lab {label(lab)}"
                 raise Unusable(f"{lacks}: {_ADVICE if is_named else _ADVICE + _OR_LABS}")
         except Unusable as error:
             if self._is_given:
@@ -83,16 +87,17 @@ class LabRubrics:
                 )
         return list(filter(None, lines))
 
-    def _read(self, lab: LabId, choice: Choice) -> Rubric:
+    def _version(self, lab: LabId, choice: Choice) -> Path:
+        """Return where to read a lab's rubric."""
         version = choice.options.rubric
         if not version:
-            return self._load(DEFAULT_RUBRIC)
+            return DEFAULT_RUBRIC
         newest = self._copies.newest(version)
         if choice.is_new_lab:  # No mark has the version before the teacher's edits.
             version = choice.options.rubric = newest
         if newest != version and not rubrics.have_same_rows(lab, version.copy, newest.path):
             self._edited[lab] = as_typed(newest.path)
-        return self._load(self._copies.to_read(version))
+        return self._copies.to_read(version)
 
 
 def _hidden_in_reports(term: Term, hand_ins: list[HandIn], lab: LabId) -> dict[str, str]:

@@ -12,6 +12,7 @@ from labtools.grading.term.copies import as_typed
 from labtools.grading.term.record import Term
 from labtools.grading.term.saved_settings import LabOptions, SavedFile, SavedSettings, from_out
 
+_GONE = "the saved copy of {}, which is gone"
 _NO_SANDBOX = "programs run even where no sandbox works"
 
 
@@ -32,7 +33,9 @@ def of_run(resolver: Resolver, settings: Settings, due: list[LabId]) -> Iterator
     if settings.class_list and (columns := settings.class_list.named):
         yield line("column", ", ".join(f"{label(lab)}={columns[lab]}" for lab in columns))
     if resolver.saved.overrides and settings.overrides:
-        yield line("overrides", ", ".join(map(str, settings.overrides)))
+        gone = settings.stand_ins
+        files = (_GONE.format(path) if path in gone else str(path) for path in settings.overrides)
+        yield line("overrides", ", ".join(files))
     if settings.no_sandbox:
         yield line("no_sandbox", _NO_SANDBOX)
 
@@ -63,7 +66,7 @@ def _file(file: SavedFile, used: Path) -> str:
         return str(used)
     if file.path.exists():
         return f"{as_typed(file.path)} without your later edits"
-    return f"the saved copy of {as_typed(file.path)}, which is gone"
+    return _GONE.format(as_typed(file.path))
 
 
 def _plain_values(options: LabOptions) -> dict[str, str]:
