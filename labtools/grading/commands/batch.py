@@ -109,9 +109,8 @@ def require_sandbox(settings: Settings, term: Term, hand_ins: list[HandIn]) -> N
         return
     by_name = _by_name(hand_ins)
     parts = _parts(settings, by_name)
-    if any(
-        _to_simulate(settings, part) or _outdated(settings, term, by_name, part) for part in parts
-    ):
+    may_search = any(_to_simulate(settings, part) for part in parts)
+    if may_search or any(_outdated(settings, term, by_name, part) for part in parts):
         with cli.this_machine(settings) as machine:
             cli.require_sandbox(machine)
 

@@ -39,8 +39,9 @@ from labtools.grading.term.removal import MissingStudents
 from labtools.grading.term.student_reports import StudentReports
 
 
-def grade_class(request: Request, scratch: Path) -> int:
+def grade_class(command: str, args: argparse.Namespace, scratch: Path) -> int:
     """Add SUBS to the term, grade what needs it, and write the reports; return the exit status."""
+    request = Request.of(command, args)
     say(f"grading {request.subs} into {request.out}")
     with Term(request.out) as term:
         migration = Migration(term)
@@ -243,9 +244,7 @@ def main(argv: list[str] | None = None) -> int:
         return cli.run("labs grade", lambda: check_lab.check(own))
     command = typed(["grade", *(sys.argv[1:] if argv is None else argv)])
     with tempfile.TemporaryDirectory(prefix="export-") as scratch:
-        return cli.run(
-            "labs grade", lambda: grade_class(Request.of(command, args), Path(scratch)), interrupted
-        )
+        return cli.run("labs grade", lambda: grade_class(command, args, Path(scratch)), interrupted)
 
 
 if __name__ == "__main__":

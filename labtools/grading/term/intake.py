@@ -75,12 +75,8 @@ def take_in(
     run.due = [lab for lab in run.labs if lab in covered]
     _require_a_lab(term, run, hand_ins, subs)
     _add_notices(term, run, hand_ins, options)
-    paths = (
-        *run.more_overrides,
-        run.overrides,
-        *maps.values(),
-        run.class_list and run.class_list.path,
-    )
+    roster_file = run.class_list and run.class_list.path
+    paths = *run.more_overrides, run.overrides, *maps.values(), roster_file
     own = [path.name for path in paths if path]
     if has_logins:
         own.append("scores.csv")  # Classroom 50 puts it beside the repositories.

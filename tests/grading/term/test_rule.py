@@ -209,7 +209,18 @@ def test_what_is_typed_for_a_download_changes_only_the_labs_of_that_run(teacher)
     assert teacher.marks()["di"] == ["110", "70"] and teacher.graded == 0
 
 
-def test_a_download_s_own_rubric_also_holds_for_its_next_lab(week1):
+def test_this_week_s_rubric_does_not_regrade_last_week_s_lab_in_the_same_repositories(teacher):
+    first = [work(f"{name}/lab1/") for name in ("ann", "bob")]
+    teacher.download("repos.zip", *first)
+    teacher.run("repos.zip out --labs 1 --rubric corrected.csv")
+    teacher.download("repos.zip", *first, work("ann/lab2/", 2), work("bob/lab2/", 2))
+    teacher.run("repos.zip out --labs 2 --rubric resit.csv")
+    for options in "--labs 1", "--labs 1,2", "":
+        teacher.run(f"repos.zip out {options}")
+        assert teacher.marks()["ann"] == ["110", "70"] and teacher.graded == 0
+
+
+def test_a_resit_s_rubric_also_holds_for_its_next_lab(week1):
     for command in "week2.zip out", "both.zip out --labs 1 --rubric resit.csv":
         week1.run(command)
     week1.run("both.zip out --labs 2")

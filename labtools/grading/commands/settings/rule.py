@@ -36,8 +36,7 @@ def choose(
     source_lab = lab if own_class else _newest_lab(term, saved) or lab
     source = own_class or class_of(term, saved, source_lab)
     of_class = source.options[source_lab] if source else LabOptions()
-    # What was typed for a download also holds for a lab that is graded in it for the first time.
-    own = download.options.get(lab) or next(reversed(download.options.values()), LabOptions())
+    own = download.options.get(lab) or _for_further_lab(term, saved, download, "labs" in given)
 
     options = LabOptions(typed=[name for name in LAB_OPTIONS if name in given or name in own.typed])
     for name in LAB_OPTIONS:
@@ -62,6 +61,21 @@ def class_of(term: Term, saved: SavedSettings, lab: LabId) -> Download | None:
     marks = Counter(work.download for work in works if work.content != NOTHING)
     keys = [key for key, download in saved.downloads.items() if lab in download.options]
     return saved.downloads[max(keys, key=marks.__getitem__)] if keys else None
+
+
+def _for_further_lab(
+    term: Term, saved: SavedSettings, download: Download, is_named: bool
+) -> LabOptions:
+    """Return a download's options for a lab that it has not been graded for.
+
+    A class may hand in all its labs each week. This week's rubric is then not last week's.
+    """
+    if not download.options:
+        return LabOptions()
+    *_, last_lab = download.options
+    if is_named and class_of(term, saved, last_lab) is download:
+        return LabOptions()
+    return download.options[last_lab]
 
 
 def _newest_lab(term: Term, saved: SavedSettings) -> LabId | None:

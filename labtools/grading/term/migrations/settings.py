@@ -21,7 +21,7 @@ def _give_options_to_downloads(settings: Stored) -> None:
         if path := download["roster"]:  # Only the last roster has a known copy.
             is_last = last_roster and last_roster["path"] == path
             download["roster"] = last_roster if is_last else {"path": path, "copy": path}
-        download |= {"overrides": None, "dropped": [], "guesses": {}}
+        download |= {"overrides": None, "dropped": []}
 
 
 def _add_following(settings: Stored) -> None:
