@@ -256,6 +256,19 @@ def _has_same_code(old: Work, new: Work) -> bool:
     return bool(old.sources) and old.sources == new.sources  # Format 12 has no other sign of it.
 
 
+def _repeated(works: list[Work], new: Work, files: Files) -> list[Work]:
+    """Return the submissions that a new one repeats.
+
+    Next week's program in the same folder must not bring back code that a resit has replaced.
+    """
+    has_other_code = new.content == PROGRAMS and not _has_same_code(works[-1], new)
+    return [
+        work
+        for work in works
+        if is_repeat(work, new, files) or (has_other_code and _has_same_code(work, new))
+    ]
+
+
 def _is_same(old: Work, new: Work, files: Files) -> bool:
     """Tell whether `new` repeats `old`. If an older grader stored `old`, assume so in doubt."""
     if old.upload or (old.receipt.serial and new.receipt.serial):
@@ -276,7 +289,7 @@ def is_later(new: Work, works: list[Work], files: Files) -> bool:
     if new.receipt.serial > old.receipt.serial > 0:
         return True
     # A download has a new date each time, also for the files that it had before.
-    if any(is_repeat(work, new, files) for work in works):
+    if _repeated(works, new, files):
         return False
     return new.receipt.place == old.receipt.place or new.receipt.date >= old.receipt.date
 
@@ -303,7 +316,7 @@ def _skip(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     """Tell why a submission does not count, unless that is to be expected."""
     works = account.works_on(new.lab)
     name = hand_in.submission.name
-    repeated = [work for work in works if is_repeat(work, new, hand_in.of(new.lab))]
+    repeated = _repeated(works, new, hand_in.of(new.lab))
     for work in repeated:
         # Release 1.2.0 erased the sources of replaced submissions.
         work.sources = work.sources or new.sources

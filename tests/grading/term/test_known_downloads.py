@@ -90,6 +90,14 @@ def test_a_download_with_a_resit_s_work_among_others_is_not_the_resit(resat):
     assert marks(resat)["di"] == 100
 
 
+def test_another_source_beside_replaced_programs_does_not_undo_a_resit(week1):
+    week1.download("resit.zip", mended("cy"))
+    week1.run(RESIT)
+    week1.download("week1.zip", *CLASS, {f"{name}/next.py": "" for name in ("ann", "bob", "cy")})
+    week1.run("week1.zip out --labs 1 --rubric corrected.csv")
+    assert marks(week1) == {"ann": 110, "bob": 110, "cy": 70}
+
+
 def test_a_later_download_of_the_whole_class_shares_the_correction_of_the_first(week1):
     week1.download("again.zip", *CLASS, work("di/"))
     for command in "again.zip out", "week1.zip out --rubric corrected.csv", "again.zip out":
