@@ -137,7 +137,8 @@ def _publish(
     run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
     for name, doubt in run.doubts:  # They make the exit status 2, so the terminal must say why.
         say(f"{name}: {doubt}")
-    run.facts += filter(None, [run.left_out])
+    if run.left_out:
+        run.facts.append(run.left_out)
     run.facts += decisions.unread_files(term, settings.overrides)
     overview = publishing.publish(term, run)
     student_reports.remember(most)

@@ -100,7 +100,7 @@ class Teacher:
     def answer(self, arguments, reply, status=0):
         """Do as `run`, at a terminal at which the teacher types this if asked."""
         with (
-            mock.patch("labtools.grading.commands.asking.is_at_terminal", return_value=True),
+            mock.patch("labtools.grading.commands.removing.is_at_terminal", return_value=True),
             mock.patch("sys.stdin", io.StringIO(reply)),
         ):
             return self.run(arguments, status)
@@ -145,6 +145,10 @@ class Teacher:
         """Return the cells of the labs in summary.csv, by student."""
         header, *rows = self.table("summary.csv")
         return {row[0]: row[1 : header.index("points")] for row in rows}
+
+    def points(self):
+        """Return the marks of the first lab as numbers, by student."""
+        return {name: int(cells[0]) for name, cells in self.marks().items()}
 
     def section(self, name):
         page = (self.out / "index.html").read_text("utf-8")

@@ -81,7 +81,7 @@ class Resolver:
         with reading("roster", "roster" not in given):
             class_list = self.tables.roster(given)
         with reading("map", "map" not in given):
-            maps = self._open_maps(by_lab)
+            maps = self.tables.maps(by_lab)
         overrides, stand_ins = self.tables.overrides(given)
         self.saved.no_sandbox = bool(given.get("no_sandbox", self.saved.no_sandbox))
         private += [request.subs, request.out, *overrides, *self.tables.opened.values()]
@@ -137,14 +137,6 @@ class Resolver:
             if rubric not in saved.rubrics:
                 saved.rubrics.append(replace(rubric, date=date))
         journal.store(settings.out / saved_settings.FILE, saved.as_text(settings.out))
-
-    def _open_maps(self, by_lab: dict[LabId, LabOptions]) -> dict[LabId, Path]:
-        maps = {}
-        for lab, options in by_lab.items():
-            if options.map:
-                options.map = self._copies.newest(options.map)
-                maps[lab] = self.tables.open(options.map)
-        return maps
 
     def _engine_options(self, wanted: list[LabId], private: list[Path]) -> Options:
         hidden = [str(path.resolve()) for path in private]

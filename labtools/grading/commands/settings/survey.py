@@ -55,7 +55,7 @@ class Survey:
 
     def _overlap(self, download: Download, before: set[tuple[str, str]], named: list[LabId]) -> int:
         """Return how many submissions SUBS shares with a download, or 0 if these are too few."""
-        now = {(hand_in.submission.name, hand_in.upload) for hand_in in self._hand_ins}
+        now = self._uploads
         names = {name for name, _ in before}
         unchanged = len(before & now)
         if download.path != self._subs.resolve():
@@ -65,6 +65,10 @@ class Survey:
         if has_same_labs and still_there > len(names) / 2:
             return still_there
         return unchanged if unchanged > len(now) / 2 else 0
+
+    @functools.cached_property
+    def _uploads(self) -> set[tuple[str, str]]:
+        return {(hand_in.submission.name, hand_in.upload) for hand_in in self._hand_ins}
 
     @functools.cached_property
     def _hand_ins(self) -> list[HandIn]:

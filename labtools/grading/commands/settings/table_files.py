@@ -4,12 +4,13 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+from labtools.catalog import LabId
 from labtools.grading import reports
 from labtools.grading.term.class_lists import ClassList, read_class_list
 from labtools.grading.term.copies import Copies, as_typed
 from labtools.grading.term.record import Term
 from labtools.grading.term.removal import MissingStudents
-from labtools.grading.term.saved_settings import Download, SavedFile, SavedSettings
+from labtools.grading.term.saved_settings import Download, LabOptions, SavedFile, SavedSettings
 
 
 class TableFiles:
@@ -34,7 +35,7 @@ class TableFiles:
         """Return the roster of this run. That of an LMS belongs to its download alone."""
         file = given["roster"] if "roster" in given else self._remembered_roster()
         self._download.roster = file
-        roster = read_class_list(self.open(file)) if file else None
+        roster = read_class_list(self._open(file)) if file else None
         last = self._saved.class_list
         is_last = "roster" in given or (file and last and file.path == last.path)
         if is_last and not (roster and roster.lms):
@@ -46,7 +47,7 @@ class TableFiles:
         if "overrides" in given:
             self._saved.overrides = self._download.overrides = given["overrides"]
         if given.get("overrides"):
-            return [self.open(given["overrides"])], {}
+            return [self._open(given["overrides"])], {}
         own = self._download.overrides
         last = self._saved.overrides
         self._download.overrides = own and self._copies.newest(own)
@@ -59,21 +60,34 @@ class TableFiles:
         stand_ins = {}
         for file in filter(None, files):
             if file.path.exists():
-                paths.append(self.open(file))
+                paths.append(self._open(file))
             elif file.copy.exists():  # If that is gone too, the record has its rows.
                 paths.append(as_typed(file.path))
-                stand_ins[as_typed(file.path)] = self.open(file)
+                stand_ins[as_typed(file.path)] = self._open(file)
         return paths, stand_ins
 
-    def open(self, file: SavedFile) -> Path:
-        """Return where to read a table. The teacher cannot take a removed student out of a copy."""
-        path = self._copies.to_read(file)
-        text = self._missing.left_out_of(path) if self._copies.has(path) else None
-        self.opened[file] = path
-        if text is not None:
-            self.opened[file] = self._copies.spool(path.name, reports.encoded(text))
-            shutil.copystat(path, self.opened[file])  # The date tells the later of two files.
+    def maps(self, by_lab: dict[LabId, LabOptions]) -> dict[LabId, Path]:
+        """Return where to read the map of each lab that has one."""
+        maps = {}
+        for lab, options in by_lab.items():
+            if options.map:
+                options.map = self._copies.newest(options.map)
+                maps[lab] = self._open(options.map)
+        return maps
+
+    def _open(self, file: SavedFile) -> Path:
+        if file not in self.opened:
+            self.opened[file] = self._without_missing(self._copies.to_read(file))
         return self.opened[file]
+
+    def _without_missing(self, table: Path) -> Path:
+        """Return where to read a table. The teacher cannot take a removed student out of a copy."""
+        text = self._missing.left_out_of(table) if self._copies.has(table) else None
+        if text is None:
+            return table
+        shortened = self._copies.spool(table.name, reports.encoded(text))
+        shutil.copystat(table, shortened)  # The date tells the later of two files.
+        return shortened
 
     def _remembered_roster(self) -> SavedFile | None:
         """Return the download's worksheet, or the last class list, or the one that it had."""

@@ -64,10 +64,11 @@ class Mentions:
             stored = json.loads(path.read_bytes())
             before = json.dumps(stored)
             for download in stored["downloads"].values():
-                parts = download.get("path", "").split("/")
+                if "path" not in download:  # Its marks are from format 1 or 2.
+                    continue
+                parts = download["path"].split("/")
                 masked = (part if part in in_use else self._census.masked(part) for part in parts)
-                if "path" in download:
-                    download["path"] = "/".join(masked)
+                download["path"] = "/".join(masked)
                 # Formats 11 to 13 have these reasons, which may name a download.
                 for option, reason in download.get("guesses", {}).items():
                     download["guesses"][option] = self._census.masked(reason)
