@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from labtools.grading.reports.pages import local_time
-from tests.grading.term.works import HIDING, RUBRIC, work
+from tests.grading.term.works import CORRECTED, HIDING, RUBRIC, work
 
 CORRECTION = "week1.zip out --labs 1 --rubric corrected.csv"
 
@@ -14,7 +14,7 @@ CORRECTION = "week1.zip out --labs 1 --rubric corrected.csv"
 @pytest.fixture
 def teacher(teacher, monkeypatch):
     monkeypatch.chdir(teacher.folder)
-    teacher.write("corrected.csv", RUBRIC.replace("60", "70"))
+    teacher.write("corrected.csv", CORRECTED)
     teacher.download("week1.zip", work("ann/"), work("bob/"), work("cy/"))
     teacher.download("week2.zip", work("ann/", 2))
     teacher.download("late.zip", work("di/"))
@@ -29,7 +29,7 @@ def without_cy(week1):
 
 @pytest.mark.parametrize(
     "rubric, start",
-    [(RUBRIC.replace("60", "70"), "different rubrics (one"), (HIDING, "different checks (one set")],
+    [(CORRECTED, "different rubrics (one"), (HIDING, "different checks (one set")],
     ids=["points", "hidden"],
 )
 def test_the_notice_names_the_students_until_their_download_is_graded_again(week1, rubric, start):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.grading.term.works import RUBRIC, work
+from tests.grading.term.works import CORRECTED, FOR_RESITS, work
 
 CLASS = work("ann/"), work("bob/"), work("cy/")
 RESIT = "resit.zip out --labs 1 --rubric resit.csv"
@@ -12,8 +12,8 @@ RESIT = "resit.zip out --labs 1 --rubric resit.csv"
 def teacher(teacher, monkeypatch):
     """Right work gets 100 points in the class, 110 after the correction, and 70 in a resit."""
     monkeypatch.chdir(teacher.folder)
-    teacher.write("corrected.csv", RUBRIC.replace("60", "70"))
-    teacher.write("resit.csv", RUBRIC.replace("60", "30"))
+    teacher.write("corrected.csv", CORRECTED)
+    teacher.write("resit.csv", FOR_RESITS)
     teacher.download("week1.zip", *CLASS)
     teacher.download("resit.zip", work("eve/"))
     teacher.download("late.zip", work("di/"))
@@ -24,10 +24,6 @@ def teacher(teacher, monkeypatch):
 def resat(week1):
     week1.run(RESIT)
     return week1
-
-
-def marks(teacher):
-    return {name: int(cells[0]) for name, cells in teacher.marks().items()}
 
 
 def mended(name):
@@ -41,14 +37,14 @@ def test_the_class_s_download_is_known_with_a_late_student_in_it(resat, name):
     resat.run(f"'{name}' out --rubric corrected.csv")
     resat.download("appeal.zip", mended("ann"))
     resat.run("appeal.zip out")
-    assert marks(resat) == {"ann": 110, "bob": 110, "cy": 110, "di": 110, "eve": 70}
+    assert resat.points() == {"ann": 110, "bob": 110, "cy": 110, "di": 110, "eve": 70}
 
 
 @pytest.mark.parametrize("name", ["resit.zip", "resit (1).zip"])
 def test_a_resit_that_has_grown_keeps_its_rubric(resat, name):
     resat.download(name, work("eve/"), work("di/"))
     resat.run(f"'{name}' out")
-    assert (marks(resat)["eve"], marks(resat)["di"]) == (70, 70)
+    assert (resat.points()["eve"], resat.points()["di"]) == (70, 70)
 
 
 def test_a_resit_keeps_its_rubric_after_a_student_has_left_it(week1):
@@ -61,13 +57,13 @@ def test_a_resit_keeps_its_rubric_after_a_student_has_left_it(week1):
 def test_a_resit_whose_files_are_replaced_keeps_its_rubric(resat):
     resat.download("resit.zip", mended("eve"))
     resat.run("resit.zip out")
-    assert marks(resat)["eve"] == 70 and resat.graded == 1
+    assert resat.points()["eve"] == 70 and resat.graded == 1
 
 
 def test_another_student_s_work_under_the_name_of_the_resit_is_a_new_download(resat):
     resat.download("resit.zip", work("di/"))
     resat.run("resit.zip out")
-    assert marks(resat)["di"] == 100
+    assert resat.points()["di"] == 100
 
 
 @pytest.mark.parametrize("name, files", [("week1.zip", mended("bob")), ("own.zip", work("bob/"))])
@@ -75,7 +71,7 @@ def test_one_student_s_resit_is_not_the_class_s_download(week1, name, files):
     week1.download(name, files)
     week1.run(f"{name} out --rubric resit.csv")
     week1.run("late.zip out")
-    assert marks(week1) == {"ann": 100, "bob": 70, "cy": 100, "di": 100}
+    assert week1.points() == {"ann": 100, "bob": 70, "cy": 100, "di": 100}
 
 
 def test_next_week_s_download_under_the_same_name_has_its_own_labs(week1):
@@ -87,7 +83,7 @@ def test_next_week_s_download_under_the_same_name_has_its_own_labs(week1):
 def test_a_download_with_a_resit_s_work_among_others_is_not_the_resit(resat):
     resat.download("mixed.zip", work("eve/"), mended("ann"), work("di/"))
     resat.run("mixed.zip out")
-    assert marks(resat)["di"] == 100
+    assert resat.points()["di"] == 100
 
 
 def test_another_source_beside_replaced_programs_does_not_undo_a_resit(week1):
@@ -95,11 +91,11 @@ def test_another_source_beside_replaced_programs_does_not_undo_a_resit(week1):
     week1.run(RESIT)
     week1.download("week1.zip", *CLASS, {f"{name}/next.py": "" for name in ("ann", "bob", "cy")})
     week1.run("week1.zip out --labs 1 --rubric corrected.csv")
-    assert marks(week1) == {"ann": 110, "bob": 110, "cy": 70}
+    assert week1.points() == {"ann": 110, "bob": 110, "cy": 70}
 
 
 def test_a_later_download_of_the_whole_class_shares_the_correction_of_the_first(week1):
     week1.download("again.zip", *CLASS, work("di/"))
     for command in "again.zip out", "week1.zip out --rubric corrected.csv", "again.zip out":
         week1.run(command)
-    assert set(marks(week1).values()) == {110}
+    assert set(week1.points().values()) == {110}

@@ -179,13 +179,18 @@ def test_a_no_keeps_the_last_version_although_its_step_is_deleted(appealed):
 
 
 @next_stage
-@pytest.mark.parametrize("typed, is_erased", [(b"y\n", True), (b"\n", False), (b"\x04", False)])
-def test_the_question_is_asked_at_a_real_terminal(appealed, typed, is_erased):
+@pytest.mark.parametrize(
+    "typed, is_logged, is_erased",
+    [(b"y\n", False, True), (b"\n", False, False), (b"\x04", False, False), (b"n\n", True, True)],
+    ids=["yes", "Enter", "Ctrl-D", "the question would go into a log"],
+)
+def test_the_question_is_asked_at_a_real_terminal(appealed, typed, is_logged, is_erased):
     keyboard, terminal = pytest.importorskip("pty").openpty()
     remove(appealed)
     command = [sys.executable, "-c", READING, appealed.folder / "week2", appealed.out]
     with open(keyboard, "wb", buffering=0) as keys, open(terminal, "wb") as screen:
         keys.write(typed)
-        done = subprocess.run(command, cwd=ROOT, stdin=screen, stderr=screen, timeout=120)
+        output = subprocess.DEVNULL if is_logged else screen
+        done = subprocess.run(command, cwd=ROOT, stdin=screen, stderr=output, timeout=120)
     assert done.returncode == 0 and appealed.marks()["ann"] == ["95", "100"]
     assert (traces() == []) == is_erased

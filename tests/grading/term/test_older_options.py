@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.grading.term.conftest import shows_hidden_check
-from tests.grading.term.works import RUBRIC, moodle, work
+from tests.grading.term.works import CORRECTED, FOR_RESITS, moodle, work
 
 CORRECTION = "week1.zip out --rubric corrected.csv"
 
@@ -15,16 +15,12 @@ CORRECTION = "week1.zip out --rubric corrected.csv"
 @pytest.fixture
 def teacher(teacher, monkeypatch):
     monkeypatch.chdir(teacher.folder)
-    teacher.write("corrected.csv", RUBRIC.replace("60", "70"))
-    teacher.write("resit.csv", RUBRIC.replace("60", "30"))
+    teacher.write("corrected.csv", CORRECTED)
+    teacher.write("resit.csv", FOR_RESITS)
     teacher.download("week2.zip", work("ann/lab1/"), work("ann/lab2/", 2, 60), work("bob/", 2))
     teacher.download("resit.zip", work("eve/"))
     teacher.download("late.zip", work("fay/"))
     return teacher
-
-
-def marks(teacher):
-    return {name: int(cells[0]) for name, cells in teacher.marks().items()}
 
 
 # Formats 12 and 13, which tell what was typed
@@ -33,13 +29,13 @@ def marks(teacher):
 @pytest.mark.parametrize("grader", ["1.14.0", "b6af68f2"])
 def test_a_download_keeps_only_what_was_typed_for_it_or_for_its_earlier_version(teacher, grader):
     teacher.resume("grown_resit_and_appeal", grader)
-    before = marks(teacher)
+    before = teacher.points()
     for download in "late.zip", "week1.zip", "resit.zip":
         teacher.run(f"{download} out")
-    assert marks(teacher) == before | {"fay": 100} and before["ann"] == before["di"] == 70
+    assert teacher.points() == before | {"fay": 100} and before["ann"] == before["di"] == 70
     for command in CORRECTION, "appeal.zip out", "resit.zip out":
         teacher.run(command)
-    assert [marks(teacher)[name] for name in ("ann", "bob", "di", "eve")] == [110, 110, 70, 70]
+    assert [teacher.points()[name] for name in ("ann", "bob", "di", "eve")] == [110, 110, 70, 70]
 
 
 def test_options_that_a_script_has_dropped_come_back_when_that_download_is_graded(teacher):
@@ -76,7 +72,7 @@ def test_each_download_keeps_all_its_options_and_a_new_one_gets_the_class_s(
     teacher.resume(f"appeal_and_resit/{download}", release)
     for command in CORRECTION, "appeal.zip out", "resit.zip out", "late.zip out":
         teacher.run(command)
-    assert [marks(teacher)[name] for name in ("ann", "eve", "fay")] == [100, 70, 110]
+    assert [teacher.points()[name] for name in ("ann", "eve", "fay")] == [100, 70, 110]
 
 
 @pytest.mark.parametrize("is_moved", [False, True])
@@ -122,7 +118,7 @@ def test_a_resit_that_is_upgraded_first_gives_its_rubric_to_nobody(teacher):
         assert "give --rubric FILE" in teacher.stopped(f"{download} out")
     teacher.run("week1.zip out --rubric rubric.csv")
     teacher.run("late.zip out")
-    assert marks(teacher) == {"ann": 60, "bob": 100, "eve": 70, "fay": 100}
+    assert teacher.points() == {"ann": 60, "bob": 100, "eve": 70, "fay": 100}
     assert not shows_hidden_check(1)
 
 
@@ -153,4 +149,4 @@ def test_each_download_finds_its_rubric_among_the_copies(teacher):
     os.remove("out/settings.json")
     for download in "late.zip", "resit.zip", "week1.zip":
         teacher.run(f"{download} out")
-    assert marks(teacher) == {"ann": 110, "bob": 110, "eve": 70, "fay": 110}
+    assert teacher.points() == {"ann": 110, "bob": 110, "eve": 70, "fay": 110}

@@ -7,7 +7,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.grading.commands import cli
 from tests.grading.samples import put
-from tests.grading.term.works import RUBRIC, work
+from tests.grading.term.works import CORRECTED, FOR_RESITS, RUBRIC, work
 from tests.support.marks import one_now, one_row_now
 
 CLASS = work("ann/", 1, 0), work("bob/"), work("cy/")
@@ -20,8 +20,8 @@ def teacher(teacher, monkeypatch):
     """Right work gets 100 points at first, 110 after the correction, and 70 in a resit."""
     monkeypatch.chdir(teacher.folder)
     monkeypatch.setattr(cli, "_installer", lambda: ["true"])
-    teacher.write("corrected.csv", RUBRIC.replace("60", "70"))
-    teacher.write("resit.csv", RUBRIC.replace("60", "30"))
+    teacher.write("corrected.csv", CORRECTED)
+    teacher.write("resit.csv", FOR_RESITS)
     teacher.download("week1.zip", *CLASS)
     teacher.download("week2.zip", work("ann/", 2), work("bob/", 2))
     teacher.download("appeal.zip", work("ann/"))
@@ -35,10 +35,6 @@ def teacher(teacher, monkeypatch):
 def appealed(week1):
     week1.run("appeal.zip out")
     return week1
-
-
-def marks(teacher):
-    return {name: int(cells[0]) for name, cells in teacher.marks().items()}
 
 
 def in_force(said):
@@ -60,13 +56,13 @@ def test_a_correction_reaches_the_appeal_and_the_next_late_student(appealed):
     appealed.run(CORRECTION)
     appealed.run("appeal.zip out")
     assert "different rubrics" not in appealed.run("late.zip out")
-    assert set(marks(appealed).values()) == {110}
+    assert set(appealed.points().values()) == {110}
 
 
 def test_an_appeal_after_a_resit_gets_the_rubric_of_the_class(week1):
     week1.run(RESIT)
     assert "rubric.csv (as for the class in week1.zip)" in week1.run("appeal.zip out")
-    assert marks(week1) == {"ann": 100, "bob": 100, "cy": 100, "eve": 70}
+    assert week1.points() == {"ann": 100, "bob": 100, "cy": 100, "eve": 70}
 
 
 @pytest.mark.parametrize(
@@ -110,7 +106,7 @@ def test_a_typed_rubric_stays_even_if_it_was_that_of_the_class(week1, typed, mar
     week1.run(f"{CORRECTION} --seed 5")
     said = week1.run("resit.zip out")
     assert f"{typed} (kept by this download)" in said and "seed of lab 1: 5" in said
-    assert marks(week1)["eve"] == mark
+    assert week1.points()["eve"] == mark
 
 
 def test_a_download_keeps_an_option_that_was_reset_for_it(week1):
@@ -124,14 +120,14 @@ def test_a_rubric_that_is_typed_for_an_appeal_reaches_nobody_else(appealed):
     appealed.run("appeal.zip out --rubric resit.csv")
     for download in "late.zip", "week1.zip", "appeal.zip":
         appealed.run(f"{download} out")
-    assert marks(appealed) == {"ann": 70, "bob": 100, "cy": 100, "di": 100}
+    assert appealed.points() == {"ann": 70, "bob": 100, "cy": 100, "di": 100}
 
 
 def test_late_work_takes_the_rubric_of_the_class_and_not_that_of_an_early_submission(teacher):
     teacher.run("late.zip out --rubric rubric.csv")
     for command in "week1.zip out", "appeal.zip out", CORRECTION, "appeal.zip out":
         teacher.run(command)
-    assert marks(teacher) == {"ann": 110, "bob": 110, "cy": 110, "di": 100}
+    assert teacher.points() == {"ann": 110, "bob": 110, "cy": 110, "di": 100}
 
 
 @pytest.mark.parametrize("resitters, mark", [("xyz", 100), ("wxyz", 70)], ids=["tie", "more"])
@@ -139,7 +135,7 @@ def test_the_class_is_the_download_with_most_marks_or_else_the_earlier(week1, re
     week1.download("resit.zip", *(work(f"{name}/") for name in resitters))
     week1.run(RESIT)
     week1.run("late.zip out")
-    assert marks(week1)["di"] == mark
+    assert week1.points()["di"] == mark
 
 
 def test_a_run_on_work_that_is_all_replaced_says_so(appealed):
@@ -235,7 +231,7 @@ def test_a_download_keeps_a_rubric_that_leaves_out_one_of_its_labs(week1):
 
 
 def test_an_edit_of_the_rubric_waits_for_the_option_except_in_a_new_lab(week1):
-    week1.write("rubric.csv", RUBRIC.replace("60", "70"))
+    week1.write("rubric.csv", CORRECTED)
     for download in "week1.zip", "late.zip":
         assert "lab 1 is graded without your later edits" in week1.run(f"{download} out")
     assert "later edits" not in week1.run("week2.zip out")
@@ -253,12 +249,12 @@ def test_an_edit_for_another_lab_regrades_nothing(week1):
 def test_undo_takes_a_correction_back_for_later_downloads_too(appealed):
     for command in CORRECTION, "--undo out", "appeal.zip out":
         appealed.run(command)
-    assert set(marks(appealed).values()) == {100}
+    assert set(appealed.points().values()) == {100}
 
 
 @pytest.mark.parametrize("command", one_now("both.zip out", "week2.zip out --labs 2"))
 def test_a_run_at_a_terminal_asks_nothing_and_does_as_in_a_script(week1, command):
-    week1.write("rubric.csv", RUBRIC.replace("60", "70"))
+    week1.write("rubric.csv", CORRECTED)
     in_a_script = in_force(week1.run(command)), week1.marks()
     week1.run("--undo out")
     assert (in_force(week1.answer(command, "n\n")), week1.marks()) == in_a_script

@@ -7,6 +7,8 @@ CHECKS = {
 RUBRIC = "lab,test,points\n" + "".join(
     f"{lab},{first},60\n{lab},{second},40\n" for lab, (first, second) in CHECKS.items()
 )
+CORRECTED = RUBRIC.replace("60", "70")  # Right work gets 110 points.
+FOR_RESITS = RUBRIC.replace("60", "30")  # Right work gets 70 points.
 HIDING = "lab,test,points,visibility\n" + "".join(
     f"{lab},{first},60,visible\n{lab},{second},40,hidden\n"
     for lab, (first, second) in CHECKS.items()
