@@ -23,7 +23,7 @@ Address = tuple[str, int]
 def send(sock: socket.socket, server: Address, message: bytes, seqno: int) -> list[bytes]:
     """Send a message until it is acknowledged; return the fields of the ack.
 
-    An old ack comes first here, and does not count (R13):
+    In milestone 4, an old ack comes first, and does not count (R13):
     >>> from threading import Timer
     >>> sock, server = socket.socket(type=socket.SOCK_DGRAM), socket.socket(type=socket.SOCK_DGRAM)
     >>> sock.bind(("127.0.0.1", 0))
@@ -52,25 +52,25 @@ def send(sock: socket.socket, server: Address, message: bytes, seqno: int) -> li
 def send_file(sock: socket.socket, server: Address, data: bytes, name: str) -> None:
     """Send the start message, and then the data.
 
-    Here a fake takes the place of `send`, and answers as a server with a buf_size of 500 (R10):
+    In milestone 5, a fake `send` answers as a server with a buf_size of 500 (R10):
     >>> from unittest.mock import Mock, patch
-    >>> sent, data = [], bytes(range(250)) * 6
+    >>> sent, data = [], bytes(range(250)) * 240
     >>> def fake_send(sock, server, message, seqno):
     ...     sent.append(message)
     ...     return [b"a", b"%d" % (seqno + 1), b"500"]
     >>> with patch(f"{__name__}.send", fake_send):
     ...     send_file(Mock(), ("127.0.0.1", 1), data, "copy.jpg")
     >>> sent[0]  # doctest: +ELLIPSIS
-    b's | ... | copy.jpg | 1500'
+    b's | ... | copy.jpg | 60000'
 
-    The header counts towards buf_size (R12):
-    >>> [len(message) for message in sent if len(message) > 500]
+    No message is too long. The header counts, and grows with the seqno (R12):
+    >>> sorted({len(message) for message in sent if len(message) > 500})
     []
 
     The pieces make up the whole file (R11):
     >>> pieces = [message.split(b" | ", 2)[2] for message in sent[1:]]
     >>> sum(map(len, pieces)), b"".join(pieces) == data
-    (1500, True)
+    (60000, True)
     """
     # Milestone 4: send the start message, and take buf_size from its ack (R10).
     buf_size = int(send(sock, server, f"s | 0 | {name} | {len(data)}".encode(), 0)[2])

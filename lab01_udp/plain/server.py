@@ -74,7 +74,7 @@ def on_start(sessions: Sessions, client: Address, message: bytes) -> str:
 
 
 def on_data(session: Session, message: bytes) -> str:
-    r"""Return the ack to a data message.
+    r"""Return the ack to a data message (milestone 2).
 
     The data may be any bytes, also blanks and the delimiter (R2, R4):
     >>> session = Session(b"", "an example.tmp", total_size=12, next_seqno=1)
@@ -107,7 +107,7 @@ def on_data(session: Session, message: bytes) -> str:
 
 
 def save_if_whole(session: Session) -> None:
-    r"""Save the file if all of its bytes have come.
+    r"""Save the file if all of its bytes have come (milestone 2).
 
     >>> session = Session(b"", "an example.tmp", total_size=3, next_seqno=2)
     >>> session.data += b"\xff\n"
@@ -133,7 +133,7 @@ def save_if_whole(session: Session) -> None:
 
 
 def remove_silent(sessions: Sessions) -> None:
-    """Forget old sessions.
+    """Forget old sessions (milestone 3).
 
     An unfinished session stays for 3 s after its last message, a finished one for 1 s (R7, R9):
     >>> def stays(silence, is_finished):

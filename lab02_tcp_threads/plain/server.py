@@ -22,7 +22,7 @@ TIMEOUT = 0.2  # s for each wait
 
 
 def is_prime(n: int) -> bool:
-    """Tell whether n is prime.
+    """Tell whether n is prime (milestone 2).
 
     >>> [n for n in range(1, 30) if is_prime(n)]
     [2, 3, 5, 7, 11, 13, 17, 19, 23, 29]

@@ -10,7 +10,7 @@ import zmq
 
 
 def gcd(a: int, b: int) -> int:
-    """Return the greatest common divisor.
+    """Return the greatest common divisor (milestone 2).
 
     >>> gcd(12, 18), gcd(18, 12), gcd(7, 15)
     (6, 6, 1)

@@ -11,7 +11,7 @@ import zmq
 
 
 def is_prime(n: int) -> bool:
-    """Tell whether n is prime.
+    """Tell whether n is prime (milestone 1).
 
     >>> [n for n in range(30) if is_prime(n)]
     [2, 3, 5, 7, 11, 13, 17, 19, 23, 29]

@@ -24,7 +24,7 @@ OPTIONS = [("grpc.so_reuseport", 0)]  # By default a second server would share t
 
 
 def is_prime(n: int) -> bool:
-    """Tell whether n is prime.
+    """Tell whether n is prime (milestone 3).
 
     >>> [n for n in range(30) if is_prime(n)]
     [2, 3, 5, 7, 11, 13, 17, 19, 23, 29]
@@ -38,7 +38,7 @@ def is_prime(n: int) -> bool:
 
 class TextTools(rpc.TextToolsServicer):
     def reverse(self, request: pb.ReverseRequest, context: Context) -> pb.ReverseReply:
-        """Reverse a text.
+        """Reverse a text (milestone 1).
 
         >>> from unittest.mock import Mock
         >>> TextTools().reverse(pb.ReverseRequest(text="Good morning"), Mock()).message
@@ -49,7 +49,7 @@ class TextTools(rpc.TextToolsServicer):
         # End.
 
     def split(self, request: pb.SplitRequest, context: Context) -> pb.SplitReply:
-        """Cut a text at each delimiter. Empty parts count.
+        """Cut a text at each delimiter. Empty parts count (milestone 2).
 
         >>> from unittest.mock import Mock
         >>> reply = TextTools().split(pb.SplitRequest(text="one, , two 2", delim=", "), Mock())
@@ -66,7 +66,7 @@ class TextTools(rpc.TextToolsServicer):
     def isprime(
         self, requests: Iterator[pb.IsPrimeRequest], context: Context
     ) -> Iterator[pb.IsPrimeReply]:
-        """Answer a stream of numbers.
+        """Answer a stream of numbers (milestone 3).
 
         >>> from unittest.mock import Mock
         >>> requests = [pb.IsPrimeRequest(num=3), pb.IsPrimeRequest(num=10)]

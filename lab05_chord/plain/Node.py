@@ -36,7 +36,7 @@ OPTIONS += [("grpc.enable_http_proxy", 0)]  # By default gRPC sends every call t
 
 
 def between(k: int, a: int, b: int) -> bool:
-    """Tell whether k lies on the arc (a, b].
+    """Tell whether k lies on the arc (a, b] (milestone 3).
 
     >>> [k for k in range(32) if between(k, 16, 24)]
     [17, 18, 19, 20, 21, 22, 23, 24]
@@ -107,7 +107,7 @@ class Node(rpc.NodeServiceServicer):
         return pb.FingerTable(id=self.me.id, finger_table=self.finger_table)
 
     def closest_preceding_finger(self, k: int) -> pb.Node:
-        """Return the node to ask for an id that this node does not own.
+        """Return the node to ask for an id that this node does not own (milestone 3).
 
         >>> from unittest.mock import Mock
         >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
@@ -140,7 +140,7 @@ class Node(rpc.NodeServiceServicer):
         return self.route("get", request, context)
 
     def id_of(self, key: str) -> int:
-        """Return the place of a key on the ring.
+        """Return the place of a key on the ring (milestone 3).
 
         >>> from unittest.mock import Mock
         >>> node = Node(pb.Node(id=24), m=5, registry=Mock())
@@ -173,7 +173,7 @@ class Node(rpc.NodeServiceServicer):
         context.abort(grpc.StatusCode.UNAVAILABLE, f"node {self.me.id} cannot reach the owner")
 
     def carry_out(self, method: str, request: pb.KeyRequest) -> pb.Result:
-        """Answer a request as the key's owner.
+        """Answer a request as the key's owner (milestone 3).
 
         >>> from unittest.mock import Mock
         >>> node = Node(pb.Node(id=24), m=5, registry=Mock())

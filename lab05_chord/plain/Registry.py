@@ -30,7 +30,7 @@ class Registry(rpc.RegistryServiceServicer):
         self.lock = threading.Lock()  # Each call runs in a thread of its own.
 
     def register(self, request: pb.Registration, context: Context) -> pb.Registered:
-        """Give a new node its id.
+        """Give a new node its id (milestone 1).
 
         >>> from unittest.mock import Mock
         >>> nodes = [pb.Registration(ipaddr="127.0.0.1", port=port) for port in range(1, 7)]
@@ -54,7 +54,7 @@ class Registry(rpc.RegistryServiceServicer):
             return pb.Registered(id=node_id, m=self.m, view=pb.View(members=self.nodes.values()))
 
     def deregister(self, request: pb.Departure, context: Context) -> pb.Departed:
-        """Forget a node.
+        """Forget a node (milestone 4).
 
         >>> from unittest.mock import Mock
         >>> registry = Registry(m=5)
@@ -72,7 +72,7 @@ class Registry(rpc.RegistryServiceServicer):
             # End.
 
     def populate_finger_table(self, request: pb.Heartbeat, context: Context) -> pb.HeartbeatReply:
-        """Return a node's predecessor, and its fingers with the successor first.
+        """Return a node's predecessor, and its fingers with the successor first (milestone 2).
 
         A node that has deregistered asks once more, to learn which predecessor to tell (R14).
 
@@ -109,7 +109,7 @@ class Registry(rpc.RegistryServiceServicer):
             # End.
 
     def successor(self, k: int) -> pb.Node:
-        """Return the first node at or after k.
+        """Return the first node at or after k (milestone 2).
 
         >>> registry = Registry(m=5)
         >>> registry.nodes = {i: pb.Node(id=i) for i in (24, 26, 2, 16)}
@@ -123,7 +123,7 @@ class Registry(rpc.RegistryServiceServicer):
         # End.
 
     def predecessor(self, k: int) -> pb.Node:
-        """Return the last node before k.
+        """Return the last node before k (milestone 2).
 
         >>> registry = Registry(m=5)
         >>> registry.nodes = {i: pb.Node(id=i) for i in (24, 26, 2, 16, 31, 25)}

@@ -184,7 +184,15 @@ class Server(rpc.RaftServicer):
         # End.
 
     def start_election(self) -> None:
-        # Milestone 2: become a candidate of the next term; self.request_vote of each peer (R6).
+        """Become a candidate of the next term, and vote for this server.
+
+        The vote that it gives in milestone 2 makes a lone server the leader in milestone 3 (R10):
+        >>> server = Server(0, {0: "nowhere"})
+        >>> server.start_election()
+        >>> server.current_term, server.voted_for, server.state
+        (1, 0, 'leader')
+        """
+        # Milestone 2: begin a term; self.count_vote its own vote; self.request_vote of peers (R6).
         print("The leader is dead")
         self.current_term += 1
         self.leader_id, self.votes = None, set()
@@ -198,7 +206,7 @@ class Server(rpc.RaftServicer):
     def count_vote(self, voter: int, is_granted: bool) -> None:
         """Act on a server's answer to this candidate.
 
-        Of five servers, three are a majority. The candidate's own vote counts (R6, R8):
+        In milestone 3, three of five servers are a majority, with the candidate itself (R6, R8):
         >>> from unittest.mock import Mock
         >>> server = Server(1, dict.fromkeys(range(5), "nowhere"))
         >>> server.state, server.votes, server.ask = "candidate", {1}, Mock()
@@ -239,7 +247,26 @@ class Server(rpc.RaftServicer):
         self.ask(self.peers[peer].AppendEntries, request, lambda reply: None)
 
     def ask(self, method: Callable[..., Any], request: Any, then: Callable[[Any], None]) -> None:
-        """Call a peer in a new thread, so that a silent peer delays nothing else."""
+        """Call a peer in a new thread, so that a silent peer delays nothing else.
+
+        In milestone 3, a candidate of term 2 gets a vote of this term, and one of term 1 (R8):
+        >>> from unittest.mock import Mock, patch
+        >>> server = Server(1, dict.fromkeys(range(3), "nowhere"))
+        >>> server.state, server.current_term = "candidate", 2
+        >>> def is_passed_on(request_term, reply_term):
+        ...     reply = pb.RequestVoteReply(term=reply_term, result=request_term == reply_term)
+        ...     method, then = Mock(return_value=reply), Mock()
+        ...     with patch("threading.Thread.start", threading.Thread.run):  # It calls at once.
+        ...         server.ask(method, pb.RequestVoteRequest(term=request_term), then)
+        ...     return then.called
+        >>> is_passed_on(request_term=2, reply_term=2), is_passed_on(request_term=1, reply_term=1)
+        (True, False)
+
+        A reply with a higher term makes it a follower (R3):
+        >>> _ = is_passed_on(request_term=2, reply_term=5)
+        >>> server.state, server.current_term
+        ('follower', 5)
+        """
 
         def call() -> None:
             try:

@@ -69,7 +69,7 @@ class Server(election.Server):
             # End.
 
     def commit(self, index: int) -> None:
-        """Raise the commit index to this index, and apply the entries that it passes.
+        """Raise the commit index to this index, and apply the entries that it passes (milestone 2).
 
         >>> server = example_server(log=[1, 1, 3])  # x = 1, x = 2, x = 3
         >>> server.commit(2)
@@ -91,6 +91,15 @@ class Server(election.Server):
     # The leader
 
     def lead(self) -> None:
+        """Become the leader.
+
+        In milestone 2, it is elected again, and forgets what it knew of its peers' logs (R3):
+        >>> server = example_server(log=[1, 1, 3], state="candidate")
+        >>> server.next_index, server.match_index = {1: 3, 2: 1}, {1: 2, 2: 0}
+        >>> server.lead()
+        >>> server.match_index[1], server.next_index[2] > 3
+        (0, True)
+        """
         super().lead()
         # Milestone 2: set next_index and match_index anew for every peer (R3).
         self.next_index = dict.fromkeys(self.peers, len(self.log))
@@ -102,7 +111,7 @@ class Server(election.Server):
         # End. Starter: pass
 
     def append(self, key: str, value: str) -> bool:
-        """Add an entry to the log; return whether it was committed in time.
+        """Add an entry to the log; return whether it was committed in time (milestone 2).
 
         While it waits, the leader of term 5 commits another entry at its index (R2):
         >>> server = example_server(log=[1], state="leader")
@@ -127,7 +136,7 @@ class Server(election.Server):
         # End.
 
     def append_entries(self, peer: int) -> None:
-        """Send a peer what it lacks, or else a heartbeat.
+        """Send a peer what it lacks, or else a heartbeat (milestone 2).
 
         >>> server = example_server(log=[1, 1, 3, 4], state="leader")
         >>> server.next_index[2], server.commit_index = 3, 1
@@ -184,7 +193,7 @@ class Server(election.Server):
             # End. Starter: pass
 
     def commit_what_a_majority_has(self) -> None:
-        """Commit as far as the match indexes allow.
+        """Commit as far as the match indexes allow (milestone 2).
 
         In Figure 8, two of three servers have entry 2, but it is not of the leader's term 4:
         >>> server = example_server(log=[1, 2, 4], state="leader")
@@ -264,7 +273,7 @@ class Server(election.Server):
     # Votes
 
     def request_vote(self, peer: int) -> None:
-        """Ask a peer for its vote.
+        """Ask a peer for its vote (milestone 3).
 
         >>> server = example_server(log=[1, 1, 2], state="candidate")
         >>> server.request_vote(1)
@@ -279,7 +288,7 @@ class Server(election.Server):
         self.ask(self.peers[peer].RequestVote, request, lambda it: self.count_vote(peer, it.result))
 
     def RequestVote(self, request: pb.RequestVoteRequest, context: Context) -> pb.RequestVoteReply:
-        """Answer a candidate, whose log must be as new as this one.
+        """Answer a candidate, whose log must be as new as this one (milestone 3).
 
         This log ends with entry 2 of term 2, as that of server 1 in Figure 8 (R10):
         >>> from unittest.mock import Mock

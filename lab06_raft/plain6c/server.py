@@ -69,7 +69,7 @@ class Server(replication.Server):
         # End.
 
     def save(self) -> None:
-        """Bring the disk up to date, in a form that `load` reads.
+        """Bring the disk up to date, in a form that `load` reads (milestone 1).
 
         A conflict can change the log and leave its length as it was (R3, R5):
         >>> from tempfile import TemporaryDirectory
@@ -176,7 +176,7 @@ class Server(replication.Server):
     def apply(self, entry: pb.Entry) -> bool | None:
         """Execute an entry unless it is a duplicate; return its first result, if that is known.
 
-        A retry gets the first result, and does not undo another client's write (R8):
+        In milestone 2, a retry gets the first result, and undoes no other client's write (R8):
         >>> server = Server(Path("nowhere"), 0, {0: "nowhere"})
         >>> write = pb.Entry(key="x", value="1", client_id=7, sequence=1)
         >>> server.apply(write), server.apply(pb.Entry(key="x", value="2")), server.apply(write)
@@ -196,7 +196,7 @@ class Server(replication.Server):
         return self.execute(entry)
 
     def execute(self, entry: pb.Entry) -> bool:
-        """Change the store; return False if a comparison forbids that.
+        """Change the store; return False if a comparison forbids that (milestone 2).
 
         To expect the empty string is not the same as to expect no value (R6):
         >>> server = Server(Path("nowhere"), 0, {0: "nowhere"})

@@ -7,8 +7,9 @@ from typing import NamedTuple
 __all__ = ["OPEN_TODO", "OpenGap", "open_gaps"]
 
 # Many students keep the comment of a gap that they have filled, so the next line decides.
+# A gap that begins with "if you like" may stay as it is.
 OPEN_TODO = re.compile(
-    r"# TODO milestone (?P<milestone>\d).*\n"
+    r"# TODO milestone (?P<milestone>\d)(?!: if you like).*\n"
     r"\s*(?P<statement>raise NotImplementedError|pass\b|return( False)?\n)"
 )
 

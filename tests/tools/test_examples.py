@@ -1,5 +1,6 @@
 """The starters' examples accept every right solution, and reject the tasks' common mistakes."""
 
+import ast
 import subprocess
 import sys
 
@@ -37,6 +38,12 @@ ALLOWED = {
         "if between(finger.id, self.me.id, k) and finger.id != k]",
     ),
     "a poll in a handoff": ("5", "Node.py", "return arc", "self.poll()\n            return arc"),
+    "the term of the reply": (
+        "6",
+        "server.py",
+        "if request.term == self.current_term:",
+        'if reply.term == self.current_term and self.state != "follower":',
+    ),
     "a commit with the next heartbeat": (
         "6b",
         "server.py",
@@ -64,6 +71,7 @@ MISTAKES = [
     ("1", "server.py", "on_start", "client not in sessions or", "True or"),
     ("1", "server.py", "remove_silent", "if session.is_finished else", "if False else"),
     ("1", "client.py", "send_file", "sent + buf_size - len(header)", "sent + buf_size"),
+    ("1", "client.py", "send_file", "buf_size - len(header)]", 'buf_size - len("d | 10 | ")]'),
     ("1", "client.py", "send", 'ack[:2] == [b"a", b"%d" % (seqno + 1)]', "ack"),
     ("2", "server.py", "is_prime", "math.isqrt(n) + 1", "math.isqrt(n)"),
     ("3", "prime.py", "is_prime", "n > 1 and", "n != 1 and"),
@@ -80,6 +88,10 @@ MISTAKES = [
     ("6", "server.py", "RequestVote", "in (None, request", "in (None, 0, request"),
     ("6", "server.py", "observe", "term > self.current_term", "term >= self.current_term"),
     ("6", "server.py", "count_vote", ' and self.state == "candidate"', ""),
+    ("6", "server.py", "start_election", "count_vote(self.id, True)", "votes.add(self.id)"),
+    ("6", "server.py", "ask", "if request.term == self.current_term:", "if True:"),
+    ("6", "server.py", "ask", "self.observe(reply.term)", "pass"),
+    ("6b", "server.py", "lead", "self.match_index = dict.fromkeys(self.peers, 0)", "pass"),
     ("6b", "server.py", "append", " and self.log[index].term == term", ""),
     ("6b", "server.py", "store", "index >= len(self.log) or", "True or"),
     ("6b", "server.py", "store", "previous + len(request.entries)", "len(self.log) - 1"),
@@ -129,6 +141,15 @@ def test_the_task_says_how_to_run_the_examples_which_the_similarity_report_ignor
     sources = [text for name, text in files.items() if name.endswith(".py")]
     assert any(">>>" in source for source in sources)
     assert not any(">>>" in bare_code(source) for source in sources)
+
+
+@pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL], ids=label)
+def test_each_docstring_with_examples_names_its_milestone(lab):
+    """`labs check` needs that, and students delete the TODO comments."""
+    sources = [text for name, text in starter(lab).items() if name.endswith(".py")]
+    nodes = [node for source in sources for node in ast.walk(ast.parse(source))]
+    texts = [ast.get_docstring(node) or "" for node in nodes if isinstance(node, ast.FunctionDef)]
+    assert [text for text in texts if ">>>" in text and "milestone" not in text] == []
 
 
 def test_a_kit_has_the_examples_and_the_program_that_runs_them():
