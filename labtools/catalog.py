@@ -23,6 +23,11 @@ REQUIRED = (1, 2, 3, 4, 5, 6)
 REPLICATION = 7  # Raft's optional second half, which users know as lab 6b
 DURABILITY = 8  # lab 6c
 OPTIONAL = {REPLICATION: "6b", DURABILITY: "6c"}  # Each builds on the lab before it.
+# By label: the files that a student copies from an earlier lab, with their names there.
+EARLIER_WORK = {
+    "6b": {"election.py": ("6", "server.py")},
+    "6c": {"election.py": ("6b", "election.py"), "replication.py": ("6b", "server.py")},
+}
 
 
 def label(lab: LabId) -> str:

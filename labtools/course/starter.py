@@ -6,7 +6,7 @@ import re
 import sys
 from pathlib import Path
 
-from labtools.catalog import TASKS, LabId, label, plain_folder
+from labtools.catalog import EARLIER_WORK, TASKS, LabId, label, plain_folder
 from labtools.common.arguments import Parser
 from labtools.course.files import Files, abridged, write_missing
 from labtools.grading.common.files import LIBRARIES, Unusable, is_library, verbatim, work_files
@@ -16,10 +16,6 @@ from labtools.grading.submissions.tables import located, read_text
 
 SOURCES = ".py", ".proto", ".conf"
 _MILESTONES = re.compile(r"(?im)^\| *milestone *\|.*\n(?:\|.*\n?)+")  # a table
-_COPIES = {  # by lab: the files that a student copies from an earlier lab, with their names there
-    "6b": {"election.py": ("6", "server.py")},
-    "6c": {"election.py": ("6b", "election.py"), "replication.py": ("6b", "server.py")},
-}
 
 
 def starter(lab: LabId, milestone: int = 0) -> Files:
@@ -35,7 +31,7 @@ def starter(lab: LabId, milestone: int = 0) -> Files:
     else:
         task = TASKS / f"lab{label(lab)}.md"
         solution = plain_folder(lab)
-        copies = _COPIES.get(label(lab), {})
+        copies = EARLIER_WORK.get(label(lab), {})
     files = {"TASK.md": with_checks(read_text(task), known_lab.rubric())}
     secrets: dict[str, set[str]] = {}  # the lines that only the gaps have, by file
     for path in _sources(known_lab, solution):
@@ -133,7 +129,7 @@ def main(argv: list[str] | None = None) -> int:
         print(f"wrote {path}" if name in written else f"kept  {path}, which was already there")
     lab = _quoted(str(known.get(args.lab).folder or label(args.lab)))
     folder = _quoted(str(args.folder))
-    if copies := _COPIES.get(label(args.lab)):
+    if copies := EARLIER_WORK.get(label(args.lab)):
         print("\nThis lab builds on your own work. Replace the starter's files with copies of it:")
         for name, (earlier, source) in copies.items():
             print(f"- your lab {earlier}'s {source} becomes {args.folder / name}")

@@ -16,8 +16,9 @@ from labtools.course.starter import starter
 from labtools.grading import reports, submissions
 from labtools.grading.commands import check_lab
 from labtools.grading.commands.progress import Lines
+from labtools.grading.commands.suspects import suspects
 from labtools.grading.common.examples import FailedExample
-from labtools.grading.common.failures import Excerpt, Failure
+from labtools.grading.common.failures import Excerpt, Failure, Kind
 from labtools.grading.common.jobs import EXAMPLES, Outcome
 from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
@@ -33,6 +34,17 @@ RUBRIC = read_rubric(DEFAULT_RUBRIC)
 HALF = 'def half(n):\n    """\n    >>> half(4)\n    2\n    """\n    {}\n'
 CODE = [(1, "def half(n):", False), (6, "    return n", True)]
 FAILED = FailedExample("server.py", 3, "half", [">>> half(4)"], "2", "4", CODE)
+
+
+def with_checks(lab_id, checks):
+    """Return the results of checks, each given as its milestone, requirement and status."""
+    results = []
+    for milestone, requirement, status in checks:
+        failure = Failure(Kind.GAP if status == "gap" else "wrong")
+        row = result("acks", status.replace("gap", "failed"), failure=failure)
+        row.test = replace(row.test, lab=lab_id, milestone=milestone, requirement=requirement)
+        results.append(row)
+    return lab(*results)
 
 
 @pytest.fixture(scope="module")
@@ -80,7 +92,9 @@ def test_a_wrong_function_comes_before_its_callers(examples_in, tmp_path):
     "body, seen",
     [
         ("return n", "4"),
+        ("print('x' * 999, end=''); return 12", "12"),
         ("return None", ""),
+        ("raise ValueError([n] * 999_999)", r"ValueError: \[[4, ]{,500}\nat server.py:6 .*"),
         ("return n // 0", "ZeroDivisionError: .*\nat server.py:6  return n // 0"),
         ("exit(3)", "SystemExit: 3\nat server.py:6  exit.3."),
         ("input()", "EOFError: .*\nat server.py:6  input.."),
@@ -98,6 +112,7 @@ def test_a_failure_says_what_the_example_gave(examples_in, tmp_path, body, seen)
     "body",
     [
         "print('halving', n); return 2",
+        "print(n, end=' '); return 2",
         "__import__('os').write(1, b'noise'); return 2",
         'raise NotImplementedError("milestone 1")',
         "# TODO milestone 1: halve it.\n    pass",
@@ -108,11 +123,75 @@ def test_neither_output_nor_an_open_gap_is_a_failure(examples_in, tmp_path, body
     assert (outcome.examples, outcome.notes) == ([], [])
 
 
-def test_only_files_of_the_programs_that_have_examples_are_imported(examples_in, tmp_path):
-    wrong = HALF.format("return n")
-    files = {"server.py": "import halves", "client.py": 'input(">>> ")'}
-    outcome = examples_in(put(tmp_path, files | {"halves.py": wrong, "server_old.py": wrong}))
-    assert ([example.file for example in outcome.examples], outcome.notes) == (["halves.py"], [])
+@pytest.mark.parametrize(
+    "server, used",
+    [
+        ("import halves", "halves.py"),
+        ("import maths  # not server_old\nimport halves", "halves.py"),
+        ("def main():\n    from halves import half", "halves.py"),
+        ("from lib import (\n    thirds,\n)", "lib/thirds.py"),
+        ("import sys; sys.path.append('lib'); import thirds", "lib/thirds.py"),
+    ],
+)
+def test_only_files_of_the_programs_that_have_examples_are_imported(
+    examples_in, tmp_path, server, used
+):
+    names = "halves.py", "lib/thirds.py", "server_old.py", "old/halves.py", "old/server.py"
+    files = dict.fromkeys(names, HALF.format("return n"))
+    files |= {"server.py": server, "client.py": 'input(">>> ")', "notes.py": "import server_old"}
+    outcome = examples_in(put(tmp_path, files))
+    assert ([example.file for example in outcome.examples], outcome.notes) == ([used], [])
+
+
+@pytest.mark.parametrize("name", ["code", "cmd", "pdb", "difflib", "asyncio"])
+def test_an_unused_file_may_have_the_name_of_a_standard_module(examples_in, tmp_path, name):
+    server = HALF.format("return n").replace(">>> ", ">>> import unittest.mock; ")
+    outcome = examples_in(put(tmp_path, {"server.py": server, f"{name}.py": "exit('notes')"}))
+    assert ([example.seen for example in outcome.examples], outcome.notes) == (["4"], [])
+
+
+def test_a_module_of_the_program_hides_the_standard_one_of_its_name(examples_in, tmp_path):
+    server = "from code import half\n" + HALF.format("return half(n)").replace("half", "cut", 2)
+    outcome = examples_in(put(tmp_path, {"server.py": server, "code.py": HALF.format("return 2")}))
+    assert (outcome.examples, outcome.notes) == ([], [])
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        "multiprocessing.Process(target=time.sleep, args=[99]).start()",
+        "subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(99)'])",
+    ],
+)
+def test_a_process_that_the_import_starts_is_not_waited_for(examples_in, tmp_path, start):
+    server = f"import multiprocessing, subprocess, sys, time\n{start}\n{HALF.format('return n')}"
+    outcome = examples_in(put(tmp_path, {"server.py": server}))
+    assert ([example.seen for example in outcome.examples], outcome.notes) == (["4"], [])
+
+
+@pytest.mark.parametrize("loop", ["while True: rest()", "time.sleep(99)"])
+def test_an_example_that_is_stuck_names_the_function_that_does_not_return(
+    examples_in, tmp_path, loop
+):
+    waits = f"import time\ndef rest():\n    time.sleep(0.1)\ndef wait():\n    {loop}\n"
+    server = "import waits\n" + HALF.format("waits.wait()")
+    (example,) = examples_in(put(tmp_path, {"server.py": server, "waits.py": waits})).examples
+    assert (example.name, example.file, example.line) == ("wait", "waits.py", 5)
+    assert [number for number, _, _ in example.code] == [4, 5]
+    assert example.is_stuck and "is at server.py:4" in example.seen
+
+
+@pytest.mark.parametrize("guard", ["", "if __name__ == '__main__': pass"])
+def test_the_note_names_a_main_guard_that_is_missing(examples_in, tmp_path, guard):
+    server = f"{HALF.format('pass')}import sys; sys.argv[1]\n{guard}"
+    (note,) = examples_in(put(tmp_path, {"server.py": server})).notes
+    assert "IndexError" in note and "server.py:7" in note
+    assert ("__main__" in note) == (not guard)
+
+
+def test_an_optional_gap_may_stay_open(examples_in, tmp_path):
+    body = "# TODO milestone 1: if you like, print it.\n    pass\n    return n"
+    assert examples_in(put(tmp_path, {"server.py": HALF.format(body)})).examples
 
 
 @pytest.mark.parametrize(
@@ -120,6 +199,7 @@ def test_only_files_of_the_programs_that_have_examples_are_imported(examples_in,
     [
         (HALF.format("pass") + "import sys; sys.exit('usage')", "SystemExit: usage"),
         (HALF.format("pass").replace("    2", "  2"), "inconsistent leading whitespace"),
+        (HALF.format("pass") + "raise KeyError([0] * 999_999)", "KeyError: [0, 0"),
         pytest.param(HALF.format("pass") + "while 1: 0", "more than 5 s", marks=pytest.mark.slow),
     ],
 )
@@ -127,6 +207,7 @@ def test_examples_that_cannot_run_get_a_note(examples_in, tmp_path, source, why)
     outcome = examples_in(put(tmp_path, {"server.py": source}))
     (note,) = outcome.notes
     assert "server.py were not run" in note and why in note and not outcome.examples
+    assert len(note) < 1000
 
 
 def test_a_decorated_function_in_a_package_is_found(examples_in, tmp_path):
@@ -170,7 +251,58 @@ def test_a_failed_example_is_named_at_once_and_costs_nothing(machine, tmp_path, 
     assert check_lab.main(["1", str(lab1(tmp_path)), "--rubric", str(rubric)]) == 0
     printed = capsys.readouterr()
     assert "half() fails" in printed.err and printed.out.startswith("ok ")
-    assert "half() fails" in printed.out and re.search(r"Lab 1: (\d+) of \1 points", printed.out)
+    assert re.search(r"Lab 1: (\d+) of \1 points", printed.out)
+
+
+@pytest.mark.parametrize("options", [[], ["--only", "start_is_acked"]])
+def test_work_that_passes_gets_one_line_on_its_example(machine, tmp_path, rubric, capsys, options):
+    machine.outcomes[EXAMPLES] = [Outcome("passed", examples=[FAILED])] * 2
+    command = ["1", str(lab1(tmp_path)), "--rubric", str(rubric), *options]
+    check_lab.main(command)
+    (line,) = [line for line in capsys.readouterr().out.split("\n") if "half" in line]
+    assert line == "Note: An example of half() expects something else. To see it, add -v."
+    check_lab.main([*command, "-v"])
+    assert re.search(r"half\(4\).*Expected: 2.*return n", capsys.readouterr().out, re.S)
+
+
+@pytest.mark.parametrize(
+    "checks, is_suspect",
+    [
+        ([(2, "R1", "passed"), (3, "R2", "failed")], False),
+        ([(2, "R1", "failed"), (3, "R2", "passed")], True),
+        ([(2, "R1", "unjudged")], True),
+        ([(2, "R1", "passed"), (3, "R5", "failed")], True),
+        ([(2, "R1", "passed"), (3, "R5", "gap")], False),
+        ([(2, "R1", "gap")], True),
+        ([(2, "R1", "teacher"), (3, "R2", "failed")], True),
+        ([(3, "R2", "passed")], False),
+    ],
+)
+def test_an_example_is_suspect_unless_the_checks_of_its_part_pass(checks, is_suspect):
+    example = replace(FAILED, milestones=[2], requirements=["R5"])
+    assert bool(suspects([example], with_checks(1, checks))) == is_suspect
+
+
+def test_the_examples_of_an_earlier_lab_belong_to_milestone_1():
+    example = replace(FAILED, file="election.py", milestones=[3])
+    assert suspects([example], with_checks(REPLICATION, [(1, "R1", "failed"), (3, "R8", "passed")]))
+    checked = with_checks(REPLICATION, [(1, "R1", "passed"), (3, "R8", "failed")])
+    assert not suspects([example], checked)
+
+
+def test_an_example_knows_its_part_of_the_task(examples_in, tmp_path):
+    work = planted(tmp_path, 1, "client.py", "return ack", "return seqno + 1")
+    (example,) = examples_in(work).examples
+    assert set(example.milestones) == {4} and "R13" in example.requirements
+
+
+@pytest.mark.parametrize("is_stuck", [True, False])
+def test_an_endless_loop_is_not_blamed_on_the_machine(machine, tmp_path, rubric, capsys, is_stuck):
+    machine.outcomes[EXAMPLES] = [Outcome("passed", examples=[replace(FAILED, is_stuck=is_stuck)])]
+    late = Outcome("failed", failure=Failure(Kind.TIMEOUT, was_busy=True))
+    machine.outcomes["file_is_saved"] = [late] * 3
+    check_lab.main(["1", str(lab1(tmp_path)), "--rubric", str(rubric)])
+    assert ("machine was busy" in capsys.readouterr().out) != is_stuck
 
 
 @pytest.mark.parametrize("most", [1, None], ids=["brief", "in full"])
@@ -185,6 +317,7 @@ def test_the_last_screen_has_the_example_and_then_the_verdict(monkeypatch, most,
     screen = "\n".join(text.splitlines()[-29:])
     parts = r"half\(\) fails.*half\(4\).*Seen: +4.*line 0.*FAIL .*Rule:.*Expected: an ack.*Lab 1:"
     assert re.search(parts, screen, re.S)
+    assert f"line {length - 1}" in screen
     assert "traced" not in screen.partition("half() fails")[2]
 
 

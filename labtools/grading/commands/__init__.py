@@ -1,6 +1,7 @@
 """The grader's commands. Each reads its options and returns an exit status.
 
 check_lab      `labs check`; progress shows its run, and last_failures remembers it for the next
+suspects       tells `labs check` which failed examples to show in full
 attach         `labs check --attach`, for a server in a debugger
 lab_folders    lets `labs check` find a teacher's lab by the name that a report gives
 grade_class    `labs grade`; batch runs its checks, and dask_workers does so on several machines

@@ -19,6 +19,7 @@ from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, lab_folders, last_failures, milestones
 from labtools.grading.commands.attach import attach
 from labtools.grading.commands.progress import STOPPED, Lines
+from labtools.grading.commands.suspects import suspects
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.results import LOST, LabResult, Test
 from labtools.grading.common.simulations import SIMULATED_LABS
@@ -26,6 +27,7 @@ from labtools.grading.engine import second_run
 from labtools.grading.engine.grade import Grader
 from labtools.grading.loader import known
 from labtools.grading.reports import console, words
+from labtools.grading.reports import examples as example_texts
 from labtools.grading.submissions import Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
 
@@ -135,16 +137,34 @@ def check(args: argparse.Namespace) -> int:
     _say_what_is_left(lines, len(chosen) - len(result.results), len(chosen))
     if not result.fault:  # Programs that do not start cannot be imported either.
         result.notes += examples.notes
+    shown_examples = _weigh_examples(examples.examples, result, args.verbose)
     _conclude(
         args,
         result,
         options.tests(args.lab),
         found,
-        examples.examples,
+        shown_examples,
         are_listed=not (lines.is_live or args.repeat),
         is_a_milestone=args.milestone and not args.only and len(result.results) == len(chosen),
     )
     return _status(result, args)
+
+
+def _weigh_examples(
+    examples: list[FailedExample], lab: LabResult, is_verbose: bool
+) -> list[FailedExample]:
+    """Return the failed examples that the report is to begin with, and tell of the others."""
+    suspected = suspects(examples, lab)
+    others = [example for example in examples if example not in suspected]
+    if is_verbose:
+        for example in others:
+            _say(f"{next(example_texts.longest_first([example]))}\n")
+    elif others:
+        lab.notes.append(example_texts.mention(others))
+    if any(example.is_stuck for example in suspected):  # An endless loop makes a machine busy.
+        for result in lab.results:
+            result.failure.was_busy = False
+    return suspected
 
 
 def _conclude(

@@ -7,6 +7,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 
+from labtools.grading.commands.suspects import suspects
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.jobs import GATE
 from labtools.grading.common.results import LOST, LabResult, Result
@@ -116,7 +117,8 @@ class Lines(Listener):
                 tracer = threading.Thread(target=trace, args=[first])
                 tracer.start()
             if self.is_live:
-                self._draw(console.so_far(self.lab, first, is_final, self._examples))
+                examples = suspects(self._examples, self.lab)
+                self._draw(console.so_far(self.lab, first, is_final, examples))
 
     def _draw(self, rows: list[str]) -> None:
         """Replace the view row by row, since a terminal may keep what is cleared all at once."""

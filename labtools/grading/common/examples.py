@@ -11,9 +11,13 @@ class FailedExample:
 
     file: str
     line: int
-    name: str  # of the function whose docstring has it; empty for a module or a class
+    name: str  # of the function whose docstring has it, or in which it is stuck; may be empty
     text: list[str]  # its paragraph of the docstring, up to the example itself
     expected: str
     seen: str
     # The function without its docstring: the number and the text of each line, and whether it ran.
     code: list[tuple[int, str, bool]] = field(default_factory=list)
+    is_stuck: bool = False  # it has given no result in time
+    # The function's part of the task, as far as its docstring and its comments name it.
+    milestones: list[int] = field(default_factory=list)
+    requirements: list[str] = field(default_factory=list)

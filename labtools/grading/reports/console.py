@@ -203,7 +203,7 @@ def _cuts(examples: Sequence[FailedExample], result: Result | None) -> Iterator[
     """Yield the texts of an example and a failure, each time with one more thing left out.
 
     In this order: the failure's lines; the example's docstring and the lines that have not run; the
-    failure's steps; the example's last lines; the stack trace; all of the failure but its heading.
+    failure's steps; the middle of the function; the stack trace; all but the failure's heading.
     """
     lead = next(example_texts.longest_first(examples))
     explanation = ""

@@ -7,7 +7,7 @@ from labtools.common.words import plain
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.reports import words
 
-__all__ = ["heading", "longest_first", "with_fewer_lines"]
+__all__ = ["heading", "longest_first", "mention", "with_fewer_lines"]
 
 _MAX_TEXT = 7  # lines of the docstring
 _MIN_TEXT = 3
@@ -18,6 +18,17 @@ _MIN_CODE = 4  # lines of a function that is cut
 def heading(example: FailedExample) -> str:
     which = f"An example of {example.name}()" if example.name else "An example"
     return plain(f"{which} fails, at {example.file}:{example.line}")
+
+
+def mention(examples: Sequence[FailedExample]) -> str:
+    """Return one line on examples that have failed in work that may well be right."""
+    if len(examples) == 1:
+        return f"An example of {_places(examples)} expects something else. To see it, add -v."
+    return f"Examples of {_places(examples)} expect something else. To see them, add -v."
+
+
+def _places(examples: Sequence[FailedExample]) -> str:
+    return ", ".join(f"{example.name}()" if example.name else example.file for example in examples)
 
 
 def longest_first(examples: Sequence[FailedExample]) -> Iterator[str]:
@@ -34,12 +45,14 @@ def longest_first(examples: Sequence[FailedExample]) -> Iterator[str]:
 
 
 def with_fewer_lines(examples: Sequence[FailedExample]) -> Iterator[str]:
-    """Yield still shorter texts, which lack ever more of the last lines that have run."""
+    """Yield still shorter texts, which lack ever more lines in the middle of the function."""
     if not examples:
         return
     listing = _lines_run(examples[0])
-    for count in range(len(listing) - 2, _MIN_CODE, -1):
-        yield _text(examples, _MIN_TEXT, [*listing[:count], "  ..."])
+    for count in range(len(listing) - 3, _MIN_CODE - 1, -1):
+        head = listing[: 1 + count // 2]  # It begins with the title.
+        tail = listing[count // 2 - count :]
+        yield _text(examples, _MIN_TEXT, [*head, "  ...", *tail])
 
 
 def _lines_run(example: FailedExample) -> list[str]:
@@ -61,8 +74,7 @@ def _text(examples: Sequence[FailedExample], text_rows: int, listing: list[str])
     rows.append(f"   Seen:     {_result(first.seen)}")
     rows += listing
     if others:
-        places = (f"{other.name}()" if other.name else other.file for other in others)
-        rows.append(f"Examples also fail in {', '.join(places)}.")
+        rows.append(f"Examples also fail in {_places(others)}.")
     rows.append("Fix the function, or the example if your design differs.")
     body = indent("\n".join(rows), " " * 2)
     return plain(f"{heading(first)}:\n{body}")

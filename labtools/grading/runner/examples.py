@@ -8,7 +8,7 @@ import io
 import json
 import re
 import textwrap
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -17,6 +17,7 @@ from labtools.common.todos import open_gaps
 from labtools.grading import sandbox
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.jobs import Outcome
+from labtools.grading.runner.imports import files_in_use
 from labtools.grading.runner.source import Sources, parse
 from labtools.grading.sandbox.plain import Sandbox
 
@@ -25,9 +26,12 @@ __all__ = ["has_examples", "run"]
 _PROGRAM = Path(sandbox.__file__).with_name("examples.py")
 _EXAMPLE = re.compile(rb"""(?m)^[ \t]*(r?["']{3})?>>> """)  # and not a client's prompt
 _MILESTONE = re.compile(r"(?i)milestone (\d)")
+_REQUIREMENT = re.compile(r"\bR\d+\b")
 _MAX_OUTPUT = 1 << 20  # bytes
+_GUARD = 'Start the program only under `if __name__ == "__main__":`, so that it can be imported.'
 
 _Lines = Mapping[str, Collection[int]]  # their numbers, by file
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 @dataclass
@@ -46,14 +50,7 @@ def has_examples(folder: Path, scripts: Collection[str]) -> bool:
 
 def _files_with_examples(files: Mapping[str, bytes], scripts: Collection[str]) -> list[str]:
     """Return those of a lab's files that have examples, but no old copy that nothing imports."""
-    all_code = b"\n".join(files.values())
-    chosen = []
-    for file, code in files.items():
-        module = re.escape(Path(file).stem)
-        an_import = rf"(?m)^[ \t]*(from|import) .*\b{module}\b".encode(errors="replace")
-        if _EXAMPLE.search(code) and (file in scripts or re.search(an_import, all_code)):
-            chosen.append(file)
-    return chosen
+    return [file for file in files_in_use(files, scripts) if _EXAMPLE.search(files[file])]
 
 
 def run(box: Sandbox, scripts: Collection[str], given: Collection[str]) -> Outcome:
@@ -62,7 +59,7 @@ def run(box: Sandbox, scripts: Collection[str], given: Collection[str]) -> Outco
     program = _PROGRAM.read_text("utf-8")  # The sandbox hides the file.
     box.seal()
     processes = {
-        file: box.start(["-c", program, str(box.folder), file], box.folder)
+        file: box.start(["-c", program, str(box.folder), file], box.home)
         for file in _files_with_examples(files, scripts)
     }
     failures: list[_Failure] = []
@@ -72,11 +69,12 @@ def run(box: Sandbox, scripts: Collection[str], given: Collection[str]) -> Outco
         process.stdin.close()
         printed = io.BufferedReader(process.stdout).read(_MAX_OUTPUT)
         box.kill(process.pid)
-        for fields in map(json.loads, printed.splitlines()):
+        *whole_lines, _ = printed.split(b"\n")
+        for fields in map(json.loads, whole_lines):
             if "obstacle" in fields:
-                notes.append(f"The examples in {file} were not run: {fields['obstacle']}")
+                notes.append(_note(file, fields, files))
             elif not _has_met_a_gap(fields, files):
-                failures.append(_Failure(_example(file, files[file], fields), fields["ran"]))
+                failures.append(_Failure(_example(file, fields, files), fields["ran"]))
 
     def urgency(failure: _Failure) -> tuple[int, int]:
         """A wrong function also makes the examples of its callers fail, so it goes before them."""
@@ -85,6 +83,15 @@ def run(box: Sandbox, scripts: Collection[str], given: Collection[str]) -> Outco
 
     examples = [failure.example for failure in sorted(failures, key=urgency)]
     return Outcome("passed", examples=examples, notes=notes)
+
+
+def _note(file: str, fields: dict[str, Any], files: Mapping[str, bytes]) -> str:
+    note = f"The examples in {file} were not run: {fields['obstacle']}"
+    if not fields["innermost"]:
+        return note
+    innermost_file, line = fields["innermost"]
+    note = f"{note} (at {innermost_file}:{line})."
+    return note if b"__main__" in files[file] else f"{note} {_GUARD}"
 
 
 def _has_met_a_gap(fields: dict[str, Any], files: Mapping[str, bytes]) -> bool:
@@ -103,24 +110,57 @@ def _has_met_a_gap(fields: dict[str, Any], files: Mapping[str, bytes]) -> bool:
     return False
 
 
-def _example(file: str, code: bytes, fields: dict[str, Any]) -> FailedExample:
+def _example(file: str, fields: dict[str, Any], files: Mapping[str, bytes]) -> FailedExample:
     paragraph = re.split(r"\n\s*\n", "\n".join(fields["docstring"]))[-1]
     text = textwrap.dedent(paragraph).strip("\n").split("\n")
     start = fields["docstring_line"]  # doctest does not know it for some decorated functions.
     line = (start or 1) + fields["offset"]
     example = FailedExample(file, line, "", text, fields["expected"], fields["seen"])
-    tree, lines = parse(code)
-    for node in ast.walk(tree):
-        if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            continue
-        docstring = _numbers(node.body[0])
-        if node.name == fields["name"] and start in (None, docstring.start):
-            ran = fields["ran"].get(file, [])
-            numbers = [number for number in _numbers(node) if number not in docstring]
-            example.name = node.name
-            example.line = docstring.start + fields["offset"]
-            example.code = [(number, lines[number - 1], number in ran) for number in numbers]
+    example.is_stuck = fields["is_stuck"]
+    tree, lines = parse(files[file])
+    for function in _functions(tree):
+        docstring_line = function.body[0].lineno
+        if function.name == fields["name"] and start in (None, docstring_line):
+            example.line = docstring_line + fields["offset"]
+            _add_function(example, function, lines, fields["ran"])
+    if fields["innermost"]:
+        innermost_file, innermost_line = fields["innermost"]
+        _add_place(example, innermost_file, innermost_line, files, fields["ran"])
     return example
+
+
+def _add_place(
+    example: FailedExample, file: str, line: int, files: Mapping[str, bytes], ran: _Lines
+) -> None:
+    """Add where an example has ended. If it is stuck there, it is a failure of that function."""
+    tree, lines = parse(files.get(file, b""))
+    statement = "".join(lines[line - 1 : line]).strip()
+    example.seen += f"\nat {file}:{line}  {statement}"
+    around = (function for function in _functions(tree) if line in _numbers(function))
+    function = next(around, None)
+    if example.is_stuck and function and (file, function.name) != (example.file, example.name):
+        example.seen += f"\nThe example that leads there is at {example.file}:{example.line}."
+        example.file = file
+        example.line = line
+        _add_function(example, function, lines, ran)
+
+
+def _add_function(
+    example: FailedExample, function: _Function, lines: list[str], ran: _Lines
+) -> None:
+    docstring = _numbers(function.body[0]) if ast.get_docstring(function) else range(0)
+    numbers = [number for number in _numbers(function) if number not in docstring]
+    ran_here = ran.get(example.file, ())
+    source = "\n".join(lines[number - 1] for number in _numbers(function))
+    example.name = function.name
+    example.code = [(number, lines[number - 1], number in ran_here) for number in numbers]
+    example.milestones = [int(digit) for digit in _MILESTONE.findall(source)]
+    example.requirements = _REQUIREMENT.findall(source)
+
+
+def _functions(tree: ast.Module) -> Iterator[_Function]:
+    """Yield the functions of a file, each before those that it contains."""
+    return (node for node in ast.walk(tree) if isinstance(node, _Function))
 
 
 def _numbers(node: ast.stmt) -> range:

@@ -1,46 +1,63 @@
 """The program that runs the doctests of one file in a sandbox: python -c SOURCE FOLDER FILE
 
-It prints a line of JSON for each docstring that fails, or one on why it could not run them.
+It prints a line of JSON for each docstring that fails, or one on why it could not run them. Start
+it outside FOLDER, or a student's code.py would replace the standard module that doctest imports.
 """
 
 import doctest
 import json
 import os
+import pkgutil
 import sys
 import threading
 import time
 import traceback
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from importlib import import_module
 from pathlib import Path
-from types import FrameType
+from types import FrameType, ModuleType
 from typing import Any, NoReturn
 
 IMPORT_TIME = 5.0  # s to import the file, and for an example to reach the student's code
 CALL_TIME = 1.0  # s for an example from then on
 _POLL = 0.05  # s
-_MAX_TEXT = 2000  # characters of a result
+_MAX_TEXT = 500  # characters of an error, or of a line of a result
+_MAX_LINES = 3  # of a result
+
+_Place = tuple[str, int]  # a student's file, and a line of it
 
 
 class Checker(doctest.OutputChecker):
-    """Ignores the lines that a function has printed before its result."""
+    """Ignores what a function prints beside its result."""
+
+    def __init__(self) -> None:
+        self.values = ""  # the part of an example's output that its expressions have given
+
+    def display(self, value: object) -> None:
+        if value is not None:
+            self.values += f"{value!r}\n"
+        sys.__displayhook__(value)
 
     def check_output(self, want: str, got: str, optionflags: int) -> bool:
         lines = got.splitlines(keepends=True)
-        result = "".join(lines[len(lines) - want.count("\n") :])
+        last_lines = "".join(lines[len(lines) - want.count("\n") :])  # for `>>> print(f())`
         is_right = super().check_output
-        return is_right(want, got, optionflags) or is_right(want, result, optionflags)
+        return any(is_right(want, part, optionflags) for part in (got, self.values, last_lines))
 
 
 class Runner(doctest.DocTestRunner):
     """Runs each docstring up to its first failure, and notes which lines of `folder` have run."""
 
     def __init__(self, folder: Path) -> None:
-        super().__init__(Checker(), verbose=False, optionflags=doctest.FAIL_FAST)
+        self._output = Checker()
+        super().__init__(self._output, verbose=False, optionflags=doctest.FAIL_FAST)
+        self._folder = folder
         self._prefix = f"{folder}{os.sep}"
         # The student's code may print too, so the results get the real stdout for themselves.
         self._results = open(os.dup(1), "w", encoding="ascii")  # noqa: SIM115
+        if sys.platform != "win32":  # The grader reads until no process has this pipe open.
+            os.register_at_fork(after_in_child=self._results.close)
         nowhere = os.open(os.devnull, os.O_WRONLY)
         os.dup2(nowhere, 1)
         os.dup2(nowhere, 2)
@@ -50,37 +67,56 @@ class Runner(doctest.DocTestRunner):
         threading.Thread(target=self._end_at_deadline, daemon=True).start()
 
     def run_file(self, path: Path) -> NoReturn:
-        top = path.parent  # A module of a package needs its dotted name, for relative imports.
-        while (top / "__init__.py").is_file() and str(top).startswith(self._prefix):
-            top = top.parent
-        module = ".".join(path.relative_to(top).with_suffix("").parts)
-        sys.path[0:1] = [str(top), str(path.parent)]
+        os.chdir(self._folder)
         sys.argv = [str(path)]
         try:
-            tests = doctest.DocTestFinder().find(import_module(module))
+            module = self._import(path)
         except BaseException as error:  # A script without a main guard may even call sys.exit.
-            self._end(obstacle=_last_line(error))
+            self._give_up(_describe(error), self._own(traceback.walk_tb(error.__traceback__)))
+        try:
+            tests = doctest.DocTestFinder().find(module)
+        except ValueError as error:  # An example is malformed.
+            self._give_up(_describe(error), [])
         for test in tests:
             self._ran.clear()
             self.run(test)
         self._end()
 
+    def _import(self, path: Path) -> ModuleType:
+        """Import a file. Only during that does a student's code.py hide the standard one."""
+        top = path.parent  # A module of a package needs its dotted name, for relative imports.
+        while (top / "__init__.py").is_file() and str(top).startswith(self._prefix):
+            top = top.parent
+        name = ".".join(path.relative_to(top).with_suffix("").parts)
+        own_folders = [str(top), str(path.parent), str(self._folder)]
+        standard_folders = sys.path[1:]
+        for own_module in pkgutil.iter_modules(own_folders):
+            if own_module.name != "__main__":
+                sys.modules.pop(own_module.name, None)  # doctest may have loaded one of that name.
+        sys.path[:] = [*own_folders, *standard_folders]
+        module = import_module(name)
+        sys.path.sort(key=lambda folder: folder in own_folders)
+        return module
+
     def report_start(self, out: object, test: doctest.DocTest, example: doctest.Example) -> None:
         self._running = test, example
         self._deadline = time.monotonic() + IMPORT_TIME
+        self._output.values = ""
+        sys.displayhook = self._output.display
         sys.settrace(self._trace)  # doctest turns it off after each example.
 
     def report_failure(
         self, out: object, test: doctest.DocTest, example: doctest.Example, got: str
     ) -> None:
-        self._tell_failure(got)
+        lines = (self._output.values or got).splitlines()[-_MAX_LINES:]
+        self._tell_failure("\n".join(line[:_MAX_TEXT] for line in lines))
 
     def report_unexpected_exception(
         self, out: object, test: doctest.DocTest, example: doctest.Example, exc_info: Any
     ) -> None:
         _, error, stack = exc_info
         if not isinstance(error, NotImplementedError):  # That is an open gap of the starter.
-            self._tell_failure(_last_line(error), traceback.extract_tb(stack))
+            self._tell_failure(_describe(error), self._own(traceback.walk_tb(stack)))
 
     def _trace(self, frame: FrameType, event: str, argument: object) -> Any:
         file = frame.f_code.co_filename
@@ -93,22 +129,29 @@ class Runner(doctest.DocTestRunner):
         return self._trace
 
     def _end_at_deadline(self) -> None:
-        while time.monotonic() < self._deadline:
+        earlier_frames: set[FrameType] = set()
+        while (left := self._deadline - time.monotonic()) > 0:
+            if left > CALL_TIME / 2:
+                earlier_frames = {frame for frame, _ in _main_stack()}
             time.sleep(_POLL)
+        # An endless loop may call other functions, which are not to blame: they return.
+        stuck = self._own(place for place in _main_stack() if place[0] in earlier_frames)
         if not self._running:
-            self._end(obstacle=f"the import of the file takes more than {IMPORT_TIME:g} s")
-        frame = sys._current_frames()[threading.main_thread().ident or 0]
-        self._tell_failure(f"no result within {CALL_TIME:g} s", traceback.extract_stack(frame))
+            self._give_up(f"the import of the file takes more than {IMPORT_TIME:g} s", stuck)
+        self._tell_failure(f"no result within {CALL_TIME:g} s", stuck, is_stuck=True)
         self._end()
 
-    def _tell_failure(self, seen: str, stack: Iterable[traceback.FrameSummary] = ()) -> None:
+    def _own(self, stack: Iterable[tuple[FrameType, int]]) -> list[_Place]:
+        """Return the places of a stack that are in the student's files."""
+        places = ((frame.f_code.co_filename, line) for frame, line in stack)
+        own_places = ((file, line) for file, line in places if file.startswith(self._prefix))
+        return [(self._relative(file), line) for file, line in own_places]
+
+    def _tell_failure(
+        self, seen: str, stack: Sequence[_Place] = (), is_stuck: bool = False
+    ) -> None:
         assert self._running
         test, example = self._running
-        seen = seen.rstrip("\n")[-_MAX_TEXT:]
-        own_frames = [frame for frame in stack if frame.filename.startswith(self._prefix)]
-        if own_frames:
-            frame = own_frames[-1]
-            seen += f"\nat {self._relative(frame.filename)}:{frame.lineno}  {frame.line}"
         above = (test.docstring or "").split("\n")[: example.lineno + example.source.count("\n")]
         self._tell(
             name=test.name.rpartition(".")[2],
@@ -117,8 +160,14 @@ class Runner(doctest.DocTestRunner):
             docstring=above,
             expected=example.want.rstrip("\n"),
             seen=seen,
+            innermost=stack[-1] if stack else None,
+            is_stuck=is_stuck,
             ran={self._relative(file): sorted(lines) for file, lines in self._ran.copy().items()},
         )
+
+    def _give_up(self, obstacle: str, stack: Sequence[_Place]) -> NoReturn:
+        self._tell(obstacle=obstacle, innermost=stack[-1] if stack else None)
+        self._end()
 
     def _relative(self, file: str) -> str:
         return Path(file.removeprefix(self._prefix)).as_posix()
@@ -126,14 +175,20 @@ class Runner(doctest.DocTestRunner):
     def _tell(self, **fields: object) -> None:
         print(json.dumps(fields), file=self._results, flush=True)
 
-    def _end(self, obstacle: str = "") -> NoReturn:
-        if obstacle:
-            self._tell(obstacle=obstacle)
+    def _end(self) -> NoReturn:
         os._exit(0)  # Threads of the student's code must not keep the process alive.
 
 
-def _last_line(error: BaseException) -> str:
-    return traceback.format_exception_only(error)[-1].strip()
+def _main_stack() -> list[tuple[FrameType, int]]:
+    """Return the frames of the main thread with their lines, the innermost last."""
+    frame = sys._current_frames()[threading.main_thread().ident or 0]
+    return list(traceback.walk_stack(frame))[::-1]
+
+
+def _describe(error: BaseException) -> str:
+    """Return the type of an error and the start of its text, on one line."""
+    text = traceback.format_exception_only(error)[-1]
+    return " ".join(text[:_MAX_TEXT].split())
 
 
 if __name__ == "__main__":
