@@ -104,7 +104,7 @@ class Answers(threading.Thread):
         self.is_subscribed = self.printing = True
         answers = tuple(answer for answer in answers if not self._is_duplicate(answer))
         if answers:
-            self.show("\n".join(map(cli.printable, answers)))
+            self.show("\n".join(map(self._as_shown, answers)))
         self.printing = False
         with self.lock:  # else expect() could come between, and these answers count for its line
             for answer in answers:
@@ -113,6 +113,11 @@ class Answers(threading.Thread):
                     self.answered.set()
                 elif self.line and is_of_unknown_worker(answer, self.line):
                     self.maybe_answered = True
+
+    def _as_shown(self, answer: str) -> str:
+        """Return an answer for the screen. A refusal repeats our line, which may be very long."""
+        text = cli.printable(answer)
+        return cli.shortened(text) if self.line and is_refusal(answer, self.line) else text
 
     def _is_duplicate(self, answer: str) -> bool:
         """Tell whether this is the second answer to a line that was sent twice."""

@@ -29,6 +29,6 @@ from .logs import add_verbose, report_crash, start_log
 from .printing import complain, report_ready, report_unwritten, say, show, write
 from .startup import allow_open_files, check_requirements, start, start_delay
 from .stopping import end_on_signal, interruptible, on_signal, stop_repeated
-from .text import is_control, printable, read_lines, undecodable
+from .text import is_control, printable, read_lines, shortened, undecodable
 
 check_requirements()  # here, because the script's next import may be the one that fails

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import BinaryIO
 
 SURROGATE = re.compile("[\ud800-\udfff]")  # valid text has none
+MAX_REFUSAL = 400  # characters; our own messages are shorter, unless they quote a huge input
 
 
 def mark_error(error: UnicodeError) -> tuple[str, int]:
@@ -62,6 +63,14 @@ def printable(text: str) -> str:
     controls = filter(is_control, set(text))
     escapes = {ord(control): control.encode("unicode_escape").decode() for control in controls}
     return text.translate(escapes)
+
+
+def shortened(text: str, length: int = MAX_REFUSAL) -> str:
+    """Cut the middle out of a text that is too long: the reason for a refusal is at either end."""
+    if len(text) <= length:
+        return text
+    half = length // 2
+    return f"{text[:half]}...{text[-half:]}"
 
 
 def is_control(character: str) -> bool:

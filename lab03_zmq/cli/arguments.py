@@ -13,15 +13,17 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from .printing import script, show
+from .text import shortened
 
 HOST_HELP = "0.0.0.0 lets other machines in (default: %(default)s)"
 AIRPLAY_PORTS = (5000, 7000)
 _FIRST_USER_PORT = 1024  # On Unix, the lower ones are for root.
+_MAX_HOST = 255  # characters (RFC 1123 §2.1)
 
 
 class Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
-        self.exit(2, f"{self.prog}: {message}\n")
+        self.exit(2, f"{self.prog}: {shortened(message)}\n")
 
     def print_help(self, file: object = None) -> None:
         show(self.format_help().rstrip())
@@ -56,7 +58,7 @@ parse_port = number(0, 65535, "a port number")
 def parse_host(text: str) -> str:
     """Return a host without the brackets of "[::1]"; raise ArgumentTypeError if it is none."""
     host = text[1:-1] if text.startswith("[") and text.endswith("]") else text
-    if not re.fullmatch(r"[A-Za-z0-9:][\w.:%-]*", host, re.ASCII):
+    if len(host) > _MAX_HOST or not re.fullmatch(r"[A-Za-z0-9:][\w.:%-]*", host, re.ASCII):
         raise wrong_argument("a host such as 127.0.0.1, localhost or ::1", text)
     return host
 

@@ -12,7 +12,9 @@ from collections.abc import Iterable, Iterator
 from . import editing
 from .printing import output
 from .stopping import end_on_signal
-from .text import detect_encoding, printable, undecodable
+from .text import detect_encoding, printable, shortened, undecodable
+
+_MAX_WORD = 40  # characters that are shown of an unknown command
 
 
 class Shell(cmd.Cmd):
@@ -80,15 +82,16 @@ class Shell(cmd.Cmd):
 
     def default(self, line: str) -> None:
         """Handle a line whose first word is no command of this class."""
-        self.fail(f"Unknown command: {printable(line.split()[0])}; {self.help()}")
+        word = shortened(line.split()[0], _MAX_WORD)
+        self.fail(f"Unknown command: {printable(word)}; {self.help()}")
 
     def show(self, text: str) -> None:
         write_line(text)
 
     def fail(self, text: str) -> None:
-        """Say why a command could not do its work."""
+        """Say why a command could not do its work. The text may quote input of any length."""
         self.failed = True
-        self.show(text)
+        self.show(shortened(text))
 
     # --- At a terminal: the methods of cmd.Cmd ---
 

@@ -70,3 +70,9 @@ def test_a_forbidden_port_that_is_not_root_s_may_be_reserved_by_windows(port, is
     cli = load(ROOT / "lab04_grpc/cli")
     line = cli.cannot_listen("127.0.0.1", port, OSError(errno.EACCES, "forbidden"))
     assert ("Hyper-V" in line) == is_named
+
+
+def test_a_huge_argument_is_refused_in_a_short_line(spawn):
+    client = spawn("lab02_tcp_threads/client.py", "x" * 50_000 + ":1")
+    assert client.wait() == 2
+    assert "expected a host" in client.err and len(client.err) < 500

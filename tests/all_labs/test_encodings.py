@@ -89,6 +89,17 @@ def test_the_special_lines_of_cmd_are_ordinary_ones(pipe):
     assert [line.partition(";")[0] for line in printed] == [*unknown, "a"]
 
 
+@pytest.mark.parametrize("start, reason", [(b"", "Unknown command"), (b"\xff ", "not valid UTF-8")])
+def test_a_huge_line_is_refused_in_a_short_one(pipe, start, reason):
+    refusal, after = pipe(start + b"x" * 1_000_000 + b"\necho a\n")
+    assert reason in refusal and len(refusal) < 500
+    assert after == "a"
+
+
+def test_a_huge_answer_is_printed_whole(pipe):
+    assert pipe(b"echo " + b"x" * 10_000) == ["x" * 10_000]
+
+
 def test_in_the_c_locale_utf_8_is_read_and_other_bytes_are_not_sent(spawn):
     server = spawn("lab04_grpc/server.py", 0, "--verbose")
     client = "lab04_grpc/client.py", f"127.0.0.1:{server.port()}"

@@ -27,10 +27,6 @@ ANSWERS = [
     ("gcd \udcff", r"The line is not valid UTF-8 (save the text as UTF-8): gcd \udcff"),
     ("gcd 1 2 3", "gcd 1 2 3 : expected gcd A B, two integers of at most 1000 digits"),
     ("gcd 1 x", "gcd 1 x : expected gcd A B, two integers of at most 1000 digits"),
-    (
-        f"isprime {10**1000}",
-        f"isprime {10**1000} : expected isprime N, an integer of at most 1000 digits",
-    ),
     (f"gcd {10**999} 7", f"gcd for {10**999} 7 is 1"),
     ("isprime 1_3", "isprime 1_3 : expected isprime N, an integer of at most 1000 digits"),
     (f"isprime {2**89 - 1}", f"{2**89 - 1} is prime"),
@@ -48,6 +44,19 @@ def test_every_line_gets_exactly_one_line(shared_pipeline):
     client.close_stdin()
     assert client.wait() == 0
     assert client.out.splitlines() == [answer for _, answer in ANSWERS]
+
+
+@pytest.mark.parametrize(
+    "line, reason",
+    [(f"isprime {10**1000}", "at most 1000 digits"), ("x" * 50_000, "no worker takes")],
+    ids=["number", "keyword"],
+)
+def test_the_refusal_of_a_long_line_is_short_and_has_its_reason(shared_pipeline, line, reason):
+    client = shared_pipeline.client()
+    client.send(line)
+    client.close_stdin()
+    assert client.wait() == 0
+    assert reason in client.out and len(client.out) < 500
     assert client.err == ""
 
 
