@@ -2,6 +2,7 @@
 
 import pytest
 
+from labtools.common.parsing import MAX_PARSED
 from labtools.simulation.faults.pauses import Pauses, Pausing
 from labtools.simulation.world import deadlocks
 from labtools.simulation.world.chance import Faults, Seed
@@ -246,3 +247,18 @@ def test_a_line_that_is_polled_is_paused_again_after_a_rest(script):
         world.scheduler.run(5)
     times = [fault.time for fault in faults.happened]
     assert max(times) > 4 and len(times) < 50
+
+
+def test_large_and_deep_modules_run_and_an_unused_one_may_be_broken(tmp_path):
+    modules = {
+        "table": "X = [\n" + "1,\n" * MAX_PARSED + "]",
+        "deep": "X = " + "1 + " * 1500 + "1",
+        "draft": "X = " + "1 + " * 20_000 + "1",
+    }
+    folder = tmp_path / "program"
+    folder.mkdir()
+    for name, source in modules.items():
+        (folder / f"{name}.py").write_text(source)
+    script = tmp_path / "main.py"
+    script.write_text("import deep, table\nprint(deep.X, len(table.X))")
+    assert simulate(script, folder) == [f"1501 {MAX_PARSED}"]

@@ -1,6 +1,7 @@
 """The Python files of a folder, compiled once for all runs."""
 
 import ast
+import contextlib
 import importlib.util
 import re
 import traceback
@@ -10,6 +11,7 @@ from pathlib import Path
 from types import CodeType, FrameType, ModuleType, TracebackType
 from typing import NamedTuple
 
+from labtools.common.parsing import MAX_PARSED, UNPARSABLE
 from labtools.simulation.world.hooks import Statement, add_hooks
 
 _GENERATED = re.compile(r".+_pb2(_grpc)?\.py")
@@ -40,41 +42,46 @@ class Program:
         self.home = home
         self.statements: list[Statement] = []
         self.messages: dict[str, ModuleType] = {}  # by file: protobuf can load each only once
-        self._code: dict[str, CodeType | SyntaxError | ValueError] = {}
+        self._data = {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
+        self._code: dict[str, CodeType] = {}
         self._lines: dict[str, list[str]] = {}
         self._own: dict[str, str] = {}  # the files that were not generated, by their paths at home
-        for path in paths:
-            file = path.relative_to(folder).as_posix()
-            try:
-                self._code[file] = self._compile(file, path.read_bytes())
-            except (SyntaxError, ValueError) as error:  # It matters only if the file is imported.
-                self._code[file] = error
-        self.folders = {parent.as_posix() for file in self._code for parent in Path(file).parents}
+        for file in self._data:
+            if not _GENERATED.fullmatch(file):
+                with contextlib.suppress(*UNPARSABLE):  # It matters only if the file is imported.
+                    self._add_own(file)
+        self.folders = {parent.as_posix() for file in self._data for parent in Path(file).parents}
 
     def edited(self, folder: Path) -> "Program":
         """Return the version in a folder with the same .proto files; this one if it is equal."""
         later = Program(folder, sorted(folder.rglob("*.py")), self.script, self.home)
         later.messages = self.messages
-        is_equal = later._lines == self._lines and later._code.keys() == self._code.keys()
+        is_equal = later._lines == self._lines and later._data.keys() == self._data.keys()
         return self if is_equal else later
 
-    def _compile(self, file: str, data: bytes) -> CodeType:
+    def _add_own(self, file: str) -> None:
+        """Note the lines of a file, and compile it with hooks unless it is a large module."""
+        data = self._data[file]
         at_home = str(self.home / file)
+        self._lines[file] = importlib.util.decode_source(data).split("\n")
+        self._own[at_home] = file
+        if len(data) > MAX_PARSED and file != self.script:
+            return
         tree = ast.parse(data, at_home)
-        if not _GENERATED.fullmatch(file):
-            self._own[at_home] = file
-            self._lines[file] = importlib.util.decode_source(data).split("\n")
-            add_hooks(tree, self._lines[file], file, self.statements)
-        return compile(tree, at_home, "exec", dont_inherit=True)
+        statements = self.statements.copy()  # A file that fails must add none.
+        add_hooks(tree, self._lines[file], file, statements)
+        self._code[file] = compile(tree, at_home, "exec", dont_inherit=True)
+        self.statements = statements
 
     def has(self, file: str) -> bool:
-        return file in self._code
+        return file in self._data
 
     def code(self, file: str) -> CodeType:
-        code = self._code[file]
-        if not isinstance(code, CodeType):
-            raise code.with_traceback(None)
-        return code
+        """Return a file's code. One that has got no hooks is compiled now, as Python would."""
+        if file not in self._code:
+            at_home = str(self.home / file)
+            self._code[file] = compile(self._data[file], at_home, "exec", dont_inherit=True)
+        return self._code[file]
 
     def text(self, place: Place | Statement) -> str:
         """Return a line of the source, without its indentation and its comment."""
