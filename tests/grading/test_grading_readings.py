@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import FIXED_PORT
+from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab01.protocol import DATA
 from labtools.grading.checks.lab02.peers import Dialect, results
 from labtools.grading.checks.lab02.used_names import names_used_by
@@ -48,11 +48,41 @@ def test_the_numbers_follow_the_seed():
     assert sum(n % 2 for n in set(first)) == 6
 
 
+def fixed_ports(folder, source):
+    (folder / "server.py").write_text(source)
+    scene = SimpleNamespace(folder=folder, scripts={"server": "server.py"})
+    return Role("server", ["{0}"], [5555])._fixed_ports(scene)
+
+
 @pytest.mark.parametrize(
-    "line", [b"PORT = 8080", b'bind(("", 8080))', b"bind((HOST, 8080))", b'"[::]:8080"']
+    "line",
+    [
+        "PORT = 8080",
+        'bind(("", 8080))',
+        "bind((HOST, 8080))",
+        '"[::]:8080"',
+        'f"{host}:8080"',
+        "print('#'); PORT = '8080'  # it's not 5555",
+        '"""Usage: server.py 5555"""\nPORT = 8080\n"""The end."""',
+    ],
 )
-def test_a_fixed_port_is_told_from_a_buffer_size(line):
-    assert FIXED_PORT.findall(b"SIZE = 1024\n%b\nrecv(4096)" % line) == [b"8080"]
+def test_a_fixed_port_is_told_from_a_buffer_size(tmp_path, line):
+    assert fixed_ports(tmp_path, f"SIZE = 1024\n{line}\nrecv(4096)") == [8080]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '"""\n>>> send("a", 1500)\n"""',
+        "'''localhost:5555'''",
+        "# PORT = 5555",
+        'print("Usage: client.py 127.0.0.1:5555")',
+        "add_argument('port', help='it\\'s like port=8080')",
+        "PRIMES = [155557]",
+    ],
+)
+def test_a_number_in_a_text_or_in_a_longer_number_is_no_port(tmp_path, text):
+    assert fixed_ports(tmp_path, text) == []
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,7 @@ from labtools.author import (
     wait,
 )
 from labtools.common.named_options import named_form, options_in
+from labtools.common.parsing import MAX_PARSED
 
 # A client that ignores its host argument does not reach this address. Only Linux always has it.
 OTHER_HOST = "127.0.0.2" if sys.platform == "linux" else HOST
@@ -36,6 +37,11 @@ CLIENT_FORMS = "{host}:{0}", "{host} {0}", "{0}", "{0} {host}", ""
 FIXED_PORT = re.compile(
     rb"""(?:(?:port|puts?)\w*\s*=\s*["']?|(?:["']|host|ip|addr)\w*,\s*|[\w*\]}]:)(\d{4,5})\b""",
     re.I,
+)
+COMMENT_OR_STRING = re.compile(
+    rb"#.*"
+    rb"""|(?s:"{3}.*?"{3}|'{3}.*?'{3})"""
+    rb"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'"""
 )
 
 
@@ -158,13 +164,29 @@ class Role:
             return []
         script = scene.folder / scene.scripts.get(self.name, "")
         for path in sorted(sources(scene.folder), key=lambda path: path != script):
-            code = re.sub(rb"#.*", b"", path.read_bytes())
+            if path != script and path.stat().st_size > MAX_PARSED:  # a table of data
+                continue
+            code = without_prose(path.read_bytes())
             found = list(dict.fromkeys(map(int, FIXED_PORT.findall(code))))
-            if all(b"%d" % port in code for port in self.ports):
+            if all(re.search(rb"\b%d\b" % port, code) for port in self.ports):
                 return list(self.ports)
             if len(found) >= len(self.ports):
                 return found[: len(self.ports)]
         return []
+
+
+def without_prose(code: bytes) -> bytes:
+    """Return a source without comments, docstrings, and strings of several words.
+
+    A string of one word stays, since it may be an address such as "localhost:5555".
+    """
+
+    def if_one_word(match: re.Match[bytes]) -> bytes:
+        text = match[0]
+        is_prose = text.startswith((b"#", b'"""', b"'''")) or len(text.split()) > 1
+        return b"" if is_prose else text
+
+    return COMMENT_OR_STRING.sub(if_one_word, code)
 
 
 def declared_options(scene: Scene, role: str) -> list[str]:

@@ -5,7 +5,7 @@ import os
 import re
 import unicodedata
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePath
 
 LIBRARIES = "node_modules"  # programs may need these files, but no student has written them
@@ -22,6 +22,7 @@ IGNORED = {  # folders that have no files of a student
 LITTER = {"Thumbs.db", "desktop.ini", "__MACOSX"}  # what file managers leave
 _PLAIN = re.compile("plain(6[bc])?")
 MAX_NAME = 240  # bytes; file systems allow 255, and the grader adds endings such as "-unpacked"
+MAX_FOLDERS = 40  # inside one another; Python walks, copies and removes folders by recursion
 
 
 class Unusable(Exception):
@@ -46,21 +47,34 @@ def is_library(name: PurePath | str) -> bool:
 def work_paths(top: Path, libraries: bool = False) -> Iterator[Path]:
     """Yield each folder of a submission and then its files, without links that lead out of it.
 
+    A folder that lies deeper than MAX_FOLDERS is yielded without its content. So a hash or a copy
+    can be made of any submission, and `check_depth` refuses the copy like the original.
+
     Args:
         libraries: also yield the installed packages, as a copy that is to run needs them.
     """
     real_top = top.resolve()
     for parent, folders, names in os.walk(top):
+        yield Path(parent)
+        if len(Path(parent).relative_to(top).parts) > MAX_FOLDERS:
+            folders.clear()
+            continue
         folders[:] = sorted(
             name
             for name in folders
             if _has_work(Path(parent, name)) or (libraries and name == LIBRARIES)
         )
-        yield Path(parent)
         for name in sorted(names):
             path = Path(parent, name)
             if os.path.isfile(path) and path.resolve().is_relative_to(real_top):
                 yield path
+
+
+def check_depth(folders: Sequence[str]) -> None:
+    """Raise Unusable if a path in a submission leads through too many folders."""
+    if len(folders) > MAX_FOLDERS:
+        start = "/".join(folders[:3])
+        raise Unusable(f"it has more than {MAX_FOLDERS} folders inside one another, in {start}")
 
 
 def work_files(top: Path, libraries: bool = False) -> list[Path]:
@@ -128,9 +142,8 @@ def portable(name: str) -> str:
 
 def sources(folder: Path) -> Iterator[Path]:
     """Yield the Python files that a student has written; a link could lead anywhere."""
-    for path in sorted(folder.rglob("*.py")):
-        is_own = "_pb2" not in path.name and not is_library(path.relative_to(folder))
-        if is_own and path.is_file() and not path.is_symlink():
+    for path in sorted(work_files(folder)):
+        if path.suffix == ".py" and "_pb2" not in path.name and not path.is_symlink():
             yield path
 
 

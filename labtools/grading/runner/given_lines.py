@@ -16,8 +16,8 @@ Line = tuple[str, str]
 # In a kit's copy of the package, which has no solutions: the lines of each lab's starter.
 IN_KIT = "grading/starter_lines/{lab}.json"
 _MIN_SHARE = 1 / 3  # of a starter's statements. Work that has fewer has them by chance.
-# A wrong mark in a teacher's solution, or very deep code, must not end the traced run.
-_UNREADABLE = OSError, SyntaxError, ValueError, RecursionError
+# A wrong mark in a teacher's solution must not end the traced run.
+_UNREADABLE = OSError, SyntaxError, ValueError
 
 
 def line_of(statement: Statement) -> Line:
@@ -29,10 +29,7 @@ def line_of(statement: Statement) -> Line:
 def given_lines(lab: KnownLab, work: Sources) -> set[Line]:
     """Return the lines that the work has from the lab's starter; none if it has another origin."""
     starter = starter_lines(lab)
-    try:
-        present = _lines_of(work.files) if starter else set()
-    except _UNREADABLE:
-        return set()
+    present = _lines_of(work.files) if starter else set()
     shared = starter & present
     if len(shared) < _MIN_SHARE * len(starter):
         return set()

@@ -9,7 +9,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
@@ -259,5 +259,12 @@ class Machine(contextlib.ExitStack):
             self._fork_server.close()
 
 
-def _temporary(prefix: str, parent: Path) -> tempfile.TemporaryDirectory[str]:
-    return tempfile.TemporaryDirectory(prefix=prefix, dir=parent, ignore_cleanup_errors=True)
+@contextlib.contextmanager
+def _temporary(prefix: str, parent: Path) -> Iterator[str]:
+    """Yield a folder for programs, and then remove as much of it as Python can."""
+    folder = tempfile.TemporaryDirectory(prefix=prefix, dir=parent, ignore_cleanup_errors=True)
+    try:
+        yield folder.name
+    finally:
+        with contextlib.suppress(RecursionError):  # A program may have made very deep folders.
+            folder.cleanup()

@@ -1,12 +1,12 @@
 """A student's source files, and the statement on each of their lines."""
 
 import ast
-import contextlib
 import functools
 from collections.abc import Collection
 from importlib.util import decode_source
 from pathlib import Path
 
+from labtools.common.parsing import UNPARSABLE, tree_of
 from labtools.grading.common.files import sources
 from labtools.slicing.statements import Statement, describe
 
@@ -30,10 +30,12 @@ class Sources:
 
 
 def parse(code: bytes) -> tuple[ast.Module, list[str]]:
-    with contextlib.suppress(SyntaxError, ValueError, LookupError, RecursionError, MemoryError):
-        text = decode_source(code)
-        return ast.parse(text), text.split("\n")
-    return ast.Module([], []), []
+    """Return the tree of a file, as `tree_of` does, and its lines."""
+    try:
+        lines = decode_source(code).split("\n")
+    except UNPARSABLE:
+        lines = []
+    return tree_of(code), lines
 
 
 def breakpoints(path: Path) -> list[int]:
@@ -41,8 +43,7 @@ def breakpoints(path: Path) -> list[int]:
     code = path.read_bytes()
     if b"breakpoint" not in code:
         return []
-    tree, _ = parse(code)
-    callees = (node.func for node in ast.walk(tree) if isinstance(node, ast.Call))
+    callees = (node.func for node in ast.walk(tree_of(code)) if isinstance(node, ast.Call))
     names = (callee for callee in callees if isinstance(callee, ast.Name))
     return sorted(name.lineno for name in names if name.id == "breakpoint")
 
@@ -50,8 +51,12 @@ def breakpoints(path: Path) -> list[int]:
 def statements(code: bytes, file: str) -> dict[int, Statement]:
     """Return the statement of each line, apart from the heads of definitions."""
     tree, lines = parse(code)
+    try:
+        described = describe(tree, lines, file)
+    except RecursionError:  # such as for a chain of a thousand `elif`
+        return {}
     found: dict[int, Statement] = {}
-    for statement in describe(tree, lines, file).values():
+    for statement in described.values():
         # In `if a: b`, the head stands for the whole line.
         head = found.get(statement.numbers[0])
         if head and head.function is statement.function:

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
+from labtools.common.parsing import tree_of
 from labtools.grading.sandbox.python import OFFERED
 
 # Modules that come with some Pythons: by system, by build, or up to some version.
@@ -26,10 +27,14 @@ NULL = "from asyncio.windows_events import NULL"  # what completion makes of C's
 
 def remove(sources: Iterable[Path]) -> list[str]:
     """Rewrite these files without their stray imports; return a remark for each."""
-    trees = {path: tree for path in sources if (tree := _parse(path))}
-    own = {name for path in trees for name in (path.stem, *path.parent.parts[-2:])}
+    paths = list(sources)
+    own = {name for path in paths for name in (path.stem, *path.parent.parts[-2:])}
     remarks = []
-    for path, tree in trees.items():
+    for path in paths:
+        code = path.read_bytes()
+        if b"import" not in code:  # This runs for each check, so it spares the tables of data.
+            continue
+        tree = tree_of(code)
         for node in reversed(tree.body):  # so that the places of the others stay
             if not _may_fail(node, own):
                 continue
@@ -38,13 +43,6 @@ def remove(sources: Iterable[Path]) -> list[str]:
                 statement = ast.unparse(node)
                 remarks.append(f"`{statement}` in {path.name} fails on some machines: remove it.")
     return remarks
-
-
-def _parse(path: Path) -> ast.Module | None:
-    try:
-        return ast.parse(path.read_bytes())
-    except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python reports it at the start
-        return None
 
 
 def _may_fail(node: ast.stmt, own: set[str]) -> bool:

@@ -22,6 +22,7 @@ from labtools.grading.common.files import (
     IGNORED,
     LIBRARIES,
     Unusable,
+    check_depth,
     decode_name,
     portable,
     readable,
@@ -33,7 +34,6 @@ from labtools.grading.loader import known
 MAX_UNPACKED = 1 << 30  # bytes in all archives of a submission
 MAX_FILES = 20_000
 MAX_DEPTH = 4  # archives, one inside the other
-MAX_FOLDERS = 40  # in a path
 # Canvas and browsers number a second copy as lab.tar-1.gz or lab.tar (1).gz.
 ENDING = re.compile(r"\.(zip|tgz|tar|tar[-_ ()\d]*\.(gz|bz2|xz)|rar|7z)$", re.I)
 ENCRYPTED = 0x1  # a flag of a zip entry
@@ -180,8 +180,7 @@ def extract(
 
 
 def _write(member: Member, target: Path) -> None:
-    if len(member.parts) > MAX_FOLDERS:
-        raise Unusable(f"it has more than {MAX_FOLDERS} folders inside one another")
+    check_depth(member.parts[:-1] if member.open else member.parts)
     if not member.open:
         target.mkdir(parents=True, exist_ok=True)
         return

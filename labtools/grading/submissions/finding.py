@@ -66,7 +66,10 @@ def find_lab(folder: Path, lab: LabId) -> Found:
     if not folder.is_dir():
         raise Unusable(no_folder(folder))
     top = folder.resolve()
-    folders = read_folders(top)
+    try:
+        folders = read_folders(top)
+    except Unusable as error:
+        raise Unusable(f"{folder} cannot be read: {error}") from None
     found = folders[top].as_lab(lab)
     if not found or len(found.scripts) < len(LABS[lab].roles):
         found = _choose(lab, folders) or _take(lab, top, "the command line")

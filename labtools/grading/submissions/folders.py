@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import DURABILITY, OPTIONAL, REPLICATION, REQUIRED, LabId, label
-from labtools.grading.common.files import Unusable, work_paths
+from labtools.grading.common.files import Unusable, check_depth, work_paths
 from labtools.grading.harness.lab import Signs
 from labtools.grading.loader import known, languages
 
@@ -104,11 +104,13 @@ def _given_sources(lab: LabId) -> list[str]:
 
 
 def read_folders(top: Path) -> dict[Path, "Folder"]:
+    """Return all folders of a submission; raise Unusable if they are nested too deeply."""
     folders: dict[Path, Folder] = {}
     for path in work_paths(top):
         if not path.is_dir():
             folders[path.parent].read(path)
             continue
+        check_depth(path.relative_to(top).parts)
         folders[path] = Folder(path, top)
         if path != top:
             folders[path.parent].children.append(folders[path])

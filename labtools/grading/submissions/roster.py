@@ -10,6 +10,7 @@ from pathlib import Path
 from labtools.catalog import LabId
 from labtools.grading.common.files import (
     IGNORED,
+    MAX_FOLDERS,
     Unusable,
     digest,
     entries,
@@ -188,7 +189,7 @@ class _Collector:
                 self.faults[path] = f"{path.name} cannot be copied to {folder}: {error.strerror}"
         return Submission(name, folder, first.students, first.lms)
 
-    def _export_in(self, path: Path) -> Path | None:
+    def _export_in(self, path: Path, depth: int = 0) -> Path | None:
         """Return the folder of the export that a path is or wraps; None for anything else."""
         try:
             inside = entries(path) if path.is_dir() else []
@@ -197,11 +198,11 @@ class _Collector:
         except (OSError, Unusable):  # grading reports it, for this submission alone
             return None
         if is_packed:
-            return self._export_in(self.extract(path))
+            return self._export_in(self.extract(path), depth + 1)
         if inside and self._is_export(path.name, [entry.name for entry in inside]):
             return path
-        wraps = len(inside) == 1 and not inside[0].is_symlink()
-        return self._export_in(inside[0]) if wraps else None
+        wraps = len(inside) == 1 and not inside[0].is_symlink() and depth < MAX_FOLDERS
+        return self._export_in(inside[0], depth + 1) if wraps else None
 
     def _is_export(self, container: str, names: list[str]) -> bool:
         is_cloned = self.clones and exports.has_clones(container, names)
@@ -213,7 +214,7 @@ class _Collector:
         with archives.opened(archive, budget) as members:
             paths = [member.parts for member in members if not any(map(is_litter, member.parts))]
         container = archive.name
-        while True:
+        for _ in range(MAX_FOLDERS):
             names = sorted({parts[0] for parts in paths})
             if self._is_export(container, names):
                 return True
@@ -221,6 +222,7 @@ class _Collector:
                 return False
             container = names[0]
             paths = [parts[1:] for parts in paths if parts[1:]]
+        return False
 
     def _new(self) -> Path:
         self.scratch.mkdir(parents=True, exist_ok=True)

@@ -6,6 +6,7 @@ import warnings
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
+from labtools.common.parsing import UNPARSABLE, tree_of
 from labtools.grading.common.files import is_litter, work_files
 
 Sources = dict[str, str]  # by the name of the file
@@ -44,23 +45,20 @@ def reformatted(source: str) -> str:
     """Return a source as Python itself would write it, or unchanged if it cannot be parsed."""
     try:
         return ast.unparse(ast.parse(source))
-    except (SyntaxError, ValueError):
+    except UNPARSABLE:
         return source
 
 
 def bare_code(source: str) -> str:
     """Return a source with blanks for its annotations and docstrings, and each line in its place.
 
-    A source that Python cannot parse keeps them.
+    A source that is too large, or that Python cannot parse, keeps them.
     """
     lines = lines_of(source)
     text = "\n".join(lines)
-    try:
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # such as for a student's invalid escape sequences
-            tree = ast.parse(text)
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
-        return text
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # such as for a student's invalid escape sequences
+        tree = tree_of(text)
     code = bytearray(text.encode())  # The columns of `ast` count bytes.
     starts = [0]  # of the lines
     for line in lines:

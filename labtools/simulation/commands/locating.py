@@ -51,7 +51,7 @@ def _is_script(path: Path) -> bool:
 
 
 def _has_proto(folder: Path) -> bool:
-    return any(folder.rglob("*.proto"))
+    return any(path.suffix == ".proto" for path in work_files(folder))
 
 
 def _files_that_serve(top: Path) -> list[str]:

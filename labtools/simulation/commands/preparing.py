@@ -12,6 +12,7 @@ from google.protobuf.descriptor import MethodDescriptor
 from labtools import lab_folder
 from labtools.catalog import parse_lab
 from labtools.common.named_options import named_form, options_in
+from labtools.common.parsing import tree_of
 from labtools.common.words import listed
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import Findings
@@ -104,10 +105,7 @@ def _possible_labs(task: Task, lack: str, folder: Path) -> list[str]:
 
 def _has_data_option(source: Path) -> bool:
     """Tell whether code has the string "--data-dir". A comment or a usage line does not count."""
-    try:
-        nodes = ast.walk(ast.parse(source.read_bytes()))
-    except (SyntaxError, ValueError):
-        return False
+    nodes = ast.walk(tree_of(source.read_bytes()))
     return any(isinstance(node, ast.Constant) and node.value == "--data-dir" for node in nodes)
 
 

@@ -5,10 +5,12 @@ names, or in a type annotation. Where the source leaves it open, code counts as 
 """
 
 import ast
+import functools
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from labtools.author import sources
+from labtools.common.parsing import UNPARSABLE
 
 _Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
 _LOADERS = "import_module", "__import__", "run_module"  # They take a module's name as a string.
@@ -16,35 +18,38 @@ _MOST_REEXPORTS = 5  # of one name; modules may import each other
 
 
 class _Module:
-    """A file of the student."""
+    """A file of the student. It is parsed only if the program uses it."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         place = path.parent if path.stem == "__init__" else path.with_suffix("")
         self.parts = place.parts
+
+    @functools.cached_property
+    def tree(self) -> ast.Module:
+        """Its tree, whatever its size: points depend on it."""
         try:
-            self.tree = ast.parse(path.read_bytes())
-        except (SyntaxError, ValueError, OSError):  # a draft beside the server
-            self.tree = ast.Module([], [])
-        self._imported: dict[str, str] = {}  # full names, by the names that it has for them
-        self._starred: list[str] = []
+            return ast.parse(self.path.read_bytes())
+        except (*UNPARSABLE, OSError):
+            return ast.Module([], [])
+
+    @functools.cached_property
+    def _imported(self) -> dict[str, list[str]]:
+        """The full names of its imports, by the names that it has for them; "*" is one of those."""
+        imported: dict[str, list[str]] = {}
         for node in ast.walk(self.tree):
             if isinstance(node, ast.Import | ast.ImportFrom):
-                self._note_import(node)
-
-    def _note_import(self, node: ast.Import | ast.ImportFrom) -> None:
-        for alias, full_name in zip(node.names, _imports(node), strict=True):
-            if alias.name == "*":
-                self._starred.append(full_name.removesuffix("*"))
-            else:
-                self._imported[alias.asname or alias.name] = full_name
+                for alias, full_name in zip(node.names, _imports(node), strict=True):
+                    imported.setdefault(alias.asname or alias.name, []).append(full_name)
+        return imported
 
     def meanings(self, name: str) -> list[str]:
         """Return the full names for which a dotted name may stand in this module."""
         first, dot, rest = name.partition(".")
         if first in self._imported:
-            return [self._imported[first] + dot + rest]
-        return [prefix + name for prefix in ("", *self._starred)]
+            return [self._imported[first][-1] + dot + rest]
+        starred = self._imported.get("*", [])
+        return [name, *(full_name.removesuffix("*") + name for full_name in starred)]
 
 
 class _Reader:
@@ -95,7 +100,13 @@ class _Reader:
             elif module in self._scripts or not _is_main_block(node):
                 self._visit(node, module)
 
-    def _visit(self, node: ast.AST, module: _Module) -> None:
+    def _visit(self, top: ast.AST, module: _Module) -> None:
+        unread = [top]  # A long sum is too deep for a recursion.
+        while unread:
+            unread += self._read_node(unread.pop(), module)
+
+    def _read_node(self, node: ast.AST, module: _Module) -> Iterable[ast.AST]:
+        """Note what a node imports or names; return those of its parts that count already."""
         match node:
             case ast.Import() | ast.ImportFrom():
                 for name in _imports(node):
@@ -106,14 +117,13 @@ class _Reader:
             case ast.Constant(str(text)) if text.endswith(".py"):
                 self._run([own for own in self._modules if own.path.name == Path(text).name])
             case ast.Expr(ast.Constant()):  # a docstring
-                return
+                return []
             case ast.Name(ctx=ast.Load()) | ast.Attribute(ctx=ast.Load()):
                 self._use(_dotted(node), module)
         if variable := _queue_variable(node):
             self._waiting.append((variable, list(_children(node)), module))
-            return
-        for child in _children(node):
-            self._visit(child, module)
+            return []
+        return _children(node)
 
     def _import(self, name: str, importer: _Module) -> None:
         for module, _ in self._own_modules(name, importer):
@@ -129,7 +139,8 @@ class _Reader:
     def _own_modules(self, name: str, importer: _Module) -> Iterator[tuple[_Module, str]]:
         """Yield each own module on the way to a dotted name, with the rest of that name."""
         parts = tuple(name.split("."))
-        for length in range(1, len(parts) + 1):
+        longest = max(len(module.parts) for module in self._modules)
+        for length in range(1, min(len(parts), longest) + 1):
             prefix = parts[:length]
             found = [module for module in self._modules if module.parts[-length:] == prefix]
             places = importer.path.parent.parts + prefix, self._script_folder.parts + prefix
@@ -169,9 +180,12 @@ def _imports(node: ast.Import | ast.ImportFrom) -> list[str]:
 
 def _dotted(node: ast.AST) -> str:
     """Return a name with its attributes; "?" stands for any other expression."""
-    if isinstance(node, ast.Attribute):
-        return f"{_dotted(node.value)}.{node.attr}"
-    return node.id if isinstance(node, ast.Name) else "?"
+    attributes = []
+    while isinstance(node, ast.Attribute):
+        attributes.append(node.attr)
+        node = node.value
+    first = node.id if isinstance(node, ast.Name) else "?"
+    return ".".join([first, *reversed(attributes)])
 
 
 def _children(node: ast.AST) -> Iterator[ast.AST]:
@@ -181,9 +195,10 @@ def _children(node: ast.AST) -> Iterator[ast.AST]:
 
 
 def _is_main_block(node: ast.stmt) -> bool:
-    if not isinstance(node, ast.If) or node.orelse:
-        return False
-    return ast.unparse(node.test) == "__name__ == '__main__'"
+    match node:
+        case ast.If(ast.Compare(ast.Name("__name__"), [ast.Eq()], [ast.Constant("__main__")])):
+            return not node.orelse
+    return False
 
 
 def _queue_variable(node: ast.AST) -> str:
