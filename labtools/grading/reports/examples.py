@@ -22,13 +22,15 @@ def heading(example: FailedExample) -> str:
 
 def mention(examples: Sequence[FailedExample]) -> str:
     """Return one line on examples that have failed in work that may well be right."""
-    if len(examples) == 1:
-        return f"An example of {_places(examples)} expects something else. To see it, add -v."
-    return f"Examples of {_places(examples)} expect something else. To see them, add -v."
+    first, *others = map(_place, examples)
+    if others:
+        places = f"{first} and {len(others)} more"
+        return f"Examples of {places} expect something else. To see them, add -v."
+    return f"An example of {first} expects something else. To see it, add -v."
 
 
-def _places(examples: Sequence[FailedExample]) -> str:
-    return ", ".join(f"{example.name}()" if example.name else example.file for example in examples)
+def _place(example: FailedExample) -> str:
+    return f"{example.name}()" if example.name else example.file
 
 
 def longest_first(examples: Sequence[FailedExample]) -> Iterator[str]:
@@ -74,7 +76,7 @@ def _text(examples: Sequence[FailedExample], text_rows: int, listing: list[str])
     rows.append(f"   Seen:     {_result(first.seen)}")
     rows += listing
     if others:
-        rows.append(f"Examples also fail in {_places(others)}.")
+        rows.append(f"Examples also fail in {', '.join(map(_place, others))}.")
     rows.append("Fix the function, or the example if your design differs.")
     body = indent("\n".join(rows), " " * 2)
     return plain(f"{heading(first)}:\n{body}")
