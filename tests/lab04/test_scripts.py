@@ -33,7 +33,7 @@ OUTPUTS = [
     ("isprime 7 abc 9", "Not a 64-bit integer: abc\n"),
     ("isprime 1.0", "Not a 64-bit integer: 1.0\n"),
     ("isprime 1_0", "Not a 64-bit integer: 1_0\n"),
-    ("isprime " + "1" * 5000, "Not a 64-bit integer: " + "1" * 5000 + "\n"),
+    ("isprime " + "1" * 5000, "Not a 64-bit integer: " + "1" * 178 + "..." + "1" * 200 + "\n"),
     ("", ""),
     ("   ", ""),
     ("help", COMMANDS + "\n"),
