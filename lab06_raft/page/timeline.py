@@ -47,6 +47,7 @@ class Lane:
     is_gone: bool = False  # nothing listens at its address
     is_answered: bool = True  # the last message that it reported was received, not sent
     last_mark: float = 0.0
+    first_sign: float | None = None  # when another server first heard from it after its end
 
 
 class Timeline:
@@ -81,11 +82,35 @@ class Timeline:
             lane.is_answered = record["received"]
             if record["received"]:
                 lane.last_heard = now
+                self._see_sender(record)
+        receipts = [record["time"] for record in traffic if record["received"]]
         for state in states:
-            before, lane.state = lane.state, state
-            if any(before.get(name) != state[name] for name in ("role", "term", "voted_for")):
-                self._mark(server, state["time"])
-                self._tell(server, before, state)
+            if lane.status == CUT_OFF and receipts and receipts[0] <= state["time"]:
+                self._set_status(server, RUNS, receipts[0], lane.state)
+            self._take(server, state, now)
+
+    def _see_sender(self, receipt: dict) -> None:
+        """A server that has started again may take part in an election before its first report."""
+        lane = self.lanes.get(receipt["from"])
+        is_news = lane and lane.status == GONE and lane.first_sign is None
+        if is_news and receipt["time"] > lane.last_report + REPORT_DELAY:
+            lane.first_sign = receipt["time"]
+
+    def _take(self, server: int, state: dict, now: float) -> None:
+        """Take a server's next state. If it is back, that is noted before what it then does."""
+        lane = self.lanes[server]
+        before, lane.state = lane.state, state
+        is_new = any(before.get(name) != state[name] for name in ("role", "term", "voted_for"))
+        status = SUSPENDED if state["suspended"] else RUNS
+        if status != lane.status and (status, lane.status) != (RUNS, CUT_OFF):
+            since = lane.first_sign or state["time"]
+            if lane.status == SILENT:  # the report may have been on its way for all that time
+                since = max(since, now - SILENCE_TIMEOUT)
+            self._set_status(server, status, since, before or state)
+        elif is_new:
+            self._mark(server, state["time"])
+        if is_new:
+            self._tell(server, before, state)
 
     def gone(self, server: int) -> None:
         """Note that nothing listens at the server's address."""
@@ -114,15 +139,22 @@ class Timeline:
 
     def _judge(self, server: int, lane: Lane, now: float) -> None:
         """Note if a server's status has changed."""
-        before, lane.status = lane.status, self._status(lane, now)
-        if lane.status in (GONE, SILENT, SUSPENDED):
+        status = self._status(lane, now)
+        if status in (GONE, SILENT, SUSPENDED):
             lane.last_heard = now  # once it is back, it has time to hear others
-        if lane.status != before:
-            self._mark(server, lane.last_report)  # one that hangs has done so since then
-            runs = {UNKNOWN: "runs", GONE: "has started again"}.get(before, "is back")
-            back = f"{runs}: {lane.state.get('role')} in term {lane.state.get('term')}"
-            since = now if lane.status in (RUNS, CUT_OFF) else lane.last_report
-            self._note(since, f"Server {server} {HAPPENED.get(lane.status, back)}")
+        if status != lane.status:
+            # One that hangs has done so since its last report.
+            self._set_status(server, status, lane.last_report, lane.state)
+
+    def _set_status(self, server: int, status: str, since: float, state: dict) -> None:
+        """Mark and note a new status; `state` is the one that the server had at that time."""
+        lane = self.lanes[server]
+        runs = {UNKNOWN: "runs", GONE: "has started again"}.get(lane.status, "is back")
+        back = f"{runs}: {state.get('role')} in term {state.get('term')}"
+        lane.status = status
+        lane.first_sign = None
+        self._mark(server, since)
+        self._note(since, f"Server {server} {HAPPENED.get(status, back)}")
 
     def _status(self, lane: Lane, now: float) -> str:
         if lane.is_gone:
@@ -154,7 +186,7 @@ class Timeline:
         if state["role"] == "leader" and changed:
             self._note(state["time"], f"Server {server} became leader in term {term}")
             self._election.won(state["time"])
-        elif lane.status == CUT_OFF and lane.last_heard < lane.last_report:  # and still is
+        elif lane.status == CUT_OFF:
             return
         elif state["role"] == "candidate" and changed:
             self._note(state["time"], f"Server {server} stands for election in term {term}")

@@ -174,6 +174,10 @@ def test_a_server_that_comes_back_from_a_suspension_is_not_cut_off_at_once():
 # --- Words ---
 
 
+def story(timeline, now):
+    return [note["text"] for note in timeline.event(now)["notes"]]
+
+
 def test_an_election_before_the_page_was_opened_is_no_news():
     event = event_after((0, [state(1.0, "leader", 7, voted_for=0)], []))
     assert [note["text"] for note in event["notes"]] == ["Server 0 runs: leader in term 7"]
@@ -194,12 +198,12 @@ def test_the_notes_of_an_election_are_in_the_order_of_time():
         ),
     )
     assert [note["text"] for note in event["notes"]] == [
+        "Server 1 runs: follower in term 0",
+        "Server 0 runs: follower in term 0",
         "Server 0 stands for election in term 1",
         "Server 1 votes for server 0 in term 1",
         "Server 0 became leader in term 1",
         "Server 0 leads no more: term 2",
-        "Server 0 runs: follower in term 2",
-        "Server 1 runs: follower in term 1",
     ]
     marks = [(m["time"], m["role"], m["term"]) for m in event["marks"] if m["server"] == 0]
     assert marks[:4] == [
@@ -219,7 +223,61 @@ def test_the_elections_of_a_server_that_is_cut_off_are_not_noted_but_its_next_vo
     event = timeline.event(1.9)
     assert event["notes"] == [] and event["marks"][0]["status"] == "cut off"
     timeline.report(0, [state(2.0, term=2, voted_for=1)], [record(2.0, 1, 0, True)], 2.0)
-    assert timeline.event(2.0)["notes"][0]["text"] == "Server 0 votes for server 1 in term 2"
+    assert story(timeline, 2.0) == [
+        "Server 0 is back: candidate in term 1",
+        "Server 0 votes for server 1 in term 2",
+    ]
+
+
+def test_a_suspended_leader_is_back_before_it_leads_no_more():
+    timeline = Timeline({0: ""}, 1.0)
+    timeline.report(0, [state(1.0, "leader", suspended=True)], [], 1.0)
+    timeline.event(1.0)
+    timeline.report(0, [state(1.1, "leader"), state(1.15, term=2)], [], 1.2)
+    event = timeline.event(1.25)
+    assert event["notes"] == [
+        {"time": 1.1, "text": "Server 0 is back: leader in term 1"},
+        {"time": 1.15, "text": "Server 0 leads no more: term 2"},
+    ]
+    assert [mark["status"] for mark in event["marks"]] == ["", ""]
+
+
+def test_a_leader_that_has_hung_is_back_before_it_leads_no_more():
+    timeline = Timeline({0: ""}, 1.0)
+    timeline.report(0, [state(1.0, "leader")], [], 1.0)
+    timeline.event(2.0)
+    timeline.report(0, [state(2.1, term=2)], [], 2.15)
+    assert story(timeline, 2.2) == [
+        "Server 0 is back: leader in term 1",
+        "Server 0 leads no more: term 2",
+    ]
+
+
+def test_a_leader_is_suspended_before_the_next_election_though_its_report_is_late():
+    timeline = Timeline({0: "", 1: ""}, 1.0)
+    timeline.report(0, [state(1.0, "leader")], [], 1.0)
+    timeline.report(1, [state(1.0)], [], 1.0)
+    timeline.event(1.0)
+    timeline.report(1, [state(1.2, "candidate", 2, voted_for=1)], [], 1.2)
+    timeline.report(0, [state(1.05, "leader", suspended=True)], [], 1.25)
+    assert story(timeline, 1.3) == [
+        "Server 0 is suspended",
+        "Server 1 stands for election in term 2",
+    ]
+
+
+def test_a_server_has_started_again_before_its_vote_elects_another():
+    timeline = Timeline({0: "", 1: ""}, 1.0)
+    timeline.gone(1)
+    timeline.report(0, [state(2.0, "candidate", voted_for=0)], [], 2.0)
+    timeline.event(2.0)
+    vote = record(2.01, 1, 0, True, "RequestVoteReply")
+    timeline.report(0, [state(2.02, "leader", voted_for=0)], [vote], 2.03)
+    timeline.report(1, [state(2.08, voted_for=0)], [], 2.08)
+    assert story(timeline, 2.1) == [
+        "Server 1 has started again: follower in term 1",
+        "Server 0 became leader in term 1",
+    ]
 
 
 # --- Elections ---
