@@ -25,6 +25,11 @@ def listed(parts: list[str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
+def cut(text: str, width: int) -> str:
+    """Return a text of at most this width. If its end is left out, "..." tells so."""
+    return text if len(text) <= width else f"{text[: width - 3]}..."
+
+
 def capitalized(text: str) -> str:
     """Unlike `str.capitalize`, this keeps the capitals of a name such as RequestVote."""
     return text[:1].upper() + text[1:]

@@ -6,6 +6,8 @@ from typing import Any
 from google.protobuf import message_factory
 from google.protobuf.descriptor import FieldDescriptor
 
+from labtools.common.words import cut
+
 UNSIGNED = {FieldDescriptor.CPPTYPE_UINT32, FieldDescriptor.CPPTYPE_UINT64}
 NUMBERS = UNSIGNED | {
     FieldDescriptor.CPPTYPE_INT32,
@@ -90,11 +92,7 @@ def show(message: Any) -> str:
     """Return a message in one line, with the submission's own names: term=3 result=False."""
     fields = fields_in_order(message.DESCRIPTOR)
     return " ".join(
-        f"{field.name}={_shortened(repr(value))}"
+        f"{field.name}={cut(repr(value), 80)}"
         for field, value in zip(fields, unfold(message), strict=True)
         if not field.has_presence or message.HasField(field.name)
     )
-
-
-def _shortened(text: str) -> str:
-    return text if len(text) <= 80 else f"{text[:77]}..."

@@ -3,6 +3,7 @@
 task.py        the RPCs, and which of the three labs a program does
 startup.py     a server's arguments, and its config.conf; start_advice.py explains them to a user
 messages.py    reads and writes the messages, however a .proto lays them out
+replies.py     tells which default values in a reply are no facts
 pre_votes.py   tells a pre-vote from a vote
 requests.py    the calls between servers, by sender, receiver and term
 specs/         what each task allows

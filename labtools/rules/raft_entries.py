@@ -9,14 +9,15 @@ import functools
 import itertools
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from google.protobuf import message_factory
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
+from labtools.common.words import cut
 from labtools.records.calls import Call
 from labtools.rules.messages import as_text, items, numbers, stated_result, stated_term
 from labtools.rules.requests import Sent
@@ -29,6 +30,7 @@ _NUMBER = re.compile(r"(?<![\w.])\d+(?![\w.])")
 _SIGNED_NUMBER = re.compile(r"(?<![\w.])-?\d+(?![\w.])")
 _STRING = re.compile(r'"((?:[^"\\]|\\.)*)"')
 _KEY = re.compile(rf"\bkey: {_STRING.pattern}")
+_TEXT_OR_FLAG = re.compile(rf"(\w+): (?:{_STRING.pattern}|(true))")
 _LABEL = re.compile(r'\b\w+"?(: | \{)')
 _WORD = re.compile(r"""[^\s"'=:;,|(){}\[\]]+""")
 
@@ -42,6 +44,7 @@ class Entry:
     before: "Entry | None"
     first: Call  # that has carried it
     latest_term: int  # that it can have; `term` is a guess unless its text names it
+    swap: str = ""  # see `swap_in_words`
     carriers: dict[str, list[Call]] = field(default_factory=dict)  # by receiver
 
     @property
@@ -51,8 +54,9 @@ class Entry:
     @property
     def title(self) -> str:
         """Its name, and its write if that is known."""
-        write = f" ({'='.join(self.write)[:40]})" if self.write else ""
-        return self.name + write
+        if not self.write:
+            return self.name
+        return f"{self.name} ({cut(self.swap, 40) or write_in_words(self.write)})"
 
     def note(self, call: Call) -> None:
         """Remember a request with this entry, unless its receiver has got an earlier one."""
@@ -192,7 +196,8 @@ class Entries:
             # The text of an entry can change, as when it has a flag for its commit.
             same = (old for old in known.values() if (old.term, old.write) == (term, write))
             latest_term = term if _TERM.search(text) else request.term
-            new = Entry(index, term, words, write, before, request.call, latest_term)
+            swap = swap_in_words(_texts_and_flags(text))
+            new = Entry(index, term, words, write, before, request.call, latest_term, swap)
             known[text] = next(same, new)
             if write:
                 self.by_write[write].append(known[text])
@@ -212,6 +217,32 @@ class Entries:
             if len(found) == 1:
                 return found.pop()
         return None
+
+
+def write_in_words(write: Write) -> str:
+    return cut("=".join(write), 40)
+
+
+def swap_in_words(fields: Mapping[str, Any]) -> str:
+    """Describe the entry of a CompareAndSet, as in "x 2 if 1"; return "" for any other entry.
+
+    Args:
+        fields: those that are set, by their names in the .proto of lab 6c.
+    """
+    if not fields.get("compares"):
+        return ""
+    key = fields.get("key")
+    value = fields.get("value") or '""'
+    change = f"delete {key}" if fields.get("deletes") else f"{key} {value}"
+    if fields.get("expected") is None:
+        return f"{change} if absent"
+    expected = fields["expected"] or '""'
+    return f"{change} if {expected}"
+
+
+def _texts_and_flags(entry: str) -> dict[str, str]:
+    """Return these kinds of fields of an entry in protobuf's text format, by name."""
+    return {name: flag or _unescaped(text) for name, text, flag in _TEXT_OR_FLAG.findall(entry)}
 
 
 def first_arrivals(earlier: list[Call], call: Call) -> list[Call]:

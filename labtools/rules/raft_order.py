@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
+from labtools.common.words import cut
 from labtools.records.batch import CLIENT, Batch
 from labtools.records.calls import Call
 from labtools.records.linearizability import conflicting
@@ -38,7 +39,7 @@ class Order:
             yield f"A client has called {self._unknown_rpc}, so the order is no longer judged."
         if self._dropped:
             key, why = list(self._dropped.items())[-1]
-            yield f"The order of the operations on {key[:20]} is no longer judged: {why}."
+            yield f"The order of the operations on {cut(key, 20)} is no longer judged: {why}."
 
     def read(self, batch: Batch) -> Violations:
         for call in batch.begun:

@@ -9,13 +9,14 @@ import itertools
 from collections import defaultdict, deque
 from collections.abc import Iterator
 
+from labtools.common.words import cut
 from labtools.records.batch import CLIENT
 from labtools.records.calls import Call
 from labtools.records.messages import flat, unfold
 from labtools.rules.coverage import Coverage
 from labtools.rules.messages import stated_result
 from labtools.rules.raft_commits import Commits
-from labtools.rules.raft_entries import Append, Entries, Entry, Write
+from labtools.rules.raft_entries import Append, Entries, Entry, Write, write_in_words
 from labtools.rules.raft_logs import Logs
 from labtools.rules.raft_sessions import Sessions, session_of
 from labtools.rules.specs import lab6b as spec
@@ -67,10 +68,10 @@ class Store:
         overdue = (call for call in self._pending if call.answered < due)
         unseen = [call for call in overdue if not self._entries_of(call)]
         if unseen:
-            write = "=".join(_write_of(unseen[-1]))[:40]
+            write = write_in_words(_write_of(unseen[-1]))
             yield f"SetVal has returned True for {write}, but no AppendEntries shows such an entry."
         if self._skipped:
-            yield f"The last read of {self._skipped[:20]} could not be judged."
+            yield f"The last read of {cut(self._skipped, 20)} could not be judged."
 
     def restart(self, lane: str) -> None:
         self._known.pop(lane, None)
@@ -131,7 +132,7 @@ class Store:
                 yield violation
                 return
         if is_covered and self._was_never_sent(_write_of(call)):
-            write = "=".join(_write_of(call))[:40]
+            write = write_in_words(_write_of(call))
             yield Violation(
                 Requirement.COMMIT_BEFORE_TRUE,
                 server=call.receiver,
@@ -176,7 +177,9 @@ class Store:
             if copies > logs.size // 2 and logs.may_forget:
                 logs.has_lost = True
                 continue
-            seen = f"{call.receiver} has returned True for {'='.join(_write_of(call))[:40]}, which "
+            seen = (
+                f"{call.receiver} has returned True for {write_in_words(_write_of(call))}, which "
+            )
             seen += f"at most {copies} of {logs.size} servers had" if kept else "was replaced"
             yield Violation(
                 Requirement.COMMIT_BEFORE_TRUE,
@@ -222,7 +225,8 @@ class Store:
             if entry and entry.index > shown:
                 self._shown[lane] = call.answered, entry.index
             return
-        seen = f"{lane} has answered {'no value' if value is None else value[:40]} for {key[:40]}"
+        answer = "no value" if value is None else cut(value, 40)
+        seen = f"{lane} has answered {answer} for {cut(key, 40)}"
         if value is not None and not entries:
             requirement = Requirement.READ_WRITTEN
             expected = "GetVal returns the value of a write"
@@ -237,7 +241,7 @@ class Store:
             due = log[applied - 1]
             requirement = Requirement.APPLY_COMMITTED
             expected = "a server applies committed entries in their order, within 3 s"
-            seen += f", though it must have applied entry {due.index}: {due.text[:40]}"
+            seen += f", though it must have applied entry {due.index}: {cut(due.text, 40)}"
             evidence = [self._acknowledged.get(due, due.first), call]
         yield Violation(requirement, lane, call, expected, seen, evidence)
 

@@ -10,7 +10,7 @@ web_server    the server below it; a copy of lab 5's
 ports         the default port of each page
 disturbances  the faults of the network that a user can ask for, also in labtools.testing
 request_form  the form for a client's request
-call_fields   what a click on a call shows
+call_fields   the messages of a call, field by field
 edits         brings the user's edits into the copy in which a program restarts
 raft_state    what the calls between Raft servers prove of each one
 ballots       the votes that these calls show

@@ -17,7 +17,7 @@ from labtools.grading.reports import pages
 from labtools.grading.reports.diagram import Row
 from labtools.watching import web_server
 from labtools.watching.disturbances import disturbance
-from labtools.watching.views import ProgramView
+from labtools.watching.views import LONGEST_TEXT, ProgramView
 
 PARTS = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
 STEPPED_PARTS = (
@@ -41,6 +41,7 @@ def _templates() -> jinja2.Environment:
     loader = jinja2.ChoiceLoader([jinja2.FileSystemLoader(_FOLDER), reports.loader])
     templates = reports.overlay(loader=loader, auto_reload=False)
     templates.globals["as_json"] = as_json
+    templates.globals["LONGEST_TEXT"] = LONGEST_TEXT
     return templates
 
 

@@ -135,7 +135,7 @@ class Servers:
 def _log_of(server: Server, width: int) -> LogView:
     entries = server.last.back_to(server.last.index - width) if server.last else ()
     boxes = {
-        entry.index: entry_box(entry.term, entry.text, entry.index <= server.commit)
+        entry.index: entry_box(entry.term, entry.swap or entry.text, entry.index <= server.commit)
         for entry in entries
     }
     return LogView(boxes, server.commit)

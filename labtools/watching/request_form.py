@@ -11,7 +11,8 @@ from google.protobuf import json_format, message_factory
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import HOST, Caller, fill, show, status_of
+from labtools.author import HOST, Caller, fill, status_of
+from labtools.watching.call_fields import reply_in_line
 
 TIMEOUT = 10.0  # s
 _FIELDS = 2  # Most requests have only a key and a value. Further fields stay empty.
@@ -46,7 +47,8 @@ class RequestForm:
         with contextlib.closing(Caller(f"{HOST}:{port}")) as caller:
             try:
                 replies = caller.stream(method, iter([request]), TIMEOUT)  # also for a unary call
-                return "; ".join(map(show, replies)) or "an empty reply"
+                texts = [reply_in_line(method, reply) for reply in replies]
+                return "; ".join(texts) or "an empty reply"
             except grpc.RpcError as error:
                 return f"failed: {status_of(error)}"
 

@@ -4,9 +4,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from labtools.author import Box, Unsafe
+from labtools.common.words import cut
 from labtools.grading.harness.pictures import as_json
 from labtools.grading.reports.diagram import Row
 
+LONGEST_TEXT = 1500  # characters of a text that the mouse or a click brings up
+_LINE_WIDTH = 300  # characters of a line in a row of the diagram
+_ENTRY_WIDTH = 20  # characters of an entry in its box
 _MAX_LATER = 99  # violations of a requirement that are listed after its first
 
 
@@ -60,8 +64,22 @@ def side_by_side(logs: dict[str, LogView], width: int, caption: str, blank: str)
     return LogsView(caption, columns, rows, blank)
 
 
+@dataclass
+class _EntryBox(Box):
+    whole: str = ""  # its entry, which is shown under the mouse
+
+
 def entry_box(term: int, text: str, is_committed: bool) -> Box:
-    return Box(f"term {term}\n{text[:16] or '(no write)'}", term, is_committed)
+    label = cut(text, _ENTRY_WIDTH) or "(no write)"
+    return _EntryBox(f"term {term}\n{label}", term, is_committed, whole=cut(text, LONGEST_TEXT))
+
+
+def with_short_lines(row: Row) -> Row:
+    """Return a row with its long lines cut. Its `more` then has them, unless it has a call."""
+    text = "\n".join(cut(line, _LINE_WIDTH) for line in row.text.split("\n"))
+    if text == row.text:
+        return row
+    return replace(row, text=text, more=row.more or row.text)
 
 
 @dataclass(frozen=True)

@@ -76,12 +76,6 @@ class SteppedPage(Page):
     def open_tab(self):
         return self.text("#tabs [aria-expanded=true]")
 
-    def download(self, selector, path):
-        downloads = {"behavior": "allow", "downloadPath": str(path.parent)}
-        self.browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
-        self.browser.find_element("css selector", selector).click()
-        wait_until(path.exists, path.name)
-
     def press(self, *keys):
         self.browser.switch_to.active_element.send_keys(*keys)
 

@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from labtools.catalog import plain_folder
 from tests.designs.catalog import Program
 from tests.simulation.planted import (
     CASES,
@@ -36,6 +37,23 @@ def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(
     run.perform(FIGURE_8[1:])
     assert "R4 of lab 6b is broken" in run.text("findings")
     assert "journal [(term=0), (term=2 key='x' value='2')]" in run.text("variables")
+
+
+@slow
+@pytest.mark.ci
+def test_an_empty_reply_a_long_entry_and_a_delete_are_shown_as_what_they_are(step):
+    run = step(plain_folder("6c"))
+    assert run.call(0, "GetLeader").endswith("at server 0: (no address: no leader is known)")
+    assert "leader_id=0" not in run.text("rows")
+    run.elect(0)
+    run.write(0, "account_alice", "1000000000")
+    assert "CompareAndSet(x, expected=1)" in run.call(0, "CompareAndSet", key="x", expected="1")
+    assert run.text("logs").count("delete x if 1") == 1  # No message has had it yet.
+    run.time_out(0)
+    run.deliver_all()
+    assert run.text("logs").count("delete x if 1") == 3
+    assert "account_alice 100..." in run.text("logs")
+    assert 'title="account_alice 1000000000"' in run.html("logs")
 
 
 @slow

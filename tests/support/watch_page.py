@@ -97,6 +97,12 @@ class Page:
 
         wait_until(has_clicked, path)
 
+    def download(self, selector, path):
+        downloads = {"behavior": "allow", "downloadPath": str(path.parent)}
+        self.browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
+        self.browser.find_element("css selector", selector).click()
+        wait_until(path.exists, path.name)
+
     def type(self, field, text):
         self.browser.find_element("id", field).clear()
         self.browser.find_element("id", field).send_keys(text)

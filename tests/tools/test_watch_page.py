@@ -222,20 +222,64 @@ def test_the_saved_file_needs_nothing_and_a_program_s_text_stays_text(open_page,
     for part in ("#rows .printed", "#rows .message", "#state"):
         page.shows(part, "<img")
     assert not page.value("document.querySelector('img')")
-    downloads = {"behavior": "allow", "downloadPath": str(tmp_path)}
-    page.browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
-    page.click("Save page")
     saved = tmp_path / "lab6b-run.html"
-    wait_until(saved.exists)
+    page.download("#save", saved)
     page.run.script.interrupt()
     wait_until(lambda: page.browser.find_element("id", "lost").is_displayed())
     before = saved.rename(tmp_path / "before the end.html")
-    page.click("Save page")
-    wait_until(saved.exists)
+    page.download("#save", saved)
     for file in (before, saved):
         page.browser.get(file.as_uri())
         assert HOSTILE in page.text("#rows") and "server 0" in page.text("#state")
         assert not page.value("document.querySelector('img, script, link, button')")
+
+
+@pytest.mark.ci
+def test_a_ring_is_saved_after_its_end_whatever_its_rpcs_and_fields_are_called(open_page, tmp_path):
+    request = "message KeyRequest {"
+    fields = "optional string remove = 8; optional string onsubmit = 9;"
+    page = open_page("lab5", ("chord.proto", request, request + fields), count=1)
+    page.shows("#rows", "assigned node_id=24")
+    page.choose(method="remove")
+    page.browser.find_element("css selector", "#request input:enabled").send_keys("river\n")
+    page.shows("#rows", "remove reply success=False")
+    page.run.script.interrupt()
+    wait_until(lambda: page.browser.find_element("id", "lost").is_displayed())
+    saved = tmp_path / "lab5-run.html"
+    page.download("#save", saved)
+    page.browser.get(saved.as_uri())
+    assert "remove key='river'" in page.text("#rows")
+    assert page.text("#state .node") == "24"
+    assert not page.value("document.querySelector('form, script')")
+
+
+@pytest.mark.ci
+def test_the_old_id_of_a_restarted_node_owns_its_keys_while_the_registry_lists_it(open_page):
+    stays = "Node.py", "retry(self.fetch_arc)", "pass"  # Else it gives up its join, and leaves.
+    page = open_page("lab5", stays, count=2)
+    page.shows("#rows", "assigned node_id=26")
+    page.click_in_menu("Kill", "node 24")
+    page.shows("#on-ring > .ended", "^24$")
+    page.click_in_menu("Restart", "node 24")
+    page.shows("#rows", "assigned node_id=2,")
+    page.run.send(f"node on {page.run.port + 2}", "find", key="Kazan")
+    page.shows("#state figcaption", "its id is 22, and its owner is node 24")
+    assert page.text("#state .node") == "2 24 26"
+    assert page.text("#on-ring > .ended") == "24"
+    assert "The registry still lists node 24" in page.text("#verdict")
+
+
+@pytest.mark.ci
+def test_a_cut_text_is_marked_and_whole_under_the_mouse_and_a_delete_is_named(open_page):
+    prints = "election.py", "server.start()", "server.start(); print('long ' * 80 + 'line')"
+    page = open_page("lab6c", prints)
+    page.run.write("account_alice", "1000000000")
+    deletion = {"key": "x", "expected": "1"}
+    wait_until(lambda: "True" in page.run.send(page.run.leader()[0], "CompareAndSet", **deletion))
+    page.shows("#state [title='account_alice 1000000000']", r"account_alice 100\.\.\.")
+    page.shows("#state .box", "delete x if 1")
+    page.shows("#rows .printed [title*='long line']", r"long \w*\.\.\.")
+    page.shows("#rows pre", r"expected: '1' value: \(not set\)")
 
 
 def test_a_delay_leads_to_a_vote_that_is_given_twice(open_page):
@@ -305,7 +349,7 @@ def test_the_form_sends_absent_values_and_retries(open_page):
         texts = {"key": "lock", **fields}
         for element in inputs:
             element.clear()
-            element.send_keys(texts.get(element.get_attribute("name"), ""))
+            element.send_keys(texts.get(element.get_attribute("data-field"), ""))
         page.value("document.getElementById('reply').replaceChildren()")
         page.click("Send")
         return page.shows("#reply", r"success=True swapped=(\w+)")[1] == "True"

@@ -166,6 +166,23 @@ def test_a_dropped_node_owns_no_key_until_it_is_back(watch, fault):
     assert not run.text("findings")
 
 
+@pytest.mark.ci
+def test_the_old_id_of_a_restarted_node_leaves_the_ring_when_the_registry_drops_it(watch, tmp_path):
+    adds = "self.nodes[node_id] = pb.Node(id=node_id, address="
+    others = "(i, n) for i, n in self.nodes.items() if not n.address.endswith(f':{request.port}')"
+    replaces = "Registry.py", adds, f"self.nodes = dict({others}); {adds}"
+    stays = "Node.py", "retry(self.fetch_arc)", "pass"
+    run = watch("ring", plain(tmp_path, "lab5", replaces, stays), count=2)
+    run.shows("rows", "assigned node_id=26")
+    run.do("press", button="kill", lane=f"node on {run.port + 1}")
+    run.shows("verdict", "has ended")
+    run.do("press", button="restart", lane=f"node on {run.port + 1}")
+    run.shows("rows", "assigned node_id=2,")
+    wait_until(lambda: "still lists" not in run.text("verdict"))
+    run.send(f"node on {run.port + 2}", "find", key="Kazan")
+    run.shows("state", "its owner is node 26")
+
+
 def test_a_dead_node_stays_the_owner_while_the_registry_lists_it(watch, tmp_path):
     run = watch("ring", plain(tmp_path, "lab5"), count=3)
     run.shows("verdict", "Nothing found")

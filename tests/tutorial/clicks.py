@@ -100,7 +100,8 @@ class TutorialPage(Page):
             self._choose_in_menu(program, "Call…")
         self.choose(method=method)
         for name, text in fields:
-            field = self.browser.find_element("css selector", f"[name={method}] [name={name}]")
+            selector = f"[data-method={method}] [data-field={name}]"
+            field = self.browser.find_element("css selector", selector)
             field.clear()
             field.send_keys(text)
         if self._is_ring:

@@ -51,6 +51,7 @@ class Chord:
         port = cluster.ports[number]
         if lane in self._lanes:
             self._edits.copy_to(self._scene.folder)
+            self.state.restart(lane)
         self._lanes.add(lane)
         is_registry = number == 0
         self._has_restarted |= self._is_registered(lane) or (is_registry and len(cluster.lanes) > 1)
@@ -112,6 +113,11 @@ class Chord:
                 yield f"The {lane} has not registered."
             elif lane in self.state.dropped:
                 yield f"The registry has dropped {self.programs.name(lane)}, so it owns no keys."
+        for old_id in self.state.old_ids:
+            yield (
+                f"The registry still lists node {old_id}, which was restarted and got another id."
+                " So the old id stays the owner of its keys."
+            )
         yield from self.state.keys.notes()
 
     def _disturbances(self, has_faults: bool) -> Iterator[tuple[str, str]]:

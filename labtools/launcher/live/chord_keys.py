@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labtools.author import Call, Unsafe
+from labtools.common.words import cut
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.concurrency import contradictions
 from labtools.grading.checks.lab05.steps import Answer, Ask
@@ -33,7 +34,7 @@ class Keys:
         if not self._is_readable:
             yield "Answers are not judged: save must get the key and the text in two fields."
         elif self._unknown:
-            keys = ", ".join(key[:20] for key in list(self._unknown)[-_NAMED:])
+            keys = ", ".join(cut(key, 20) for key in list(self._unknown)[-_NAMED:])
             if len(self._unknown) > _NAMED:
                 keys = f"…, {keys}"
             yield (
@@ -75,7 +76,7 @@ class Keys:
         result = answers.Result("", call)
         answer.success = result.flag
         answer.returned = call.returned or now
-        answer.words = result.wire.strip()[:100] or f"{call.error} {call.details}"
+        answer.words = cut(result.wire.strip(), 100) or f"{call.error} {call.details}"
         if command != "save":
             answer.text = result.wire
         self._skipped = ""
@@ -86,7 +87,7 @@ class Keys:
         elif command in _WRITES:
             self.forget(_bare(key))
         else:
-            self._skipped = f"The last {command} of {key[:20]}"
+            self._skipped = f"The last {command} of {cut(key, 20)}"
         if all(other.key != key for other in self._in_flight.values()):
             yield from self._judge(key)
 

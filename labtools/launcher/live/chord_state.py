@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from labtools.author import Call, RingPicture, Unsafe
+from labtools.common.words import cut
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab05.topology import Topology
@@ -84,6 +85,9 @@ class Ring:
         self.ids: dict[str, int] = {}
         self.last_ids: dict[str, int] = {}  # also of the nodes that have left
         self.dropped: dict[str, float] = {}  # by lane: since when the registry leaves it out
+        # By id: the lane of a node that has had it before a restart, while the registry lists it.
+        self.old_ids: dict[int, str] = {}
+        self._restarted: set[str] = set()  # lanes
         self._heard: dict[str, float] = {}  # by lane: when it has last called the registry
         self._is_disturbed = False
         self._m = m
@@ -102,7 +106,7 @@ class Ring:
 
     @property
     def _ring(self) -> Topology:
-        return Topology(self._m, tuple(self.ids.values()))
+        return Topology(self._m, (*self.ids.values(), *self.old_ids))
 
     def picture(self) -> RingPicture | None:
         """Return the ring with the route of the last request, if no node has come or gone since."""
@@ -111,7 +115,7 @@ class Ring:
         return RingPicture(
             "Try some keys, to see their routes.",
             1 << self._m,
-            [*self.ids.values()],
+            [*self._ring.nodes],
             None,
         )
 
@@ -145,6 +149,9 @@ class Ring:
 
     # The ring
 
+    def restart(self, lane: str) -> None:
+        self._restarted.add(lane)
+
     def _change(self, cause: str) -> None:
         """Keys must outlast one join, one leave or faults of the network, but not two at once."""
         if self.is_steady(time.perf_counter()):
@@ -173,10 +180,7 @@ class Ring:
             named = answers.numbers_named("id", call.reply) or set()
             told = [*named] if len(named) == 1 else answers.ids_in(text)
             if told and not re.match(r"\D*-1\b", text):
-                self.ids[lane] = told[0]
-                self.last_ids[lane] = told[0]
-                self.dropped.pop(lane, None)
-                self._names[lane] = f"node {told[0]}"
+                self._admit(lane, told[0])
                 self._ports[lane] = answers.ports_in(call.requests)
         else:
             if call.began > self._changed:
@@ -190,12 +194,24 @@ class Ring:
         self._change(_move_of(call))
         self._route = None
 
+    def _admit(self, lane: str, node: int) -> None:
+        """Give a lane its id. A node that was killed has not deregistered, so its old id stays."""
+        old_id = self.ids.get(lane)
+        self.ids[lane] = node
+        self.last_ids[lane] = node
+        self.dropped.pop(lane, None)
+        self.old_ids.pop(node, None)
+        self._names[lane] = f"node {node}"
+        if lane in self._restarted and old_id is not None and old_id not in self.ids.values():
+            self.old_ids[old_id] = lane
+
     def _read_members(self, poll: Call, text: str) -> None:
         """Follow a registry that drops silent nodes, which no call announces.
 
         The reply to a poll names the node's successor, so the silent nodes before that are out.
         """
-        ports = {port for _, port in answers.peers_in(text)}
+        peers = answers.peers_in(text)
+        ports = {port for _, port in peers}
         listed = {lane for lane in self._ports if self._ports[lane] & ports}
         if not listed:
             return
@@ -204,13 +220,19 @@ class Ring:
             if poll.began > self.dropped[lane]:
                 del self.dropped[lane]
                 self.ids[lane] = self.last_ids[lane]
-        others = [lane for lane in self.ids if lane != poll.sender]
-        others.sort(key=lambda lane: before.distance(self.ids[poll.sender], self.ids[lane]))
-        for lane in others:
-            if lane in listed or poll.began < self._heard[lane] + _SILENCE:
+        others = [(node, lane) for lane, node in self.ids.items() if lane != poll.sender]
+        others += self.old_ids.items()
+        others.sort(key=lambda other: before.distance(self.ids[poll.sender], other[0]))
+        for node, lane in others:
+            if node in self.old_ids:  # Its port tells nothing, since the new id has it too.
+                if node in dict(peers):
+                    break
+                del self.old_ids[node]
+            elif lane in listed or poll.began < self._heard[lane] + _SILENCE:
                 break
-            del self.ids[lane]
-            self.dropped[lane] = poll.returned
+            else:
+                del self.ids[lane]
+                self.dropped[lane] = poll.returned
         if self._ring != before:
             self._redraw(poll.began - _SILENCE)
 
@@ -296,7 +318,7 @@ class Ring:
         key_id = request.id
         owner = request.ring.successor(key_id)
         route = [self.ids[lane] for lane in route_of(hops, request.call.receiver)]
-        caption = f"{request.call.method.name} {request.key[:40]}: by R9 its id is {key_id}"
+        caption = f"{request.call.method.name} {cut(request.key, 40)}: by R9 its id is {key_id}"
         caption += f", and its owner is node {owner}."
         return RingPicture(caption, request.ring.size, [*request.ring.nodes], key_id, route)
 

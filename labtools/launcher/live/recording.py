@@ -4,8 +4,10 @@ from collections import deque
 from typing import TypeVar
 
 from labtools.author import Call, History, Record, Scene
+from labtools.common.words import cut
 from labtools.records.batch import Batch
 from labtools.records.trace import Event, Trace
+from labtools.watching.views import LONGEST_TEXT
 
 _STREAMED = 200  # the last messages of a stream, which are kept
 _T = TypeVar("_T")
@@ -19,6 +21,7 @@ class _Trace(Trace):
 
     def add(self, kind: str, lane: str, text: str, receiver: str = "", lost: bool = False) -> Event:
         event = super().add(kind, lane, text, receiver, lost)
+        event.text = cut(text, LONGEST_TEXT)  # The trace of a report keeps less.
         self.new.append(event)
         return event
 

@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from weakref import WeakSet
 
-from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.descriptor import Descriptor, MethodDescriptor
+from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from labtools.author import Call, Failed, show
@@ -20,7 +21,9 @@ from labtools.grading.harness.output import TRACEBACK
 from labtools.grading.reports.diagram import Row, Tally, shape_of
 from labtools.records.batch import CLIENT
 from labtools.records.trace import Event
-from labtools.watching.call_fields import fields_of
+from labtools.rules.replies import unknown_fields
+from labtools.watching.call_fields import fields_of, reply_in_line
+from labtools.watching.views import with_short_lines
 
 MAX_ROWS = 5000  # that are kept, with those in folds
 PAGE_ROWS = 1000  # of those, that the page holds; each costs a browser tens of kB
@@ -151,7 +154,7 @@ class Timeline:
                 continue
             if self._tally and all(row.time - item.row.time > _PAUSE for item in self._items[-2:]):
                 self._tally = None
-            row.more = self._fields(call)
+            row.more = self._fields(call) or row.more
             place = len(self._items)
             if self._tally:  # The growing fold stays last.
                 place -= 1
@@ -198,23 +201,20 @@ class Timeline:
             end = self._lanes.index(event.receiver or event.lane)
         kind = "exception" if event.kind == "printed" and TRACEBACK in event.text else event.kind
         text = self._public(self._text(event, call) if call else event.text)
-        return Row(kind, event.time, text, start, end, event.lost, loss=_loss(call))
+        row = Row(kind, event.time, text, start, end, event.lost, loss=_loss(call))
+        return with_short_lines(row)
 
     def _text(self, event: Event, call: Call) -> str:
         method = self._task.get(call.method.name)
         is_request = event in call.events[:1]
-        if not method or (call.error and not is_request):
+        if is_request and method:
+            return f"{method.name} {show(_as_kind(call.requests[0], method.input_type))}"
+        if is_request or call.error or len(call.requests) != 1 or len(call.replies) != 1:
             return event.text
-        if is_request:
-            title = method.name
-            task_class = GetMessageClass(method.input_type)
-            message = call.requests[0]
-        else:
-            title = f"{method.name} reply"
-            task_class = GetMessageClass(method.output_type)
-            message = call.replies[0]
-        as_in_task = task_class.FromString(message.SerializeToString())
-        return f"{title} {show(as_in_task)}"
+        reply = _as_kind(call.replies[0], method.output_type) if method else call.replies[0]
+        if unknown_fields(call.method, reply):
+            return f"{call.method.name} reply {reply_in_line(call.method, reply)}"
+        return f"{method.name} reply {show(reply)}" if method else event.text
 
     def _fields(self, call: Call | None) -> str:
         return self._public(fields_of(call)) if call else ""
@@ -227,7 +227,7 @@ class Timeline:
         fold = self._items[-1].row
         fold.text = str(self._tally)
         if len(fold.folded) < _MAX_FOLDED:
-            fold.folded.append(replace(row, more=self._fields(call)))
+            fold.folded.append(replace(row, more=self._fields(call) or row.more))
         elif len(fold.folded) == _MAX_FOLDED:
             fold.folded.append(Row("gap", row.time, "the others are only counted"))
         self._touch(len(self._items) - 1)
@@ -236,6 +236,11 @@ class Timeline:
         self.version += 1
         for item in self._items[place:]:
             item.version = self.version
+
+
+def _as_kind(message: Message, kind: Descriptor) -> Message:
+    """Return a message with only those fields that this kind has."""
+    return GetMessageClass(kind).FromString(message.SerializeToString())
 
 
 def _moved(row: Row, columns: list[int]) -> Row:

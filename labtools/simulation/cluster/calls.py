@@ -1,7 +1,7 @@
 """Record the calls of a run in the form that labtools.rules reads, and hand them over."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -17,6 +17,7 @@ from labtools.records.messages import fields_in_order
 from labtools.records.methods import path_of
 from labtools.rules.messages import agrees, numbers, stated_term
 from labtools.rules.raft import Judge
+from labtools.rules.replies import unknown_fields, with_meaning
 from labtools.rules.task import APPEND, VOTE, WRITES, Task
 from labtools.rules.violations import Violation
 from labtools.simulation.world.network import Outcome, Packet, Rpc
@@ -169,7 +170,7 @@ def display_name(lane: str) -> str:
     return "a client" if lane == CLIENT else lane
 
 
-def brief(message: Message, sender: str = "") -> str:
+def brief(message: Message, sender: str = "", unknown: Collection[str] = ()) -> str:
     """Return a message in one line. A request, which has a sender, leaves out what says nothing."""
     is_set = {field.name for field, _ in message.ListFields()}
     fields = fields_in_order(message.DESCRIPTOR)
@@ -177,6 +178,8 @@ def brief(message: Message, sender: str = "") -> str:
     entry_terms = is_set & {field.name for field in fields[2:] if "term" in field.name.lower()}
     parts = []
     for field in fields:
+        if field.name in unknown or (field.has_presence and field.name not in is_set):
+            continue
         value = getattr(message, field.name)
         is_own_id = field.name.lower().endswith("id") and f"server {value}" == sender
         is_result = not sender and field.type == field.TYPE_BOOL
@@ -187,13 +190,28 @@ def brief(message: Message, sender: str = "") -> str:
     return " ".join(parts)
 
 
+def brief_reply(call: Call) -> str:
+    assert call.reply
+    text = brief(call.reply, unknown=unknown_fields(call.method, call.reply))
+    return with_meaning(call.method, call.reply, text)
+
+
+def values_in_words(message: Message, spell: Callable[[object], str]) -> str:
+    """List the values that are set. A flag or an optional field says little without its name."""
+    parts = []
+    for field, value in message.ListFields():
+        is_named = field.type == field.TYPE_BOOL or (field.has_presence and not field.message_type)
+        parts.append(f"{field.name}={spell(value)}" if is_named else spell(value))
+    return ", ".join(parts)
+
+
 def _value_in_words(value: object) -> str:
     if isinstance(value, Message):
         fields = value.ListFields()
         if len(fields) == 1:  # A lone number, as in an empty entry, needs its name.
             field, inner = fields[0]
             return f"({field.name}={_value_in_words(inner)})"
-        return f"({', '.join(_value_in_words(inner) for _, inner in fields)})"
+        return f"({values_in_words(value, _value_in_words)})"
     if isinstance(value, Sequence) and not isinstance(value, str | bytes):
         more = f", and {len(value) - _LISTED} more" if len(value) > _LISTED else ""
         return f"[{', '.join(map(_value_in_words, value[:_LISTED]))}{more}]"
@@ -213,7 +231,7 @@ def request_in_words(call: Call) -> str:
 
 
 def reply_in_words(call: Call) -> str:
-    reply = f"({brief(call.reply)})" if call.reply else f"{call.error} {call.details}".strip()
+    reply = f"({brief_reply(call)})" if call.reply else f"{call.error} {call.details}".strip()
     if wrong_returns.is_sign(call.details):
         reply = wrong_returns.in_words("its handler", call.details)
     verb = "answers" if call.reply else "fails"

@@ -8,7 +8,7 @@ from labtools.records.batch import CLIENT
 from labtools.rules.messages import agrees
 from labtools.rules.task import WRITES
 from labtools.rules.violations import Requirement
-from labtools.simulation.cluster.calls import Call, brief, reply_in_words, request_in_words
+from labtools.simulation.cluster.calls import Call, brief_reply, reply_in_words, request_in_words
 from labtools.simulation.cluster.servers import CRASH
 from labtools.simulation.explaining.blame import about, places_of
 from labtools.simulation.explaining.raft_variables import FOLLOWER
@@ -134,7 +134,7 @@ def _of_call(call: Call, weight: Weight, finding: Finding, prompt: float) -> Ite
         return
     is_prompt = 0 < call.returned < min(call.began + prompt, finding.time)
     if call.reply and is_prompt and not is_wrong:
-        yield Event(call.began, f"{request}, and gets ({brief(call.reply)})", weight)
+        yield Event(call.began, f"{request}, and gets ({brief_reply(call)})", weight)
         return
     yield Event(call.began, request, weight)
     if call.answered or call.error:

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from labtools.common.words import plain
+from labtools.common.words import cut, plain
 from labtools.simulation.stepping.frames import Log, MessageView
 from labtools.simulation.world.network import Outcome
 from labtools.watching.views import ServerView
@@ -57,6 +57,6 @@ class Snapshot(NamedTuple):
         entries, commit = self.logs[lane]
         if entries:
             last = list(entries.items())[-_ENTRIES:]
-            texts = (f"{index}: ({term}, {text[:_TEXT]!r})" for index, (term, text) in last)
+            texts = (f"{index}: ({term}, {cut(text, _TEXT)!r})" for index, (term, text) in last)
             parts += [f"commit index {commit}", f"log {{{', '.join(texts)}}}"]
         return ", ".join(parts)

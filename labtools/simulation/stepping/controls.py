@@ -10,7 +10,7 @@ from pathlib import Path
 from labtools.common.words import counted
 from labtools.records.batch import CLIENT
 from labtools.rules.task import APPEND, VOTE
-from labtools.simulation.cluster.calls import brief
+from labtools.simulation.cluster.calls import brief_reply, values_in_words
 from labtools.simulation.stepping import story
 from labtools.simulation.stepping.choices import PRE_VOTE, Choice, kind_of
 from labtools.simulation.stepping.flights import Message
@@ -167,12 +167,12 @@ class Controls:
             self._note("fact", CLIENT, f"gives up its {rpc.method} after {TIMEOUT:g} s")
         answer = f"failed: {rpc.outcome.code.name} {rpc.outcome.details}"
         if call.reply and call.returned:
-            answer = brief(call.reply) or "an empty reply"
+            answer = brief_reply(call) or "an empty reply"
         self._show_reply(rpc, answer)
 
     def _show_reply(self, rpc: Rpc, text: str) -> None:
         call = self._run.calls.of[rpc]
-        values = ", ".join(str(value) for _, value in call.requests[0].ListFields())
+        values = values_in_words(call.requests[0], str)
         self._replies.pop(rpc, None)
         self._replies[rpc] = f"{rpc.method}({values}) at {call.receiver}: {text}"
 

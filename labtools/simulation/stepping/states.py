@@ -10,6 +10,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
+from labtools.rules.raft_entries import swap_in_words
 from labtools.simulation.explaining import timers
 from labtools.simulation.explaining.peer_indexes import InferredIndexes, PeerVariable, PeerView
 from labtools.simulation.explaining.raft_variables import (
@@ -135,8 +136,26 @@ class States:
         logs = {lane: self._log_of(lane, _SHOWN) for lane in self._lanes}
         if not any(logs.values()):
             return self._inferred.logs(_SHOWN)
-        rows = {lane: _as_boxes(log or Log({}, 0)) for lane, log in logs.items()}
+        rows = {lane: self._as_boxes(lane, log or Log({}, 0)) for lane, log in logs.items()}
         return side_by_side(rows, _SHOWN, _CAPTION, blank="")
+
+    def _as_boxes(self, lane: str, log: Log) -> LogView:
+        boxes = {}
+        for index, (term, text) in log.entries.items():
+            swap = self._swap_at(lane, index, term)
+            boxes[index] = entry_box(term, swap or text, is_committed=index <= log.commit)
+        return LogView(boxes, log.commit)
+
+    def _swap_at(self, lane: str, index: int, term: int) -> str:
+        """Describe the entry of a CompareAndSet. In a message, its fields have the task's names."""
+        last = self._inferred.by_lane[lane].last
+        for sent in last.back_to(index - 1) if last else ():
+            if (sent.index, sent.term) == (index, term):
+                return sent.swap
+        entry = self._parts_of(lane)[Part.LOG][index - 1 + bool(self._known.offsets[Part.LOG])]
+        if isinstance(entry, Message):  # Only this tells an optional "" from one that is not set.
+            return swap_in_words({field.name: value for field, value in entry.ListFields()})
+        return swap_in_words(fields_of(entry))
 
     def whole_logs(self) -> dict[str, Log]:
         return {lane: self._log_of(lane) or self._inferred_log(lane) for lane in self._lanes}
@@ -197,14 +216,6 @@ class States:
                 return None
             by_index[index] = term, " ".join(_texts_in(entry))
         return Log(by_index, commit)
-
-
-def _as_boxes(log: Log) -> LogView:
-    boxes = {
-        index: entry_box(term, text, is_committed=index <= log.commit)
-        for index, (term, text) in log.entries.items()
-    }
-    return LogView(boxes, log.commit)
 
 
 def _texts_in(entry: object) -> Iterator[str]:

@@ -6,15 +6,16 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
-from labtools.common.words import listed
+from labtools.common.words import cut, listed
 from labtools.grading.reports.diagram import Row
 from labtools.records.batch import CLIENT
 from labtools.rules.messages import items, numbers, stated_result, stated_term
 from labtools.rules.task import APPEND
-from labtools.simulation.cluster.calls import Call, brief, display_name
+from labtools.simulation.cluster.calls import Call, brief, brief_reply, display_name
 from labtools.simulation.world.network import Packet
 from labtools.simulation.world.scheduler import Scheduler
 from labtools.watching.call_fields import fields_of
+from labtools.watching.views import LONGEST_TEXT, with_short_lines
 
 SENT = "sent"
 ARRIVED = "arrived"
@@ -23,7 +24,6 @@ TOO_LATE = "too late"  # Its caller has given up.
 FAILED = "failed"  # Its receiver does not listen.
 ROLE_LINE = re.compile(r"(?i)\bI am an? (follower|candidate|leader)")  # R13 of lab 6
 _MOST_LINES = 30  # that are kept of what is printed in a step
-_WIDTH = 300  # characters of a line
 
 
 class Passage(NamedTuple):
@@ -109,7 +109,7 @@ class Story:
             self.events.append(Fact(self._scheduler.now, "printed", lane, "(and more lines)"))
         if self._lines > _MOST_LINES or not line.strip():
             return
-        self.events.append(Fact(self._scheduler.now, "printed", lane, line[:_WIDTH]))
+        self.events.append(Fact(self._scheduler.now, "printed", lane, cut(line, LONGEST_TEXT)))
         shape = lane, line if ROLE_LINE.search(line) else re.sub(r"[\d.]+", "", line)
         self._has_new_line |= shape not in self._printed
         self._printed.add(shape)
@@ -143,7 +143,7 @@ class Story:
                 rows[-1].text += f"\n{row.text}"
             else:
                 rows.append(row)
-        return rows
+        return list(map(with_short_lines, rows))
 
     def _box(self, fact: Fact) -> Row:
         start = self._lanes.index(fact.lane) if fact.lane else 0
@@ -198,7 +198,7 @@ def message_text(call: Call, is_reply: bool) -> str:
 
 def fields_text(call: Call, is_reply: bool) -> str:
     if is_reply:
-        return brief(call.reply) if call.reply else f"failed: {call.error}"
+        return brief_reply(call) if call.reply else f"failed: {call.error}"
     copy = " (duplicate)" if call.is_copy else ""
     return brief(call.requests[0], call.sender) + copy
 

@@ -171,19 +171,25 @@ function setZoom(factor) {
   timeline.style.setProperty("--zoom", zoom);
 }
 
+// Return what the inputs of the chosen RPC hold, by field.
+function typedFields() {
+  const inputs = [...$("request").querySelectorAll("input:enabled")];
+  return new Map(inputs.map((input) => [input.dataset.field, input.value]));
+}
+
 // Show the inputs of the chosen RPC. A key that was typed for another one stays.
 function showFields() {
-  const typed = new FormData($("request"));
+  const typed = typedFields();
   for (const fields of document.querySelectorAll("fieldset")) {
-    fields.disabled = fields.name !== $("method").value;
-    for (const input of fields.elements) input.value = typed.get(input.name) ?? input.value;
+    fields.disabled = fields.dataset.method !== $("method").value;
+    for (const input of fields.elements) input.value = typed.get(input.dataset.field) ?? input.value;
   }
 }
 
 async function send(event) {
   event.preventDefault();
   setPaused(false);
-  const fields = Object.fromEntries(new FormData($("request")));
+  const fields = Object.fromEntries(typedFields());
   const request = { lane: $("target").value, method: $("method").value, fields };
   if (isStepped) {
     $("call").hidePopover();
