@@ -13,6 +13,7 @@ from labtools.catalog import REPLICATION
 from labtools.grading.checks.lab06.driver.sharing import table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS, Subject
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
+from labtools.grading.checks.lab06b.succession import each_election_resets_the_indexes
 from labtools.grading.loader import known
 from labtools.rules.specs.lab6 import AppendEntries
 from tests.grading.memory_raft import MemoryLink, core, failure_of
@@ -275,6 +276,42 @@ def test_two_refusals_must_not_take_the_next_index_below_1(least, is_right):
     found = failures(REPLICATION, kind)
     wanted = [] if is_right else ["lagging_log_is_repaired"]
     assert [name for name, _ in found] == wanted
+
+
+def elected_again_with(follower):
+    """Return a core that makes each follower from the `old` one of its last term as the leader."""
+    anew = "{peer: Follower(self.log.last_index + 1) for peer in peers}"
+    earlier = f"getattr(replica, 'followers', {anew})"
+    kept = f"{{peer: {follower} for peer, old in {earlier}.items()}}"
+    return core((anew, f"replica.followers = {kept}"))
+
+
+@pytest.mark.parametrize("seed", seeds(4))
+def test_a_match_index_of_an_earlier_term_shows_its_harm_and_its_cause(seed):
+    kind = elected_again_with("Follower(self.log.last_index + 1, old.match_index)")
+    failed = failure_of(each_election_resets_the_indexes, kind, seed)
+    assert isinstance(failed, Unsafe)
+    assert "reset the next and match indexes" in failed.expected
+
+
+@pytest.mark.parametrize("next_index", ["1", "min(old.next_index, self.log.last_index + 1)"])
+def test_a_next_index_within_the_log_costs_nothing_after_another_election(next_index):
+    kind = elected_again_with(f"Follower({next_index})")
+    assert not failure_of(each_election_resets_the_indexes, kind)
+
+
+def test_a_leader_that_an_old_next_index_ends_fails_without_a_cap():
+    class Ending(RIGHT):
+        longest = 0
+
+        @property
+        def has_crashed(self):
+            self.longest = max(self.longest, self.log.last_index)
+            return bool(self.leadership) and self.log.last_index < self.longest
+
+    failed = failure_of(each_election_resets_the_indexes, Ending)
+    assert "reset the next and match indexes" in failed.expected
+    assert not isinstance(failed, Unsafe)
 
 
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():

@@ -1,12 +1,14 @@
 """Lab 6b, milestone 3: votes look at the log, and a new leader passes all of it on."""
 
+import contextlib
 from functools import partial
 
-from labtools.author import Failed, Scene, check, relying_on, scenario_of, setting_up
+from labtools.author import Failed, Scene, Unobservable, check, relying_on, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.link import PeerCall
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS, REPLY_TIME
+from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06b.driver.slow_reply import SlowReply
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import (
@@ -17,7 +19,11 @@ from labtools.grading.checks.lab06b.driver.subject import (
     LogSubject,
 )
 from labtools.grading.checks.lab06b.repair import replace_entries
-from labtools.rules.specs.lab6 import LEADER, AppendEntries, RequestVote
+from labtools.grading.checks.lab06b.replication import (
+    no_commit_without_a_majority,
+    reply_counts_only_for_what_was_sent,
+)
+from labtools.rules.specs.lab6 import LEADER, AppendEntries, Entry, RequestVote
 
 # The end of a candidate's log: by how much its index and its term exceed those of the server's.
 _OLDER_ENDS = (-1, 0), (-1, -1), (0, -1)  # whether the term or the index is compared first
@@ -127,11 +133,7 @@ def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
     if server.state.size < 5:
         return  # Among three servers, any peer's copy is a majority.
     server.lead()
-    server.reach([2])
-    with setting_up():
-        for write in [server.begin_write() for _ in range(3)]:
-            server.judge_sent(write)
-    slow_reply = SlowReply(server, write)
+    slow_reply = SlowReply(server, _write_to_server_2_alone(server))
     server.new_leader(keeps=server.state.commit)
     with relying_on(scene, CONFLICTS):
         server.take(1, ELECTIONS)
@@ -141,6 +143,81 @@ def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
     slow_reply.release_after(later)
     server.judge_uncommitted(later, "server 2 has confirmed other entries, in an earlier term")
     slow_reply.require_arrival()
+
+
+def _write_to_server_2_alone(server: LogSubject, *excuses: str) -> Entry:
+    """Let the leader send three writes that no majority gets; return one of them."""
+    server.reach([2])
+    with setting_up(*excuses):
+        writes = [server.begin_write() for _ in range(3)]
+        for write in writes:
+            server.judge_sent(write)
+    return writes[-1]
+
+
+@scenario_of(reply_counts_only_for_what_was_sent, milestone=3)
+def each_election_resets_the_indexes(scene: Scene) -> None:
+    """Indexes from an earlier term do harm only if the leader's log has been cut since."""
+
+    def steps(server: LogSubject, shorter_by: int) -> None:
+        server.is_spent = True  # Each row needs a leader without uncommitted entries.
+        confirmed = _lose_confirmed_entries(server, shorter_by)
+        rule = (
+            "Each election must reset the next and match indexes: server 2 has confirmed index"
+            f" {confirmed} only in an earlier term"
+        )
+        server.reach([3])
+        _lead_and_call_server_2(server, rule)
+        write = server.begin_write()
+        why = f"only 2 of 5 servers have an entry of term {write.term}. {rule}"
+        with relying_on(scene, no_commit_without_a_majority, CONFLICTS):
+            # If its term begins with an empty entry, a wrong commit may stop before the write.
+            for entry in server.leader.log[-1], write:
+                server.judge_uncommitted(entry, why)
+
+    if scene.known(Habits).largest < 5:
+        return  # Among three servers, any peer's copy is a majority.
+    # An old match index covers an entry of the new term in both rows. In the second, an old next
+    # index is beyond the log even after an empty entry.
+    cuts = rows(steps, shorter_by=(1, 2))
+    # If it takes no entries from a fake leader, the check's other scenario can still be judged.
+    with contextlib.suppress(Unobservable):
+        table(scene, partial(LogSubject, size=5), cuts)
+
+
+def _lose_confirmed_entries(server: LogSubject, shorter_by: int) -> int:
+    """Let it lead, and let the next leader replace entries that only server 2 has confirmed.
+
+    Return the last index that server 2 has confirmed. The server's log ends so much before that.
+    """
+    server.lead(ELECTIONS)
+    _write_to_server_2_alone(server, MAJORITY, "earlier_terms_are_not_counted")
+    server.watch(server.log_habits.round)  # It reads the last reply while it still leads.
+    confirmed = len(server.peers.logs[2])
+    leader = server.new_leader(keeps=server.state.commit)
+    with relying_on(server.scene, CONFLICTS):
+        server.take(confirmed - shorter_by - len(leader.log), ELECTIONS)
+    return confirmed
+
+
+def _lead_and_call_server_2(server: LogSubject, rule: str) -> None:
+    """Judge that it can make a request for server 2. Refusals correct any next index (R8)."""
+    expected = f"it sends AppendEntries to server 2. {rule}"
+
+    def has_called() -> bool:
+        terms = {call.request.term for call in server.peers.beats if call.peer == 2}
+        return server.state.term in terms
+
+    try:
+        server.lead(ELECTIONS)
+        if server.wait(has_called, server.write_timeout):
+            return
+    except Failed:
+        # After an exception, chance decides whether its process ends. The mark must be the same.
+        if not server.link.has_ended():
+            raise
+    with relying_on(server.scene, ELECTIONS):
+        raise server.missed(expected, "it sends none")
 
 
 @_check(points=7, requirement="R8", name="A restarted follower gets the whole log")
