@@ -200,6 +200,41 @@ def test_the_marked_step_and_the_lines_belong_to_what_was_seen(
     assert wrong in screen and "def GetVal" not in screen
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "lab, name, check, right, wrong, shown",
+    [
+        (
+            6,
+            "server.py",
+            "clusters_of_one_and_five_elect",
+            "self.count_vote(self.id, True)",
+            "self.votes.add(self.id)",
+            "self.votes.add(self.id)",
+        ),
+        ("6b", "server.py", "majority_is_enough", "[-self.majority]", "[0]", "values()])[0]"),
+        ("6c", "election.py", "term_is_saved", "self.observe(reply.term)", "pass", "self.ask("),
+        (
+            "6c",
+            "election.py",
+            "swaps_only_the_expected_value",
+            "len(self.votes) >= self.majority",
+            "len(self.votes) > 3",
+            "self.count_vote(peer",
+        ),
+    ],
+    ids=["a lone server", "a commit", "the term of a reply", "the first leader"],
+)
+def test_a_wait_shows_the_server_s_own_work_and_no_handler_of_a_poll(
+    unhurried, tmp_path, lab, name, check, right, wrong, shown
+):
+    out = unhurried(lab, planted(tmp_path, lab, name, right, wrong), "--only", check)
+    code_part = out.partition(".py ran")[2].partition("Repeat it")[0]
+    assert re.search(r"> ?\d+\. wait ", out)
+    assert shown in code_part
+    assert "def RequestVote" not in code_part and "def GetVal" not in code_part
+
+
 def test_the_condition_that_has_decided_comes_before_lines_that_set_defaults(
     folders, tmp_path, unhurried, monkeypatch
 ):

@@ -150,6 +150,16 @@ def test_prints_stay_with_a_step_that_is_reworded_and_a_flood_is_cut():
     assert (spans[2].count, len(spans[2].printed)) == (1000, 20)
 
 
+def test_the_polls_of_a_wait_are_no_steps_of_their_own():
+    steps = Steps(print, lambda: None)
+    with steps.polling("wait"):
+        reword = steps.begin("poll")
+        reword("poll -> False")
+    steps.append("call")
+    assert steps == ["wait", "call"]
+    assert [span.has_polls for span in steps.spans(steps).values()] == [True, False]
+
+
 def test_gradescope_gets_the_lines_in_spite_of_its_deadline(graded):
     lab, _ = graded(failed(stacks=["a frame"]), traced(), hurried=True, is_only_one=True)
     (entry,) = reports.gradescope([lab], "")["tests"]

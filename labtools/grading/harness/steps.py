@@ -28,6 +28,7 @@ class Span:
     ended: float = math.inf
     printed: deque[tuple[str, str]] = field(default_factory=lambda: deque(maxlen=_KEPT))
     count: int = 0  # of all printed lines; `printed` has the lane and the text of some
+    has_polls: bool = False  # see Steps.polling
 
 
 class OwnStep(str):
@@ -53,6 +54,7 @@ class Steps(list[str]):
         self._catch_up = catch_up
         self._unlisted: Span | None = None
         self._ended: Span | None = None
+        self._is_polling = False
         self._spans: dict[int, Span] = {}
         self._lock = threading.Lock()
 
@@ -62,6 +64,8 @@ class Steps(list[str]):
     def begin(self, step: str) -> Callable[[str], None]:
         """Append a step; return a function that rewords it, as when its answer has come."""
         tested.add()
+        if self._is_polling:
+            return lambda words: None
         self._announce(step)
         self._catch_up()
         with self._lock:
@@ -90,6 +94,20 @@ class Steps(list[str]):
             self._catch_up()
             span.ended = time.perf_counter()
             self._unlisted = None
+
+    @contextlib.contextmanager
+    def polling(self, step: str) -> Iterator[None]:
+        """Make one step of a wait, in which the check's calls only look at a program's state.
+
+        These calls are not listed, and a failure is not traced to the handlers that answer them.
+        """
+        self.begin(step)
+        self._spans[len(self) - 1].has_polls = True
+        self._is_polling = True
+        try:
+            yield
+        finally:
+            self._is_polling = False
 
     def hear(self, lane: str, line: str) -> None:
         """Add a printed line to the latest step."""

@@ -25,6 +25,7 @@ class LineLog(Trace):
         super().__init__()
         self.rpcs = rpcs
         self.roots: list[Frame] = []
+        self.polls: set[Frame] = set()  # the roots that have only answered a poll of the check
         self._sources = sources
         self._file = file
         self._frames: dict[str, Frame] = {}
@@ -80,10 +81,15 @@ class LineLog(Trace):
         return frame
 
     def before(self, lane: str, time: float) -> list[Step]:
-        """Return a program's last step of each statement before a time, the latest first."""
+        """Return a program's last step of each statement before a time, the latest first.
+
+        What it has run for a poll is left out.
+        """
         latest = []
         for steps in self.runs.get(lane, {}).values():
             place = bisect.bisect_left(steps, time, key=_TIME)
+            while place and steps[place - 1].outermost.frame in self.polls:
+                place -= 1
             if place:
                 latest.append(steps[place - 1])
         return sorted(latest, key=_TIME, reverse=True)
@@ -99,7 +105,9 @@ class LineLog(Trace):
 
     def requests(self, lane: str, rpc: str, time: float) -> list[Step]:
         """Return the step in which a lane has last named an RPC before a time, if any."""
-        return [step for step in self.before(lane, time) if rpc in step.statement.names][:1]
+        naming = (step for step in self.before(lane, time) if rpc in step.statement.names)
+        # A handler that calls the one of its base class sends nothing.
+        return [step for step in naming if "super" not in step.statement.calls][:1]
 
     def rpc_of(self, frame: Frame) -> str:
         """Return the RPC that a frame handles, perhaps as a decorator's wrapper."""

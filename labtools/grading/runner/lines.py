@@ -7,6 +7,8 @@ import ast
 import math
 import re
 import time
+from collections import Counter
+from dataclasses import replace
 
 from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
 from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
@@ -38,11 +40,14 @@ def behind(
     span = spans.get(number)
     if not is_complete or not span:
         return []
-    span = Span(span.began, min(span.ended, time.perf_counter()))
+    span = replace(span, ended=min(span.ended, time.perf_counter()))
     suspect = _suspect(failure, scene, span)
     is_missing = False
     if scene.history.of(Call):
-        answers = _of_calls(failure, steps[number - 1], span, scene, log)
+        polls = _polls(scene, spans)
+        log.polls = {frame for call in polls for frame in _handlers(log, call)}
+        calls = [call for call in _own_calls(scene) if call not in polls]
+        answers = _of_calls(failure, steps[number - 1], span, scene, log, calls)
         if has_timed_out and answers and answers[0].time < span.began:
             # That call is an old one. What has changed since may be why no new one comes.
             answers = _changes_after(answers[0], span, log)[:1] or answers
@@ -117,6 +122,23 @@ def _changes_after(earlier: Step, span: Span, log: LineLog) -> list[Step]:
     return [step for step in work if step.time > earlier.time and _changes_state(step)]
 
 
+def _changes_in(span: Span, suspect: str, log: LineLog) -> list[Step]:
+    """Return what the programs have changed in a span, first in the function that changes most.
+
+    The lines of the functions which that one calls follow, since they may have left a change out.
+    """
+    lanes = [suspect] if suspect in log.runs else list(log.runs)
+    latest = [step for lane in lanes for step in log.before(lane, span.ended)]
+    changes = [step for step in latest if step.time > span.began and _changes_state(step)]
+    if not changes:
+        return []
+    counts = Counter(step.statement.function for step in changes)
+    first = max(changes, key=lambda step: counts[step.statement.function])
+    callees = (callee for step in first.frame.steps for callee in step.callees)
+    called = [step for callee in callees for step in callee.steps]
+    return list(dict.fromkeys([first, *called, *changes]))
+
+
 def _changes_state(step: Step) -> bool:
     return any(access.variable for access in step.usage.writes)
 
@@ -185,10 +207,18 @@ def _last_steps(suspect: str, span: Span, log: LineLog) -> list[Step]:
     return [step for _, step in sorted(last.values(), key=lambda pair: (pair[0], -pair[1].time))]
 
 
-def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog) -> list[Step]:
-    """Start at both ends of the calls that show the failure, or else at a request that it names."""
+def _of_calls(
+    failure: Failed, step: str, span: Span, scene: Scene, log: LineLog, own: list[Call]
+) -> list[Step]:
+    """Start at both ends of the calls that show the failure, or else at a request that it names.
+
+    Without either, a wait with polls starts at what the programs have changed during it.
+
+    Args:
+        own: the calls of the check and of clients, but no poll.
+    """
     evidence = [record for record in failure.evidence if isinstance(record, Call)]
-    calls = evidence[-2:] or _deciding(scene, failure, step, span)
+    calls = evidence[-2:] or _deciding(own, failure, step, span)
     seeds = list[Step]()
     for call in reversed(calls):
         seeds += map(Frame.result, _handlers(log, call))
@@ -199,17 +229,28 @@ def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog
     sent = [call for call in scene.history.of(Call) if call.sender in log.runs]
     named = [call for call in sent if mentions(words, call) and call.began < span.ended]
     if not named:
-        return []
+        return _changes_in(span, _suspect(failure, scene, span), log) if span.has_polls else []
     last = named[-1]
     return log.requests(last.sender, last.method.name, last.began)
 
 
-def _deciding(scene: Scene, failure: Failed, step: str, span: Span) -> list[Call]:
-    """Return the call that a failure is about, if any, given the text of its wrong step."""
+def _own_calls(scene: Scene) -> list[Call]:
+    """Return the calls that no server has made."""
     history = scene.history.of(Call)
     servers = {call.receiver for call in history}
     servers |= {program.lane for program in scene.programs if program.ports()}  # Some get no call.
-    calls = [call for call in history if call.sender not in servers and call.began < span.ended]
+    return [call for call in history if call.sender not in servers]
+
+
+def _polls(scene: Scene, spans: dict[int, Span]) -> set[Call]:
+    """Return the calls by which the check has only looked. One without a reply may be the cause."""
+    waits = {number: span for number, span in spans.items() if span.has_polls}
+    return {call for call in _own_calls(scene) if call.replies and step_at(call.began, waits)}
+
+
+def _deciding(own: list[Call], failure: Failed, step: str, span: Span) -> list[Call]:
+    """Return the call that a failure is about, if any, given the text of its wrong step."""
+    calls = [call for call in own if call.began < span.ended]
     # A step can also be about an earlier call, as in "SetVal(x, 1) returns True". But one that only
     # mentions an RPC, as in "it sends RequestVote", is not about the grader's own last such call.
     calls = [call for call in calls if call.began > span.began or step.startswith(call.method.name)]

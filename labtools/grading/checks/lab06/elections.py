@@ -118,7 +118,8 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
         least = min(beat.term for beat in beats) if beats else cluster.servers[old].term()
         return least > term and len({beat.sender for beat in beats}) <= 1
 
-    cluster.until(has_given_up, f"server {old} follows the new leader after its sleep")
+    with scene.steps.polling(f"wait until server {old} wakes and steps down"):
+        cluster.until(has_given_up, f"server {old} follows the new leader after its sleep")
 
 
 @check(points=1, requirement="R10", milestone=3, name="Clusters of one and of five elect a leader")
@@ -160,5 +161,6 @@ def lone_leader(scene: Scene) -> Server:
         keeps_term = before > 0 and alone.servers[0].term() == before
         return keeps_term and not alone.printed("candidate")
 
-    alone.until(leads, "the only server of a cluster elects itself")
+    with scene.steps.polling("wait for a leader"):
+        alone.until(leads, "the only server of a cluster elects itself, by its own vote")
     return alone.servers[0]

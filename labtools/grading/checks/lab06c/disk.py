@@ -15,7 +15,9 @@ from labtools.rules.task import APPEND, VOTE
 
 
 def _await_term_of_reply(server: LoneServer) -> None:
-    server.until(lambda: server.term_of(1) >= server.term, "it takes a reply's term")
+    step = f"wait until it has the term {server.term}, with which server 0 answers its {APPEND}"
+    with server.scene.steps.polling(step):
+        server.until(lambda: server.term_of(1) >= server.term, "it takes a reply's term")
 
 
 MESSAGES: dict[str, Callable[[LoneServer], object]] = {  # that change only a server's term

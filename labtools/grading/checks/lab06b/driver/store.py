@@ -106,7 +106,8 @@ class StoreCluster:
     def await_entry(self, *keys: str) -> None:
         """Wait until an entry for one of these keys is seen on its way to a follower."""
         expected = f"AppendEntries carries an entry for {keys[0]}"
-        self.cluster.until(lambda: any(map(self.is_sent, keys)), expected, APPLY_TIME)
+        with self.scene.steps.polling(f"wait for an {APPEND} with that entry"):
+            self.cluster.until(lambda: any(map(self.is_sent, keys)), expected, APPLY_TIME)
 
     def is_sent(self, key: str) -> bool:
         """Tell whether AppendEntries has carried a key; if no call shows it, ask a follower."""

@@ -418,14 +418,16 @@ class LogSubject(Subject):
         """Judge that a write is sent, and then committed: as its store or its requests show."""
         self.judge_sent(write)
         deadline = self.link.now() + self.write_timeout
-        while not self.wait(lambda: self.has_announced(write), self.times.often / 2):
-            if self.read(write.key).value == write.value:
-                return
-            if self.link.now() > deadline:
-                count = self.state.size - len({*self.peers.down, *self.peers.silent})
-                why = f"{count} of {self.state.size} servers have it"
-                seen = "neither its store nor its commit index shows that"
-                raise self.missed(f"{text_of(write)} is committed: {why}", seen)
+        read = Command("GetVal", (write.key,))
+        with self.scene.steps.polling(f"wait until {text_of(write)} is committed"):
+            while not self.wait(lambda: self.has_announced(write), self.times.often / 2):
+                if self.call(read, APPLY_TIME).value == write.value:
+                    return
+                if self.link.now() > deadline:
+                    count = self.state.size - len({*self.peers.down, *self.peers.silent})
+                    why = f"{count} of {self.state.size} servers have it"
+                    seen = "neither its store nor its commit index shows that"
+                    raise self.missed(f"{text_of(write)} is committed: {why}", seen)
 
     def write(self) -> Entry:
         """Make an ordinary write, without which a check earns nothing."""

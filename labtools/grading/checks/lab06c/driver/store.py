@@ -152,7 +152,7 @@ class Store(Servers):
         threads = ThreadPoolExecutor(8)
         self.begin = threads.submit  # lets a client go on in the background
         scene.callback(threads.shutdown, wait=False)
-        with setting_up():
+        with setting_up(), scene.steps.polling(f"wait until {VOTE} has elected a leader"):
             self.term_of(0)  # A starter holds no election, and only a call shows its gap.
             self.leader()
 
