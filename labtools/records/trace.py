@@ -6,6 +6,8 @@ from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
+from labtools.common.words import cut
+
 GRADER = "grader"  # the lane of the check itself
 FIRST = 500  # events that are kept from the beginning of a long run
 LAST = 2500  # and from its end
@@ -57,7 +59,7 @@ class Trace:
         """Record an event of any kind."""
         with self._lock:
             events = self._first if self._count < FIRST else self._last
-            events.append(Event(self._now(), kind, lane, text[:MAX_TEXT], receiver, lost))
+            events.append(Event(self._now(), kind, lane, cut(text, MAX_TEXT), receiver, lost))
             self._count += 1
             self.lanes |= {lane, receiver}
             return events[-1]
@@ -96,7 +98,7 @@ class Trace:
         elif left_out > 0:
             middle.insert(0, Event(first[-1].time, "gap", GRADER, f"{left_out} events left out"))
         if failure:
-            last.append(Event(self._now(), "failure", failure[0], failure[1][:MAX_TEXT]))
+            last.append(Event(self._now(), "failure", failure[0], cut(failure[1], MAX_TEXT)))
         return [
             replace(
                 event,

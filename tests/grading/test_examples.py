@@ -352,3 +352,8 @@ def test_a_real_run_leads_with_the_function(tmp_path):
     screen = "\n".join(done.stdout.splitlines()[-29:])
     parts = r"is_prime\(\) fails.*Seen: +\[2, 3, 4.*math\.isqrt\(n\)\)\).*FAIL .*Expected: "
     assert done.returncode == 1 and re.search(parts, screen, re.S), done.stdout
+
+
+def test_a_very_long_line_of_the_function_is_cut():
+    text = reports.terminal(lab(), 1, examples=[replace(FAILED, code=[(6, "1 + " * 999, True)])])
+    assert len(text) < 1000 and "...\n" in text

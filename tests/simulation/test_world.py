@@ -6,6 +6,7 @@ from labtools.common.parsing import MAX_PARSED
 from labtools.simulation.faults.pauses import Pauses, Pausing
 from labtools.simulation.world import deadlocks
 from labtools.simulation.world.chance import Faults, Seed
+from labtools.simulation.world.process import text_of
 from tests.simulation.simulated import simulate, started
 
 SHUFFLED = """
@@ -262,3 +263,8 @@ def test_large_and_deep_modules_run_and_an_unused_one_may_be_broken(tmp_path):
     script = tmp_path / "main.py"
     script.write_text("import deep, table\nprint(deep.X, len(table.X))")
     assert simulate(script, folder) == [f"1501 {MAX_PARSED}"]
+
+
+def test_a_run_keeps_only_the_start_of_a_huge_error():
+    text = text_of(ValueError("x" * 3_000_000))
+    assert len(text) == 1000 and text.endswith("x...")

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from textwrap import dedent, indent
 
-from labtools.common.words import plain
+from labtools.common.words import cut, plain
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.reports import words
 
@@ -12,6 +12,7 @@ __all__ = ["heading", "longest_first", "mention", "with_fewer_lines"]
 _MAX_TEXT = 7  # lines of the docstring
 _MIN_TEXT = 3
 _MAX_RESULT = 3  # lines
+_WIDTH = 200  # characters of a line of code
 _MIN_CODE = 4  # lines of a function that is cut
 
 
@@ -65,7 +66,7 @@ def _lines_run(example: FailedExample) -> list[str]:
 def _numbered(title: str, code: dict[int, str]) -> list[str]:
     if not code:
         return []
-    lines = dedent("\n".join(code.values())).split("\n")
+    lines = [cut(line, _WIDTH) for line in dedent("\n".join(code.values())).split("\n")]
     return [title, *(f"{number:5}  {line}" for number, line in zip(code, lines, strict=True))]
 
 

@@ -3,6 +3,7 @@
 import textwrap
 from collections.abc import Iterator
 
+from labtools.common.words import cut
 from labtools.grading.common.failures import Excerpt, Failure
 
 _FRAMES = 12  # rows of stack traces in a brief text
@@ -62,4 +63,4 @@ def _numbered(excerpt: Excerpt, numbers: list[int], is_tight: bool) -> Iterator[
         if mark and not is_tight:
             yield f"{mark:>5}"
         margin = f"{mark:3}{number:4}" if is_tight else f"{number:5}"
-        yield f"{margin}  {line[:_WIDTH]}"
+        yield f"{margin}  {cut(line, _WIDTH)}"

@@ -4,7 +4,7 @@ import ast
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import PurePosixPath
 
-from labtools.grading.runner.source import parse
+from labtools.common.parsing import tree_of
 
 __all__ = ["files_in_use"]
 
@@ -13,11 +13,8 @@ def files_in_use(files: Mapping[str, bytes], scripts: Collection[str]) -> list[s
     """Return the Python files among the scripts, and those that they import, also indirectly."""
     in_use = [script for script in dict.fromkeys(scripts) if script in files]
     for importer in in_use:  # It grows meanwhile.
-        if b"import" not in files[importer]:  # A large table of data takes long to parse.
-            continue
-        tree, _ = parse(files[importer])
         folder = PurePosixPath(importer).parent
-        for module in _modules(tree):
+        for module in _modules(tree_of(files[importer])):
             file = _file_of(module, folder, files)
             if file and file not in in_use:
                 in_use.append(file)

@@ -13,6 +13,7 @@ from random import Random
 from types import ModuleType
 from typing import Any, NoReturn
 
+from labtools.common.words import cut
 from labtools.simulation.world.disk import Descriptors, Disk
 from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.network import Network, Rpc
@@ -32,6 +33,7 @@ from labtools.simulation.world.streams import NAMES, Terminal
 _ROUNDS_AT_ONCE = 5  # of a loop that has used up its free ones
 _LONGEST_TURN = 0.005  # s for those rounds; it is also how often Python switches threads
 _MOST_THREADS = 1000  # at once, and also new ones for each second
+_MAX_ERROR = 1000  # characters of an exception's text; a run keeps it for each failed call
 
 
 class Observer:
@@ -298,7 +300,7 @@ def text_of(error: BaseException) -> str:
     task = running_or_none()
     unpaused = replaced(task, "printing", task.printing + 1) if task else nullcontext()
     with unpaused, suppress(Exception):
-        return str(error)
+        return cut(str(error), _MAX_ERROR)
     return ""
 
 
