@@ -274,13 +274,24 @@ def test_work_that_passes_gets_one_line_on_its_example(machine, tmp_path, rubric
         ([(2, "R1", "passed"), (3, "R5", "failed")], True),
         ([(2, "R1", "passed"), (3, "R5", "gap")], False),
         ([(2, "R1", "gap")], True),
-        ([(2, "R1", "teacher"), (3, "R2", "failed")], True),
+        ([(2, "R1", "teacher")], False),
+        ([(3, "R2", "failed")], False),
         ([(3, "R2", "passed")], False),
     ],
 )
 def test_an_example_is_suspect_unless_the_checks_of_its_part_pass(checks, is_suspect):
     example = replace(FAILED, milestones=[2], requirements=["R5"])
     assert bool(suspects([example], with_checks(1, checks))) == is_suspect
+
+
+def test_any_failure_counts_for_an_example_without_a_milestone():
+    assert suspects([FAILED], with_checks(1, [(2, "R1", "passed"), (3, "R2", "failed")]))
+
+
+def test_the_example_of_the_first_failure_comes_first():
+    late, early = (replace(FAILED, milestones=[milestone]) for milestone in (3, 2))
+    checked = with_checks(1, [(2, "R1", "failed"), (3, "R2", "failed")])
+    assert suspects([late, early], checked) == [early, late]
 
 
 def test_the_examples_of_an_earlier_lab_belong_to_milestone_1():
@@ -293,7 +304,13 @@ def test_the_examples_of_an_earlier_lab_belong_to_milestone_1():
 def test_an_example_knows_its_part_of_the_task(examples_in, tmp_path):
     work = planted(tmp_path, 1, "client.py", "return ack", "return seqno + 1")
     (example,) = examples_in(work).examples
-    assert set(example.milestones) == {4} and "R13" in example.requirements
+    assert set(example.milestones) == {4} and example.requirements == ["R13"]
+
+
+def test_a_wrong_function_belongs_to_the_milestones_of_its_callers(examples_in, tmp_path):
+    work = planted(tmp_path, 5, "Node.py", " if a < b else k > a or k <= b", " if a > b else False")
+    first, *_ = examples_in(work, 5).examples
+    assert first.name == "between" and first.milestones[:2] == [3, 4]
 
 
 @pytest.mark.parametrize("is_stuck", [True, False])

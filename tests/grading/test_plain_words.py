@@ -90,6 +90,9 @@ def test_a_failed_milestone_is_not_done(screen, machine):
 )
 def test_an_open_gap_of_the_failed_milestone_is_named(screen, machine, folder, gap, is_named):
     (folder / "sending.py").write_bytes(f"import os\n{gap}\n".encode())
+    (folder / "old_copy.py").write_text("# TODO milestone 2: send it.\npass")
+    with (folder / "client.py").open("a") as client:
+        client.write("\nimport sending\n")
     machine.outcomes["client_sends_start"] = [FAILURE]
     advice = 'A gap marked "TODO milestone 2" is still open, at sending.py:2.'
     text = screen("--milestone", "2")

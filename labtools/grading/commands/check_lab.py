@@ -187,7 +187,7 @@ def _conclude(
         _command(args, args.milestone),
         are_listed=are_listed,
         scope=milestones.scope(tests, args.milestone) if is_a_milestone else "",
-        open_gap=milestones.open_gap(result, found.folder),
+        open_gap=milestones.open_gap(result, found),
         reading=_reading(result),
         examples=examples,
         rows_below=sum(map(console.height, below)),
@@ -213,7 +213,7 @@ def _next_steps(
     """Return the lines that follow the report."""
     lines = []
     if is_a_milestone and _status(lab, args) == 0:
-        lines += milestones.unfinished(lab, args.milestone, found.folder, _command(args, None))
+        lines += milestones.unfinished(lab, args.milestone, found, _command(args, None))
         if following := milestones.following(tests, args.milestone):
             done = "" if lines else f"Milestone {args.milestone} is done. "
             lines.append(f"{done}Next, write milestone {following} of the task.")

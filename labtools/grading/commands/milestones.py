@@ -1,12 +1,13 @@
 """Tell a student where a run of `labs check` stands among the milestones of the task."""
 
 from collections.abc import Iterator
-from pathlib import Path
 
 from labtools.common.todos import open_gaps
-from labtools.grading.common.files import work_files
 from labtools.grading.common.results import LabResult, Test
 from labtools.grading.reports import words
+from labtools.grading.runner.imports import files_in_use
+from labtools.grading.runner.source import Sources, parse
+from labtools.grading.submissions import Found
 
 __all__ = ["following", "open_gap", "scope", "unfinished"]
 
@@ -25,7 +26,7 @@ def following(tests: list[Test], milestone: int) -> int | None:
     return min((test.milestone for test in tests if test.milestone > milestone), default=None)
 
 
-def open_gap(lab: LabResult, folder: Path) -> str:
+def open_gap(lab: LabResult, work: Found) -> str:
     """Return a sentence on an open gap in the milestone of the first failure, if there is one.
 
     No check can report a gap that does not raise, so this reads the source. Whether the gap has
@@ -34,16 +35,16 @@ def open_gap(lab: LabResult, folder: Path) -> str:
     first = words.first_failure(lab)
     if not first or lab.fault or words.advice(lab):
         return ""
-    return _about_a_gap(folder, first.test.milestone)
+    return _about_a_gap(work, first.test.milestone)
 
 
-def unfinished(lab: LabResult, milestone: int, folder: Path, command: str) -> list[str]:
+def unfinished(lab: LabResult, milestone: int, work: Found, command: str) -> list[str]:
     """Return what is left to do in a milestone without points, of which the mark says nothing."""
     results = [result for result in lab.results if result.test.milestone == milestone]
     if not results or any(result.test.points for result in results):
         return []
     unmet = [result.test.test for result in results if result.status == "remarked"]
-    gap = _about_a_gap(folder, milestone)
+    gap = _about_a_gap(work, milestone)
     if not (unmet or gap):
         return []
     lines = [f"Milestone {milestone} gives no points, and is not done yet.", gap]
@@ -52,15 +53,16 @@ def unfinished(lab: LabResult, milestone: int, folder: Path, command: str) -> li
     return list(filter(None, lines))
 
 
-def _about_a_gap(folder: Path, milestone: int) -> str:
-    place = next(_open_gaps(folder, milestone), "")
+def _about_a_gap(work: Found, milestone: int) -> str:
+    place = next(_open_gaps(work, milestone), "")
     return f'A gap marked "TODO milestone {milestone}" is still open, at {place}.' if place else ""
 
 
-def _open_gaps(folder: Path, milestone: int) -> Iterator[str]:
-    """Yield the file and the line of each open gap of a milestone."""
-    for path in work_files(folder):
-        source = path.read_text("utf-8", "replace") if path.suffix == ".py" else ""
-        for gap in open_gaps(source):
+def _open_gaps(work: Found, milestone: int) -> Iterator[str]:
+    """Yield the file and the line of each open gap of a milestone, but none of an unused copy."""
+    files = Sources(work.folder).files
+    for file in files_in_use(files, work.scripts.values()):
+        _, lines = parse(files[file])
+        for gap in open_gaps("\n".join(lines)):
             if gap.milestone == milestone:
-                yield f"{path.relative_to(folder).as_posix()}:{gap.comment_line}"
+                yield f"{file}:{gap.comment_line}"

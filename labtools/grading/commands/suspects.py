@@ -6,6 +6,7 @@ from labtools.catalog import EARLIER_WORK, label
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.failures import Kind
 from labtools.grading.common.results import PASSED, LabResult, Result
+from labtools.grading.reports import words
 
 __all__ = ["suspects"]
 
@@ -13,21 +14,22 @@ __all__ = ["suspects"]
 def suspects(examples: Sequence[FailedExample], lab: LabResult | None) -> list[FailedExample]:
     """Return the examples in whose part of the task a check has failed, or has not ended yet.
 
-    If the run has no check of that part, or the part is unknown, any check counts.
+    Those that may have caused the failure which the screen explains come first.
     """
     if not lab or lab.fault:
         return list(examples)
-    results = [result for result in lab.results if result.status != "teacher"]
-    found = []
-    for example in examples:
-        of_its_part = [result for result in results if _is_of_its_part(result, example)]
-        if any(result.status not in PASSED for result in of_its_part or results):
-            found.append(example)
+    unmet = [result for result in lab.results if result.status not in (*PASSED, "teacher")]
+    found = [example for example in examples if any(_tests(result, example) for result in unmet)]
+    if explained := words.first_failure(lab):
+        found.sort(key=lambda example: not _tests(explained, example))
     return found
 
 
-def _is_of_its_part(result: Result, example: FailedExample) -> bool:
+def _tests(result: Result, example: FailedExample) -> bool:
+    """Tell whether a check belongs to an example's part of the task."""
     test = result.test
+    if not (example.milestones and test.milestone):
+        return True  # We cannot tell.
     if example.file in EARLIER_WORK.get(label(test.lab), {}):
         return test.milestone == 1  # The numbers in that file are those of the earlier task.
     # A later milestone may test the same requirement, once the student has filled in its gaps.

@@ -18,6 +18,6 @@ class FailedExample:
     # The function without its docstring: the number and the text of each line, and whether it ran.
     code: list[tuple[int, str, bool]] = field(default_factory=list)
     is_stuck: bool = False  # it has given no result in time
-    # The function's part of the task, as far as its docstring and its comments name it.
+    # Its part of the task, as far as the docstring and the comments of its function name it.
     milestones: list[int] = field(default_factory=list)
     requirements: list[str] = field(default_factory=list)

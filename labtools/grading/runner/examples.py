@@ -5,6 +5,7 @@ They give no points. A failure names one function, which the checks of whole pro
 
 import ast
 import io
+import itertools
 import json
 import re
 import textwrap
@@ -75,6 +76,10 @@ def run(box: Sandbox, scripts: Collection[str], given: Collection[str]) -> Outco
                 notes.append(_note(file, fields, files))
             elif not _has_met_a_gap(fields, files):
                 failures.append(_Failure(_example(file, fields, files), fields["ran"]))
+    for caller, callee in itertools.permutations(failures, 2):
+        known = callee.example.milestones
+        if known and caller.has_called(callee):  # The checks of the caller's milestones run it too.
+            callee.example.milestones = sorted({*known, *caller.example.milestones})
 
     def urgency(failure: _Failure) -> tuple[int, int]:
         """A wrong function also makes the examples of its callers fail, so it goes before them."""
@@ -155,7 +160,8 @@ def _add_function(
     example.name = function.name
     example.code = [(number, lines[number - 1], number in ran_here) for number in numbers]
     example.milestones = [int(digit) for digit in _MILESTONE.findall(source)]
-    example.requirements = _REQUIREMENT.findall(source)
+    paragraph = "\n".join(example.text)
+    example.requirements = _REQUIREMENT.findall(paragraph) or _REQUIREMENT.findall(source)
 
 
 def _functions(tree: ast.Module) -> Iterator[_Function]:

@@ -205,7 +205,9 @@ class FakeClient:
         """Send the rest, and compare the file. A server that never saves is judged by its acks."""
         self.send_the_rest()
         if self._habits.only_saving_fails:
-            self._scene.remark("The server saves no file, so some checks judge only its acks.")
+            self._scene.remark(
+                "No file is saved as it was sent, so some checks judge only the acks."
+            )
         else:
             self.file.expect_saved()
 
