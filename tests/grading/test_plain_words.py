@@ -76,6 +76,11 @@ def test_a_failed_milestone_is_not_done(screen, machine):
     assert "points for milestone 1 of 3" in text and "Next," not in text
 
 
+def import_in_client(folder, module):
+    with (folder / "client.py").open("a") as client:
+        client.write(f"\nimport {module}\n")
+
+
 @pytest.mark.parametrize(
     "gap, is_named",
     [
@@ -91,8 +96,7 @@ def test_a_failed_milestone_is_not_done(screen, machine):
 def test_an_open_gap_of_the_failed_milestone_is_named(screen, machine, folder, gap, is_named):
     (folder / "sending.py").write_bytes(f"import os\n{gap}\n".encode())
     (folder / "old_copy.py").write_text("# TODO milestone 2: send it.\npass")
-    with (folder / "client.py").open("a") as client:
-        client.write("\nimport sending\n")
+    import_in_client(folder, "sending")
     machine.outcomes["client_sends_start"] = [FAILURE]
     advice = 'A gap marked "TODO milestone 2" is still open, at sending.py:2.'
     text = screen("--milestone", "2")
@@ -113,6 +117,7 @@ def test_a_milestone_without_points_says_what_is_left(screen, machine, folder, i
     long_failure = Outcome("failed", "an ack " * 30, "the end of the remark", certain=True)
     machine.outcomes["data_is_acked"] = [] if is_met else [long_failure]
     (folder / "more.py").write_text("# TODO milestone 2: ack it.\npass" if is_open else "")
+    import_in_client(folder, "more")
     text = screen("--milestone", "2", "--rubric", str(rubric))
     assert ("not done yet" in text) == (is_open or not is_met)
     assert ("more.py:1" in text) == is_open
