@@ -36,7 +36,7 @@ from labtools.grading.checks.lab06.programs.server import (
     times_of,
 )
 from labtools.grading.checks.lab06.programs.settings import Settings
-from labtools.rules.messages import agrees
+from labtools.rules.messages import agrees, stated_term
 from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.requests import Sent, number_of, sent
 from labtools.rules.task import APPEND, VOTE
@@ -49,6 +49,11 @@ _PRE_VOTES = 3  # that a voter must refuse; at first it may still believe in the
 def _refusers(asked: list[Sent]) -> set[int]:
     answered = (request for request in asked if request.call.returned)
     return {request.receiver for request in answered if not agrees(request.call.reply)}
+
+
+def _has_met_a_later_term(request: Sent) -> bool:
+    term_of_reply = stated_term(request.call.reply) or 0
+    return term_of_reply > request.term
 
 
 class Cluster:
@@ -176,9 +181,10 @@ class Cluster:
             asked = self._stand_ahead(candidate, voters)
             if beats := self._own(APPEND, candidate, asked[0].term - 1):
                 return beats[0].term
-            # A voter that has stood in that term itself has said nothing about the logs.
+            # A voter that has stood in that term or a later one has said nothing about the logs.
             is_contested = any((asked[0].term, voter) in self.elections() for voter in voters)
-            if not is_contested and _refusers(asked) >= set(voters):
+            is_outdated = any(map(_has_met_a_later_term, asked))
+            if not is_contested and not is_outdated and _refusers(asked) >= set(voters):
                 return None
         seen = f"it has not in {_ELECTIONS} elections"
         raise Failed(f"server {candidate} gets an answer to RequestVote, and acts on it", seen)
