@@ -15,7 +15,7 @@ INSTALLED := $(VENV)/lib/installed
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: venv demo ring cluster watch browser wine test test-ci test-release test-slow test-install test-all test-short test-bare test-lossy test-mac test-mac-all test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers zoo pictures clean help
+.PHONY: venv demo ring cluster watch browser wine test test-ci test-release test-slow test-install test-all test-bare test-lossy test-mac test-mac-all test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers zoo pictures clean help
 
 # In a terminal, `. .venv/bin/activate` then gives the packages and `labs`.
 ## Install all packages into .venv; plain `make` does this
@@ -74,17 +74,6 @@ CORES := tests/lab0*/test_core.py \
 	$(addprefix tests/lab05/test_,registry.py registry_restarts.py place.py rules.py node.py) \
 	$(addprefix tests/lab06/test_,replication.py storage.py) \
 	tests/all_labs/test_folders.py::test_a_copy_of_the_folder_elsewhere_runs_from_anywhere
-# A short suite for each further version of Python.
-SHORT := $(CORES) \
-	tests/lab01/test_assignment.py::test_a_file_survives_a_network_that_loses_doubles_and_reorders \
-	tests/lab02/test_assignment.py::test_the_client_prints_every_answer_in_the_order_of_its_list \
-	tests/lab03/test_assignment.py::test_a_command_from_the_terminal_is_answered \
-	tests/lab04/test_assignment.py::test_the_client_runs_commands_until_exit \
-	tests/lab05/test_assignment.py \
-	tests/lab06/test_assignment.py::test_every_server_names_the_same_leader_to_a_client
-## The core and one script of each lab
-test-short: venv
-	$(RUN) -m pytest -q $(SHORT)
 
 # A new environment each time, with pytest and the labs' packages. The whole suite must load there.
 # The constraints are not requirements.txt, because pip would install all that its `-r` line names.
@@ -248,8 +237,8 @@ IS_EMPTY := test -z "$$($(LIST_FILES))"
 IS_VENV := test -f $(VENV)/pyvenv.cfg
 IS_CONDA := test -d $(VENV)/conda-meta
 REQUIRE_PYTHON := command -v $(firstword $(PYTHON)) >/dev/null || \
-	$(call fail,There is no $(PYTHON): install Python or name it as in make PYTHON=python3.12)
-IS_NEW_ENOUGH := -c 'import sys; sys.exit(sys.version_info < (3, 10))'
+	$(call fail,There is no $(PYTHON): install Python or name it as in make PYTHON=python3.15)
+IS_NEW_ENOUGH := -c 'import sys; sys.exit(sys.version_info < (3, 15))'
 PRINT_VERSION := -c 'import sys; print("%d.%d" % sys.version_info[:2] + sys.abiflags)'
 PRINT_REAL_PATH := -c 'import os, sys; print(os.path.realpath(sys.argv[1]))'
 
@@ -263,13 +252,13 @@ _environment:
 	@if $(IS_EMPTY); then \
 		$(REQUIRE_PYTHON); \
 		$(PYTHON) $(IS_NEW_ENOUGH) || \
-			$(call fail,Needs Python 3.10 or later but has $$($(PYTHON) --version 2>&1): make PYTHON=python3.12); \
+			$(call fail,Needs Python 3.15 or later but has $$($(PYTHON) --version 2>&1): make PYTHON=python3.15); \
 		echo "Making $(VENV) ..."; \
 		$(PYTHON) -m venv --without-pip "$$($(PYTHON) $(PRINT_REAL_PATH) $(VENV))"; \
 	fi
 	@$(IS_VENV) || $(IS_CONDA) || \
 		$(call fail,$(VENV) has files but is no virtual environment. Name a new folder with VENV=FOLDER.)
-	@$(RUN) $(IS_NEW_ENOUGH) || $(call fail,$(VENV) has no working Python 3.10 or later. $(START_AFRESH))
+	@$(RUN) $(IS_NEW_ENOUGH) || $(call fail,$(VENV) has no working Python 3.15 or later. $(START_AFRESH))
 ifneq ($(origin PYTHON),file)
 	@$(REQUIRE_PYTHON)
 	@wanted=$$($(PYTHON) $(PRINT_VERSION)) && found=$$($(RUN) $(PRINT_VERSION)) || exit; \
@@ -293,11 +282,10 @@ $(INSTALLED)-demo: labtools/requirements.txt | _environment
 		$(call fail,$(VENV) lacks a package. Does a setting of yours for pip name another target?)
 	-@touch $@
 
-# Compiling would take most of the time, and few of these modules are ever imported. The pip of
-# Python 3.10.0 cannot install `labs`.
+# Compiling would take most of the time, and few of these modules are ever imported.
 $(INSTALLED)-$(notdir $(REQUIREMENTS)): $(REQUIREMENTS) requirements.txt labtools/grading/term/requirements.txt $(INSTALLED)-demo
 	@echo "Installing the packages of $< ..."
-	@$(PIP_INSTALL) --no-compile --requirement $< "pip>=21.3"
+	@$(PIP_INSTALL) --no-compile --requirement $<
 	-@touch $@
 
 $(INSTALLED)-for-%: tests/%/requirements.txt

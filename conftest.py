@@ -26,7 +26,7 @@ OURS = (  # in TESTS; every other test is a user's
     *FURTHER,
 )
 STRICT = "tests.support.strict"
-OLDEST_PYTEST = 8, 2  # as in requirements.txt
+OLDEST_PYTEST = 9, 2  # as in requirements.txt
 WORKERS = 6  # Most tests wait for a timer of some lab, so six run at once even on two cores.
 MANY_FILES = 3
 MANY_TESTS = 50

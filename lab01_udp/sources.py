@@ -14,8 +14,6 @@ from pathlib import Path
 import system
 
 SCRIPTS = ("server", "client")  # sys.modules has the lab's other modules, but not these names
-# Up to Python 3.11, the standard library also tries to import "org", a package of Jython.
-STANDARD_MODULES = sys.stdlib_module_names | {"org"}
 SUBFOLDERS = ("cli", "system", "plain")
 
 
@@ -41,5 +39,5 @@ class Sources:
 
     def _is_reserved(self, folder: os.stat_result, module: str) -> bool:
         if os.path.samestat(folder, self._lab):
-            return module in SCRIPTS or module in sys.modules or module in STANDARD_MODULES
+            return module in SCRIPTS or module in sys.modules or module in sys.stdlib_module_names
         return any(os.path.samestat(folder, subfolder) for subfolder in self._subfolders)

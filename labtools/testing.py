@@ -20,7 +20,6 @@ import sys
 import warnings
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import ParamSpec, TypeVar
 
 from google.protobuf.descriptor import MethodDescriptor
 from grpc import StatusCode
@@ -53,15 +52,15 @@ _ALL_SKIPPED = (
     "Every step with a message was skipped, so the test has not played its scenario. `pytest -s`"
     " lists these steps."
 )
-_Parameters = ParamSpec("_Parameters")
-_Result = TypeVar("_Result")
 
 
-def _may_fail(method: Callable[_Parameters, _Result]) -> Callable[_Parameters, _Result]:
+def _may_fail[**Parameters, Result](
+    method: Callable[Parameters, Result],
+) -> Callable[Parameters, Result]:
     """Let a failure be raised by one hidden frame, so that `pytest --pdb` opens in the test."""
 
     @functools.wraps(method)
-    def guarded(*arguments: _Parameters.args, **options: _Parameters.kwargs) -> _Result:
+    def guarded(*arguments: Parameters.args, **options: Parameters.kwargs) -> Result:
         __tracebackhide__ = True
         try:
             return method(*arguments, **options)
@@ -124,7 +123,7 @@ class Cluster:
         self._earlier_failure = _last_failure()
 
     @_may_fail
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         if self._last:
             raise RuntimeError("a Cluster can be used only once: make a new one")
         with contextlib.ExitStack() as stack:

@@ -16,19 +16,9 @@ jobs:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests run earlier releases
-      - name: Install the further Pythons for the short suite
-        if: matrix.part == 'installs'
-        uses: actions/setup-python@v7
-        with:
-          python-version: |
-            3.10
-            3.11
-            3.13
-            3.14
-            3.15
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - name: Allow the user namespaces of the grader's sandbox
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: make test-release PARTS=${{ matrix.part }}

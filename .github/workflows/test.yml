@@ -10,22 +10,12 @@ jobs:
           fetch-depth: 0 # tests run earlier releases
       - uses: actions/setup-python@v7
         with:
-          # The last one runs the suite. `make test-bare` needs the oldest.
-          python-version: |
-            3.10
-            3.12
+          python-version: "3.15"
       - name: Allow the user namespaces of the grader's sandbox
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
-  test:
-    strategy:
-      fail-fast: false
-      matrix:
-        os: [ubuntu-24.04, macos-latest]
-        python: ["3.10", "3.12", "3.15"]
-        exclude:
-          - { os: ubuntu-24.04, python: "3.12" } # the job above
-    runs-on: ${{ matrix.os }}
+  macos:
+    runs-on: macos-latest
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
@@ -33,10 +23,7 @@ jobs:
           fetch-depth: 0 # tests run earlier releases
       - uses: actions/setup-python@v7
         with:
-          python-version: ${{ matrix.python }}
-      - name: Allow the user namespaces of the grader's sandbox
-        if: runner.os == 'Linux'
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+          python-version: "3.15"
       - run: make test
   windows:
     runs-on: windows-latest
@@ -45,6 +32,6 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: python -m pip install -r requirements.txt
       - run: python -m pytest

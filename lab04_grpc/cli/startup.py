@@ -18,7 +18,7 @@ from .stopping import catch_signals
 if sys.platform != "win32":
     import resource
 
-OLDEST_PYTHON = (3, 10)
+OLDEST_PYTHON = (3, 15)
 PACKAGES = {"zmq": "pyzmq", "grpc": "grpcio", "grpc_tools": "grpcio-tools", "google": "protobuf"}
 MAX_OPEN_FILES = 10_000  # one for each client
 _usual_excepthook = sys.excepthook

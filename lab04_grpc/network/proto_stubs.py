@@ -62,7 +62,7 @@ def _folder_with_stubs(filename: str, cleanup: contextlib.ExitStack) -> Path:
     sources = _sources(filename)
     version = _compiler_version()
     if [int(number) for number in version.split(".")[:2]] < _FIRST_WITH_PYI:
-        raise ValueError(f"needs grpcio-tools 1.66 or later, not {version}; {_UPGRADE}")
+        raise ValueError(f"needs grpcio-tools 1.86 or later, not {version}; {_UPGRADE}")
     source = b"".join(sources.values())
     names = [name.removesuffix(".proto") + ending for name in sources for ending in _ENDINGS]
     if all(_is_fresh(_FOLDER / name, source, version) for name in names):
@@ -166,7 +166,7 @@ def well_known_protos() -> list[str]:
 
 @contextlib.contextmanager
 def working_directory(folder: Path) -> Iterator[None]:
-    """Like contextlib.chdir of Python 3.11, but also from a directory that has been deleted."""
+    """Like contextlib.chdir, but also from a directory that has been deleted."""
     before: int | str
     try:
         before = os.open(".", os.O_RDONLY)

@@ -16,7 +16,7 @@ import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 from google.protobuf import descriptor_pool, message_factory
@@ -29,7 +29,6 @@ from .process import CLOSED, now
 # no such option for a single channel.
 os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
 
-T = TypeVar("T")
 
 ATTEMPT_TIMEOUT = 2.0  # s for a connection, and for the reply to a small call
 SLOW_RATE = 12_500  # bytes/s: a large call gets the time that it needs at 100 kbit/s
@@ -288,7 +287,7 @@ class Connections:
             if other.queued >= done.queued:
                 other.since = self._progress
 
-    async def retry(self, attempt: Callable[[Attempts], Awaitable[T | None]]) -> T:
+    async def retry[T](self, attempt: Callable[[Attempts], Awaitable[T | None]]) -> T:
         """Wait for an operation's turn, and make attempts until one returns something."""
         called = now()
         async with self._turns:

@@ -17,9 +17,7 @@ import socket
 import threading
 from collections import deque
 from collections.abc import Callable, Coroutine
-from typing import Any, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class Inbox(asyncio.BufferedProtocol):
@@ -73,7 +71,7 @@ class Inbox(asyncio.BufferedProtocol):
         self._has_ended.set()
 
 
-class BlockingCall(Generic[T]):
+class BlockingCall[T]:
     """Work that runs in an event loop, while another thread waits for its result."""
 
     def __init__(self, work: Coroutine[Any, Any, T]) -> None:

@@ -290,7 +290,7 @@ class _LoopState:
         operation = _Operation(request, self._ring, self._connections)
         return await self._connections.retry(operation.attempt)
 
-    def successor(self, has_ended: bool) -> "_LoopState":
+    def successor(self, has_ended: bool) -> _LoopState:
         state = _LoopState(self._registry, self._connections.messages, self._connections.timeout)
         state._ring.install(self._ring.view)
         if has_ended:
@@ -341,7 +341,7 @@ class AsyncClient:
         """Close the connections; operations that are in flight fail."""
         await self._loops.close()
 
-    async def __aenter__(self) -> "AsyncClient":
+    async def __aenter__(self) -> AsyncClient:
         self._loops.expect_close()
         return self
 
@@ -373,7 +373,7 @@ class Client:
         """Close the connections; operations that are in flight fail."""
         self._background.close(self._client.close)
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *exception: object) -> None:

@@ -69,7 +69,7 @@ class CallChecks:
         empty = View(ring=self._detector.view.ring)  # To install it changes nothing.
         try:
             await call_node(self._host, node, "install", empty)
-        except (Refused, WrongNode):
+        except Refused, WrongNode:
             return False
         except Unreachable:
             return await self._host.can_connect(node.address, _CONNECT_TIMEOUT)

@@ -5,12 +5,10 @@ virtual time.
 """
 
 from collections.abc import Awaitable
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from .chord import Node, View
 from .messages import CALL_TIMEOUT, Unreachable, WrongNode
-
-T = TypeVar("T")
 
 
 class Host(Protocol):
@@ -44,13 +42,13 @@ class Host(Protocol):
     async def can_connect(self, address: str, timeout: float) -> bool:
         """Tell whether a server takes a new connection in time, however slow it is to reply."""
 
-    async def gather(self, *awaitables: Awaitable[T]) -> list[T]:
+    async def gather[T](self, *awaitables: Awaitable[T]) -> list[T]:
         """Await all at the same time; if some fail, raise what one of them raised."""
 
     def spawn(self, awaitable: Awaitable[object]) -> None:
         """Run beside everything else; report any exception but Unreachable."""
 
-    def share(self, work: Awaitable[T]) -> Awaitable[T]:
+    def share[T](self, work: Awaitable[T]) -> Awaitable[T]:
         """Begin work after all that is ready to run now; any number of rules may await its result.
 
         It runs to its end, even if those that await it are cancelled.

@@ -23,7 +23,7 @@ with proto_stubs.up_to_date("chord.proto"):
     import chord_pb2 as protobuf
     import chord_pb2_grpc as services  # noqa: F401  (for the other modules)
 
-layouts: dict[str, "Layout"] = {}
+layouts: dict[str, Layout] = {}
 
 
 def to_message(value: object) -> Any:
@@ -130,7 +130,7 @@ def to_records(
     if 3 * sum(requests) != len(request_ids) or max(versions, default=0) > LARGEST_VERSION:
         raise ValueError("no correct peer sends such records")
     numbers = iter(request_ids)
-    ids = map(RequestId, numbers, numbers, numbers)  # Each takes the next three numbers.
+    ids = map(RequestId, numbers, numbers, numbers, strict=True)  # Each takes the next three.
     rows = zip(keys, versions, texts, tombstones, requests, strict=True)
     return tuple(
         Record(key, version, None if is_removed else text, tuple(itertools.islice(ids, count)))

@@ -104,7 +104,7 @@ def _look_up(host: str) -> list[str]:
     """
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except (OSError, ValueError):  # The second is for a text that cannot be a host name.
+    except OSError, ValueError:  # The second is for a text that cannot be a host name.
         return []
     ipv6 = [_ip_of(address) for family, *_, address in found if family == socket.AF_INET6]
     ipv4 = [_ip_of(address) for family, *_, address in found if family == socket.AF_INET]

@@ -141,7 +141,7 @@ class Admission:
             if not await self._backlog.clears_by(deadline):
                 window.refuse(self._host.now(), _Busy)
                 raise _Busy
-        except (_Busy, asyncio.CancelledError):
+        except _Busy, asyncio.CancelledError:
             window.leave()
             raise
 

@@ -12,7 +12,7 @@ import socket
 import sys
 import time
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import cli
 from core.chord import REPLICAS, View
@@ -42,10 +42,9 @@ REFUSES_LATE = sys.platform == "win32"
 LOOPBACK_TIMEOUT = 0.25  # s
 
 log = logging.getLogger(__name__)
-T = TypeVar("T")
 
 
-class _Shielded(Awaitable[T]):
+class _Shielded[T](Awaitable[T]):
     """The result of a task. Awaiting the task itself would let one caller cancel it for all."""
 
     def __init__(self, task: asyncio.Future[T]) -> None:
@@ -81,7 +80,7 @@ class AsyncioHost:
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(max(seconds, SHORTEST_SLEEP))
 
-    async def gather(self, *awaitables: Awaitable[T]) -> list[T]:
+    async def gather[T](self, *awaitables: Awaitable[T]) -> list[T]:
         # It waits for all, so that an unreachable peer cannot hide a programming error.
         results = await asyncio.gather(*awaitables, return_exceptions=True)
         errors = [result for result in results if isinstance(result, BaseException)]
@@ -97,7 +96,7 @@ class AsyncioHost:
         self.tasks.add(task)
         task.add_done_callback(self._end)
 
-    def share(self, work: Awaitable[T]) -> Awaitable[T]:
+    def share[T](self, work: Awaitable[T]) -> Awaitable[T]:
         task = asyncio.ensure_future(work)
         self.spawn(task)
         return _Shielded(task)
@@ -107,7 +106,7 @@ class AsyncioHost:
         if not task.cancelled() and not isinstance(task.exception(), Unreachable):
             cli.report_crash(task)
 
-    async def finish(self, rule: Awaitable[T]) -> T:
+    async def finish[T](self, rule: Awaitable[T]) -> T:
         """Await a rule that must run to its end, even if the handler that awaits it is cancelled.
 
         gRPC cancels a handler when its caller gives up. A write that stopped halfway would leave
@@ -172,7 +171,7 @@ class AsyncioHost:
             await channel.close()
         return True
 
-    async def _while_peer_answers(
+    async def _while_peer_answers[T](
         self, call: Awaitable[T], link: Link, channel: Channel, ring: int, interval: float
     ) -> T:
         """Await a large call, and tell a slow link from a peer that hangs by small ones."""
@@ -290,7 +289,7 @@ def _is_vacant(address: str, ips: list[str]) -> bool:
                 # Only on Linux does this option let a node that starts now bind the port too.
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 probe.bind((ip, port if sys.platform == "linux" else 0, *ipv6_fields))
-    except (OSError, argparse.ArgumentTypeError):
+    except OSError, argparse.ArgumentTypeError:
         return False
     return bool(own)
 

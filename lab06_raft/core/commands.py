@@ -11,7 +11,7 @@ server exits: it cannot skip a committed entry without the risk that its values 
 of the others. So answer False where a command does not fit the value.
 """
 
-from typing import Any, NamedTuple, TypeAlias, get_args
+from typing import Any, NamedTuple, get_args
 
 
 class Entry(NamedTuple):
@@ -45,7 +45,7 @@ class SwapEntry(NamedTuple):
 
 
 # All kinds, from the oldest to the newest. Add a new one at the end.
-AnyEntry: TypeAlias = Entry | SwapEntry
+AnyEntry = Entry | SwapEntry
 
 # A kind's position there is the version that it needs on every server. A server announces the
 # highest one (versions.py). All kinds but Entry tell the client their result.

@@ -70,10 +70,10 @@ class Report(NamedTuple):
     last_term: int = 0
     last_index: int = 0
 
-    def differs_from(self, other: "Report") -> bool:
+    def differs_from(self, other: Report) -> bool:
         return bool(self.history and other.history and self.history != other.history)
 
-    def replaces(self, other: "Report") -> bool:
+    def replaces(self, other: Report) -> bool:
         """Tell whether the other's history has to give way to this one."""
         if not (self.has_committed and self.differs_from(other)):
             return False

@@ -140,7 +140,7 @@ def _owner_of(path: Path) -> Owner:
     try:
         # "immutable" also ignores the write-ahead log. The owner was written before there was one.
         return _read_owner(sqlite3.connect(f"{path.resolve().as_uri()}?immutable=1", uri=True))
-    except (sqlite3.Error, ValueError):  # after a crash, the file may be whole only with that log
+    except sqlite3.Error, ValueError:  # after a crash, the file may be whole only with that log
         with in_words(path):
             return _read_owner(connect(path))
 

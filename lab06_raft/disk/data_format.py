@@ -129,7 +129,7 @@ def in_words(path: Path) -> Iterator[None]:
             "its log has a command that this server does not know; use the release that wrote"
             " these files"
         ) from None
-    except (sqlite3.Error, ValueError, TypeError, OverflowError):
+    except sqlite3.Error, ValueError, TypeError, OverflowError:
         raise StorageError(damaged) from None
 
 

@@ -1,7 +1,7 @@
 """The core's requests and replies, with their headers, as messages of raft.proto and back."""
 
 import functools
-from typing import Any, TypeAlias
+from typing import Any
 
 from core import protocol
 from core.protocol import Headers, Reply, Request
@@ -13,7 +13,7 @@ with proto_stubs.up_to_date("raft.proto"):
     import raft_pb2 as messages
     import raft_pb2_grpc as services  # noqa: F401  (for the other modules)
 
-Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
+type Message = Any  # of raft.proto, whose classes exist only at run time
 
 # For each kind of message, the headers that it carries, and in which of its fields. The fields of
 # the versions have other names. In a reply, `upgraded` is only a flag, which peer_service.py sets.

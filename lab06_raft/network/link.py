@@ -153,7 +153,7 @@ class Link:
         channels = self._open()
         try:
             reply = await channels.call(method, message, timeout, is_large=False)
-        except (CallFailed, asyncio.CancelledError):
+        except CallFailed, asyncio.CancelledError:
             await channels.close_if_unused()
             raise
         await self._replace(channels)

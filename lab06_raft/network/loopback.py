@@ -35,7 +35,7 @@ def _is_elsewhere(host: str) -> bool:
     """Tell whether a host is known, and has no address of this machine."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return False
     # A loopback address is never elsewhere, even if this machine cannot bind it.
     if any(ipaddress.ip_address(address[0]).is_loopback for *_, address in found):

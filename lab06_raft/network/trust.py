@@ -27,11 +27,11 @@ Like core/raft.py, this does no I/O. checked_link.py and peer_checks.py drive it
 import enum
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from core.raft import Raft
 
-Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
+type Message = Any  # of raft.proto, whose classes exist only at run time
 
 LASTING = 1.0  # s after which a problem that is seen again is more than a restart or a lost packet
 

@@ -24,7 +24,7 @@ import itertools
 import logging
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
-from typing import Any, NoReturn, TypeAlias
+from typing import Any, NoReturn
 
 import google.protobuf
 import grpc
@@ -33,13 +33,13 @@ from google.protobuf.descriptor import FileDescriptor, MethodDescriptor
 
 if not hasattr(message_factory, "GetMessageClass"):
     raise ImportError(
-        f"needs protobuf 5.29.1 or later, not {google.protobuf.__version__}; in a virtual "
+        f"needs protobuf 7.37 or later, not {google.protobuf.__version__}; in a virtual "
         "environment, run `python3 -m pip install --upgrade grpcio-tools`",  # It brings protobuf.
         name="protobuf",
     )
 
-Message: TypeAlias = Any  # of a .proto, whose classes exist only at run time
-Timeout: TypeAlias = float | Callable[[], float]  # s; a function is asked again when they are over
+type Message = Any  # of a .proto, whose classes exist only at run time
+type Timeout = float | Callable[[], float]  # s; a function is asked again when they are over
 
 LARGE_REQUEST = 8_000  # bytes; a larger one would hold up the calls behind it on a slow link
 # A call with a larger reply is made again, alone. The reply to a write only repeats parts of its
@@ -179,7 +179,7 @@ class Stream:
         self._opening += 1
         try:
             await asyncio.wait_for(self._greeted.wait(), timeout)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise failure(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer in time") from None
         finally:
             self._opening -= 1

@@ -9,11 +9,9 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from .process import Background
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -48,7 +46,7 @@ class Bridge:
 
     # --- in the program's loop ---
 
-    async def run(self, operation: Callable[[], Awaitable[T]]) -> T:
+    async def run[T](self, operation: Callable[[], Awaitable[T]]) -> T:
         """Carry out an operation in the thread. Operations begin in the order of these calls."""
         job = _Job(operation, self.loop.create_future())
         if not self._unsent:

@@ -1,5 +1,6 @@
 """The clients of a whole cluster. Writes go through session.py, and reads through reader.py."""
 
+import builtins  # In the clients, `list` is a method.
 from types import SimpleNamespace
 
 from .calls import Connections, check_address, check_texts, compiled
@@ -41,7 +42,7 @@ class _LoopState:
     async def status(self, retries: bool) -> list[ServerStatus]:
         return await survey(self._connections, self._leader.addresses, retries)
 
-    def successor(self, has_ended: bool) -> "_LoopState":
+    def successor(self, has_ended: bool) -> _LoopState:
         state = _LoopState(self._addresses, self._connections.messages, self._connections.timeout)
         state._leader.learn_from(self._leader)
         if has_ended:
@@ -105,7 +106,7 @@ class AsyncClient:
             return None
         return await self._loops.run(lambda state: state.reader.get(key))
 
-    async def status(self) -> list[ServerStatus]:
+    async def status(self) -> builtins.list[ServerStatus]:
         """Return the state of each server of the cluster.
 
         Raises:
@@ -113,7 +114,7 @@ class AsyncClient:
         """
         return await self._loops.run(lambda state: state.status(retries=True))
 
-    async def _status_now(self) -> list[ServerStatus]:
+    async def _status_now(self) -> builtins.list[ServerStatus]:
         """Do as `status`, but without retries: at the prompt, a dead server is an answer."""
         return await self._loops.run(lambda state: state.status(retries=False))
 
@@ -134,7 +135,7 @@ class AsyncClient:
         """Close the connections; operations that are in flight fail."""
         await self._loops.close()
 
-    async def __aenter__(self) -> "AsyncClient":
+    async def __aenter__(self) -> AsyncClient:
         self._loops.expect_close()
         return self
 
@@ -166,7 +167,7 @@ class Client:
         """Return the value of a key, or None; see AsyncClient.get."""
         return self._background.wait_for(self._client.get(key))
 
-    def status(self) -> list[ServerStatus]:
+    def status(self) -> builtins.list[ServerStatus]:
         """Return the state of each server of the cluster; see AsyncClient.status."""
         return self._background.wait_for(self._client.status())
 
@@ -178,7 +179,7 @@ class Client:
         """Close the connections; operations that are in flight fail."""
         self._background.close(self._client.close)
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *exception: object) -> None:

@@ -14,14 +14,12 @@ import contextlib
 from collections import deque
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 
 from .calls import Attempts, Connections, check_address
 from .identity import Server, identify, is_balanced, is_peer
-
-T = TypeVar("T")
 
 TUNNEL_ADVICE = "If you use a tunnel, forward the leader's port too, and give the client that one"
 _STALE_HINT = 0.5  # s for which followers may still name a leader that has died
@@ -59,7 +57,7 @@ class Leader:
         """Whether the server at `address` has last named a leader that the client cannot use."""
         return self.address in self._problems
 
-    def learn_from(self, other: "Leader") -> None:
+    def learn_from(self, other: Leader) -> None:
         """Take over what the client has found out in another event loop."""
         self.address = other.address
         self._known = other._known.copy()
@@ -87,7 +85,7 @@ class Leader:
         if self._tasks:
             await asyncio.wait(self._tasks)
 
-    def _spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def _spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

@@ -16,13 +16,10 @@ import inspect
 import threading
 import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol, Self
 
 from .bridge import Bridge
 from .process import CLOSED, Background, Ownership
-
-T = TypeVar("T")
-State = TypeVar("State", bound="LoopState")
 
 _POLL_INTERVAL = 0.005  # s between two checks that work has ended
 # asyncio refers to generators and tasks only weakly, and a client may be garbage before they end.
@@ -32,7 +29,7 @@ _in_use: set[object] = set()
 class LoopState(Protocol):
     """All that a client has in one event loop. Its first operation binds it to that loop."""
 
-    def successor(self: State, has_ended: bool) -> State:
+    def successor(self, has_ended: bool) -> Self:
         """Return the state for another loop, with what this one has learned of the servers.
 
         If this one has ended, the successor also goes on with its id and its request numbers.
@@ -42,7 +39,7 @@ class LoopState(Protocol):
         """End the tasks and connections; operations that are in flight fail."""
 
 
-class _CallerLoop(Generic[State]):
+class _CallerLoop[State: LoopState]:
     """A loop of the program in which the client works, and the client's state there."""
 
     def __init__(self, state: State, owner: object) -> None:
@@ -80,7 +77,7 @@ class _CallerLoop(Generic[State]):
         with contextlib.suppress(RuntimeError):  # The loop is closed.
             self.loop.call_soon_threadsafe(start)
 
-    async def _end_with_loop(self) -> AsyncGenerator[None, None]:
+    async def _end_with_loop(self) -> AsyncGenerator[None]:
         """Close the state with this generator, which asyncio.run() closes before it returns."""
         try:
             yield
@@ -101,7 +98,7 @@ class _CallerLoop(Generic[State]):
         _in_use.discard(self)
 
 
-class Loops(Generic[State]):
+class Loops[State: LoopState]:
     """Runs the operations of a client, whichever event loops and threads they come from."""
 
     def __init__(self, first_state: State) -> None:
@@ -119,7 +116,7 @@ class Loops(Generic[State]):
         """Note that close() will be called before the running loop ends."""
         self._entered_in = asyncio.get_running_loop()
 
-    async def run(self, operation: Callable[[State], Awaitable[T]]) -> T:
+    async def run[T](self, operation: Callable[[State], Awaitable[T]]) -> T:
         """Carry out an operation. Those from one loop begin in the order of these calls."""
         self._ownership.claim()
         with self._lock:

@@ -19,13 +19,12 @@ import time
 import traceback
 import weakref
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 
 from .inbox import BlockingCall, Inbox
 
-T = TypeVar("T")
 Closer = Callable[[], Coroutine[Any, Any, None]]
 
 CLOSED = "the client is closed"
@@ -62,7 +61,7 @@ def _has_grpc_objects() -> bool:
     return bool(_grpc_objects)
 
 
-def _in_new_thread(function: Callable[[], T]) -> T:
+def _in_new_thread[T](function: Callable[[], T]) -> T:
     """Call a function in a thread of its own, where no signal handler can interrupt it.
 
     A handler's exception within Thread.start() may kill the new thread, or turn into another one.
@@ -212,7 +211,7 @@ class Background:
     def is_running(self) -> bool:
         return bool(self._thread and self._thread.is_alive() and not sys.is_finalizing())
 
-    def submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
+    def submit[T](self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
         """Begin work, in the order of these calls; raise ConnectionError after close()."""
         is_handed_over = False
         try:
@@ -232,7 +231,7 @@ class Background:
         with self._lock:
             self._open_inbox().put(callback)
 
-    def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
+    def wait_for[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Do work, and return its result. Any exception in the calling thread cancels the work."""
         call = BlockingCall(work)
         try:

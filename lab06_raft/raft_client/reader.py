@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 
@@ -12,8 +12,6 @@ from .calls import Attempts, Connection, Connections, within
 from .contract import PAGE_SIZE
 from .leader import Leader
 from .session import Refused, refusals
-
-T = TypeVar("T")
 
 MAX_LISTINGS = 4  # in flight: the leader keeps a list of the keys of each
 
@@ -37,7 +35,7 @@ class Reader:
         values = await self._connections.retry(partial(self._read, ask))
         return {key: values[key] for key in sorted(values)}
 
-    async def _read(
+    async def _read[T](
         self, ask: Callable[[Connection, Attempts], Awaitable[T | None]], attempts: Attempts
     ) -> T | None:
         """Make one attempt at a read; `ask` returns None unless a majority has confirmed it."""

@@ -112,7 +112,7 @@ class Session:
         self._oldest = Attempts()  # the place of the oldest write among the client's operations
         self._task: asyncio.Task[None] | None = None
 
-    def resume(self, closed: "Session") -> None:
+    def resume(self, closed: Session) -> None:
         """Go on with a session, so that no write that it has given up can overtake a later one."""
         self._id = closed._id
         self._sequence = closed._sequence + len(closed._sent)

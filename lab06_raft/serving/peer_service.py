@@ -1,7 +1,6 @@
 """The RPCs that a server answers for the others. client_service.py adds those for clients."""
 
 from collections.abc import Callable
-from typing import TypeAlias
 
 from core.commands import UnknownCommand
 from core.protocol import versions_from_text
@@ -13,7 +12,7 @@ from network.rpc import grpc
 
 from .node import Node
 
-Context: TypeAlias = grpc.aio.ServicerContext
+type Context = grpc.aio.ServicerContext
 
 MAX_INDEX = 2**62  # of an entry: SQLite can hold it
 

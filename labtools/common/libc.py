@@ -1,4 +1,4 @@
-"""System calls of Linux that Python 3.10 does not offer."""
+"""Make system calls of Linux through the C library."""
 
 import ctypes
 import os

@@ -3,8 +3,7 @@
 import ast
 import contextlib
 
-# A tree takes about 100 times the memory of its source. Besides, Python 3.10 crashes on an
-# expression that is deep enough to need more bytes than this.
+# A tree takes about 100 times the memory of its source.
 MAX_PARSED = 200_000  # bytes
 # What Python raises for a file that it cannot read. The last two mean code that is too deep.
 UNPARSABLE = SyntaxError, ValueError, LookupError, RecursionError, MemoryError

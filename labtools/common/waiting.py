@@ -2,17 +2,15 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 PATIENCE = 20.0  # s: the default timeout of a wait; a busy machine takes long
-T = TypeVar("T")
 
 
 class Failure(AssertionError):
     """A condition has not come true in time; the message says what was seen instead."""
 
 
-def wait_until(fact: Callable[[], T | None], what: str = "", timeout: float = PATIENCE) -> T:
+def wait_until[T](fact: Callable[[], T | None], what: str = "", timeout: float = PATIENCE) -> T:
     """Return the first truthy value of `fact()`; raise Failure after `timeout` seconds."""
     begun = time.monotonic()
     while not (value := fact()):

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from labtools.records.trace import GRADER, Event
 
@@ -20,9 +19,6 @@ class Record:
     events: list[Event] = field(default_factory=list, repr=False)
 
 
-_Kind = TypeVar("_Kind", bound=Record)
-
-
 class History:
     """What fake peers and relays have seen, in the order in which it began. Any thread may add.
 
@@ -37,11 +33,11 @@ class History:
     def __init__(self, records: Iterable[Record] = ()) -> None:
         self._records = list(records)
 
-    def add(self, record: _Kind) -> _Kind:
+    def add[Kind: Record](self, record: Kind) -> Kind:
         """Append a record, and return it."""
         self._records.append(record)
         return record
 
-    def of(self, kind: type[_Kind]) -> list[_Kind]:
+    def of[Kind: Record](self, kind: type[Kind]) -> list[Kind]:
         """Return the records of one kind so far. The last ones may still be in flight."""
         return [record for record in list(self._records) if isinstance(record, kind)]

@@ -19,7 +19,7 @@ class Coverage:
         """Note a call in which a server could have broken these, and would have been caught."""
         self.requirements.update(requirements)
 
-    def add(self, other: "Coverage") -> None:
+    def add(self, other: Coverage) -> None:
         self.elections += other.elections
         self.commits += other.commits
         self.reads += other.reads

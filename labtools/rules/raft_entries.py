@@ -41,7 +41,7 @@ class Entry:
     term: int
     text: str
     write: Write | None  # None if it is empty, or if it is not clear which write it has
-    before: "Entry | None"
+    before: Entry | None
     first: Call  # that has carried it
     latest_term: int  # that it can have; `term` is a guess unless its text names it
     swap: str = ""  # see `swap_in_words`
@@ -68,7 +68,7 @@ class Entry:
         receivers = (call.receiver for call in calls if 0 < call.delivered < when)
         return {self.first.sender, *receivers}
 
-    def back_to(self, index: int) -> Iterator["Entry"]:
+    def back_to(self, index: int) -> Iterator[Entry]:
         """Yield this entry and those before it, as long as their index is above this one."""
         entry: Entry | None = self
         while entry and entry.index > index:

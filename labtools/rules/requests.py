@@ -78,7 +78,7 @@ class Elections:
         self.beats = [request for request in requests if names[request.call.method] == APPEND]
         self._stray = stray
 
-    def with_only(self, requests: list[Sent]) -> "Elections":
+    def with_only(self, requests: list[Sent]) -> Elections:
         return Elections(self.size, self.names, requests, self._stray)
 
     @functools.cached_property

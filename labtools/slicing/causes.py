@@ -16,13 +16,12 @@ import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from enum import Enum, auto
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from labtools.slicing.statements import Statement
 from labtools.slicing.trace import ORDER, RECENT, Step, Trace, closest_first, frame_of
 from labtools.slicing.usage import LOCAL, RESULT, STATE, WHOLE, Access, Key, Place, Sort
 
-_Step = TypeVar("_Step", bound=Step)
 _MOST_STEPS = 300  # of a slice
 _MOST_RUNS = 8  # of one statement in it, so that a loop cannot fill it
 _WRITERS = 3  # of one place, that are followed
@@ -60,7 +59,7 @@ class Cause(NamedTuple):
     step: Step
     distance: float
     link: Link = Link.START
-    effect: "Cause | None" = None  # from which the search has come
+    effect: Cause | None = None  # from which the search has come
     variable: Place | None = None  # through which it has come
 
 
@@ -286,9 +285,11 @@ class Causes:
                 yield any(self._depends_on_state(each, depth) for each in [result, *guards])
 
 
-def fitting(ranked: Iterable[_Step], fits: Callable[[list[_Step]], bool]) -> list[_Step]:
+def fitting[StepT: Step](
+    ranked: Iterable[StepT], fits: Callable[[list[StepT]], bool]
+) -> list[StepT]:
     """Return as many of the best steps as fit, in the order of time."""
-    chosen: list[_Step] = []
+    chosen: list[StepT] = []
     for step in ranked:
         more = sorted([*chosen, step], key=ORDER)
         if not chosen or fits(more):
@@ -305,9 +306,9 @@ def _receives(step: Step) -> bool:
     return not is_about_time and any(access.place.key == STATE for access in reads)
 
 
-def one_of_each_statement(steps: Iterable[_Step]) -> list[_Step]:
+def one_of_each_statement[StepT: Step](steps: Iterable[StepT]) -> list[StepT]:
     """Return the first step of each statement."""
-    firsts: dict[Statement, _Step] = {}
+    firsts: dict[Statement, StepT] = {}
     for step in steps:
         firsts.setdefault(step.statement, step)
     return list(firsts.values())

@@ -32,7 +32,7 @@ class Function:
     first: int  # the number of its first line
     text: tuple[str, ...]
     local_names: frozenset[str] = frozenset()
-    outer: "Function | None" = None  # in which it is defined
+    outer: Function | None = None  # in which it is defined
 
     def __str__(self) -> str:
         return "the script" if self.name == "<module>" else f"{self.name}()"
@@ -52,7 +52,7 @@ class Statement:
     aliased_reads: set[str]  # of those, what it reads only through a local: `request.term`
     writes: set[str]
     aliased_writes: set[str]  # what it changes through a local, as in `peer.next_index = 1`
-    loop: "Statement | None"  # the innermost one around it
+    loop: Statement | None  # the innermost one around it
 
     @property
     def kind(self) -> type[_Node]:
@@ -68,7 +68,7 @@ class Statement:
         return self.function.name in ("<module>", "main", "__init__") and not self.while_loop
 
     @property
-    def while_loop(self) -> "Statement | None":
+    def while_loop(self) -> Statement | None:
         """The innermost `while` around it."""
         if not self.loop or self.loop.kind is ast.While:
             return self.loop
@@ -135,15 +135,15 @@ class Statement:
             return True
         return any(isinstance(part, _Exit) for part in ast.walk(self.node))
 
-    def contains(self, other: "Statement") -> bool:
+    def contains(self, other: Statement) -> bool:
         return self.start < other.start < _end_of(self.node)
 
-    def leads_to(self, other: "Statement") -> bool:
+    def leads_to(self, other: Statement) -> bool:
         """Tell whether this is an `if`, and another statement is in its first block."""
         is_if = isinstance(self.node, ast.If)
         return is_if and self.start < other.start < _end_of(self.node.body[-1])  # type: ignore[union-attr]
 
-    def decides(self, later: "Statement") -> bool:
+    def decides(self, later: Statement) -> bool:
         """Tell whether this is a condition on which it depends that a later statement runs."""
         return self.is_condition and (self.contains(later) or self._can_exit)
 

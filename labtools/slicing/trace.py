@@ -26,11 +26,11 @@ class Frame:
 
     lane: str  # names the program, also after a restart
     code: int  # the number of the function's code
-    caller: "Step | None" = None
+    caller: Step | None = None
     is_root: bool = True  # of a thread, a task or a callback, which its caller has only started
-    steps: list["Step"] = field(default_factory=list)
+    steps: list[Step] = field(default_factory=list)
 
-    def result(self) -> "Step":
+    def result(self) -> Step:
         """Return its last `return` or `yield`, or else its last step.
 
         The two can differ, since the end of a `with` block runs after a `return` in it.
@@ -49,7 +49,7 @@ class Step:
     usage: Usage
     is_start: bool  # It only sets the program or an object up.
     number: int = -1  # its index in the trace
-    following: "Step | None" = None  # in its frame
+    following: Step | None = None  # in its frame
     callees: list[Frame] = field(default_factory=list)  # that it has called or started
     unchanged: tuple[Place, ...] = ()  # that it has written, and that are known to be as before
     is_taken: bool = False  # of an `if`: its condition was true
@@ -89,19 +89,19 @@ class Step:
         return next((step.following.number for step in self.stack() if step.following), math.inf)
 
     @property
-    def outermost(self) -> "Step":
+    def outermost(self) -> Step:
         """The last of its `stack`: in the function with which its thread or task has begun."""
         *_, outermost = self.stack()
         return outermost
 
-    def stack(self) -> Iterator["Step"]:
+    def stack(self) -> Iterator[Step]:
         """Yield this step, and then its callers in the same thread or task."""
         step: Step | None = self
         while step:
             yield step
             step = None if step.frame.is_root else step.frame.caller
 
-    def way(self) -> Iterator["Step"]:
+    def way(self) -> Iterator[Step]:
         """Yield the steps by which its call has come to it, without earlier rounds of loops."""
         position = self.statement.start
         for earlier in itertools.islice(latest_first(self.frame.steps, self.number), _LOOK_BACK):

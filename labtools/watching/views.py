@@ -95,11 +95,11 @@ class ViolationView:
     later: tuple[str, ...] = ()  # what was seen in other violations of that rule
 
     @classmethod
-    def of(cls, requirement: str, failure: Unsafe, rows: list[Row]) -> "ViolationView":
+    def of(cls, requirement: str, failure: Unsafe, rows: list[Row]) -> ViolationView:
         title = f"{requirement} is broken"
         return cls(title, failure.expected, failure.seen, rows, as_json(failure.picture))
 
-    def again(self, seen: str) -> "ViolationView":
+    def again(self, seen: str) -> ViolationView:
         """Return it with a further violation of its rule."""
         if seen in (self.seen, *self.later) or len(self.later) == _MAX_LATER:
             return self

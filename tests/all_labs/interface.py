@@ -62,7 +62,7 @@ def arguments_in_help(command):
         if not entry.startswith("-"):
             positional.append(entry)
             continue
-        # Python prints "-c X, --command X", or from 3.13 on "-c, --command X".
+        # Python prints "-c, --command X".
         spellings = entry.split(", ")
         value = spellings[-1].split()[1:]
         flags += [" ".join([spelling.split()[0], *value]) for spelling in spellings]

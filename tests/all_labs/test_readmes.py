@@ -245,8 +245,8 @@ def test_every_make_target_in_a_readme_is_there():
 
 
 @needs_programs("make")
-def test_every_test_that_make_test_short_names_is_there():
-    command = ["make", "--dry-run", "test-short"]
+def test_every_test_that_make_test_bare_names_is_there():
+    command = ["make", "--dry-run", "test-bare"]
     plan = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
     named = re.findall(r"(tests/\S+\.py)(?:::(\w+))?", plan)
     assert len(named) > 10

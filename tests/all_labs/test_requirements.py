@@ -14,11 +14,11 @@ from tests.support.marks import NEXT_STAGE
 def test_a_python_that_is_too_old_is_one_line_with_what_is_needed(
     spawn, patched, script, arguments
 ):
-    environment = patched("import sys; sys.version_info = (3, 9, 2)")
+    environment = patched("import sys; sys.version_info = (3, 14, 2)")
     process = spawn(script, *arguments, env=environment)
     assert process.wait() == 1
     assert process.err == (
-        f"{script.split('/')[1]}: needs Python 3.10 or later, not 3.9 ({sys.executable})\n"
+        f"{script.split('/')[1]}: needs Python 3.15 or later, not 3.14 ({sys.executable})\n"
     )
 
 

@@ -272,10 +272,10 @@ def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
     process = spawn(script, "--help", env=patched(code))
     assert process.wait() == 1 and process.err.count("\n") == 1
     if script in WITH_A_LIBRARY_FIRST:
-        assert "needs protobuf 5.29.1 or later" in process.err
+        assert "needs protobuf 7.37 or later" in process.err
     else:
-        assert "needs grpcio-tools 1.66 or later, not 1.14.1" in process.err
-    assert "grpcio-tools>=1.66," in (ROOT / "labtools/requirements.txt").read_text()
+        assert "needs grpcio-tools 1.86 or later, not 1.14.1" in process.err
+    assert "grpcio-tools>=1.86," in (ROOT / "labtools/requirements.txt").read_text()
 
 
 @pytest.mark.parametrize(
@@ -293,8 +293,8 @@ def test_a_protobuf_that_is_too_old_is_one_line_with_the_needed_version(patched,
     code += "google.protobuf.__version__ = '4.21.10'; del factory.GetMessageClass"
     done = python(tmp_path, *command.split(), **patched(code))
     assert done.returncode and done.stderr.count("\n") == 1
-    assert "needs protobuf 5.29.1 or later, not 4.21.10" in done.stderr
-    assert "protobuf>=5.29.1," in (ROOT / "labtools/requirements.txt").read_text()
+    assert "needs protobuf 7.37 or later, not 4.21.10" in done.stderr
+    assert "protobuf>=7.37," in (ROOT / "labtools/requirements.txt").read_text()
 
 
 @next_stage

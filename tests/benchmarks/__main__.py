@@ -54,7 +54,7 @@ class Run:
                 overview.write(self.results, RESULTS)
 
     def measure_rows(
-        self, name: str, make_rows: Callable[[contextlib.ExitStack], Generator[Row, None, None]]
+        self, name: str, make_rows: Callable[[contextlib.ExitStack], Generator[Row]]
     ) -> None:
         """Measure the wanted rows of a generator, and print each result at once."""
         stack = contextlib.ExitStack()

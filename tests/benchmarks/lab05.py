@@ -77,7 +77,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     yield from overload.rows(5)
 
 
-def p50(ring: Lazy["Ring"], nodes: int, bare: Lazy["Bare"] | None = None) -> Row:
+def p50(ring: Lazy[Ring], nodes: int, bare: Lazy[Bare] | None = None) -> Row:
     contestants = {"ours": lambda: ring().finds()}
     if bare:
         contestants[CALLS] = lambda: bare().calls(path for _, path in ring().work)
@@ -85,7 +85,7 @@ def p50(ring: Lazy["Ring"], nodes: int, bare: Lazy["Bare"] | None = None) -> Row
     return Row(5, what, "ms", "lower", contestants, [Goal(CALLS, 1.1)] if bare else [])
 
 
-def hops(ring: Lazy["Ring"], nodes: int) -> Row:
+def hops(ring: Lazy[Ring], nodes: int) -> Row:
     def mean() -> float:
         return statistics.mean(len(path) - 1 for _, path in ring().work)
 
@@ -96,7 +96,7 @@ def hops(ring: Lazy["Ring"], nodes: int) -> Row:
 
 
 def rate(
-    what: str, method: str, ring: Lazy["Ring"], bare: Lazy["Bare"], kademlia: Callable, clients: int
+    what: str, method: str, ring: Lazy[Ring], bare: Lazy[Bare], kademlia: Callable, clients: int
 ) -> Row:
     """Clients at as many nodes set keys, or get those that were set."""
     copies = REPLICAS if method == "save" else 0
@@ -110,7 +110,7 @@ def rate(
 
 
 def rates_without_unary_calls(
-    ring: Lazy["Ring"], streams: Lazy["BareStreams"], kademlia: Callable, clients: int
+    ring: Lazy[Ring], streams: Lazy[BareStreams], kademlia: Callable, clients: int
 ) -> Iterator[Row]:
     """Adler-32 gives numbered keys neighbouring ids, so their calls share more messages."""
 

@@ -15,10 +15,9 @@ import os
 import statistics
 import traceback
 from collections.abc import Callable, Iterator
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 Contestant = Callable[[], float]
-Started = TypeVar("Started")
 OPERATORS = {"lower": "<=", "higher": ">="}
 
 
@@ -148,7 +147,7 @@ def describe(error: BaseException) -> str:
     return message or type(error).__name__
 
 
-class Lazy(Generic[Started]):
+class Lazy[Started]:
     """Servers that start at the first call, so that a row which is left out starts nothing.
 
     `start(servers, *arguments, **options)` starts them on that stack, and each call returns its

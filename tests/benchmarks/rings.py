@@ -55,7 +55,7 @@ def row(what: str, unit: str, ours: Callable[[], float], limit: float) -> Row:
 
 
 @contextlib.contextmanager
-def scene(nodes: int, m: int = 6) -> Iterator[Lazy["Scene"]]:
+def scene(nodes: int, m: int = 6) -> Iterator[Lazy[Scene]]:
     def start(servers: contextlib.ExitStack) -> Scene:
         spawn = servers.enter_context(spawning())
         rpc = servers.enter_context(contextlib.closing(Rpc()))
@@ -214,7 +214,7 @@ class Finder(threading.Thread):
         except Exception as problem:
             self.problem = problem
 
-    def __enter__(self) -> "Finder":
+    def __enter__(self) -> Finder:
         self.start()
         return self
 

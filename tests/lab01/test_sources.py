@@ -58,9 +58,7 @@ def test_a_source_is_refused_in_any_case_of_letters(server, lab):
 
 
 def test_a_new_file_that_would_hide_a_module_is_refused(server, lab):
-    assert_refused(
-        server, server.port(), lab, ["socket.py", "copy.py", "msvcrt.py", "org.py", "socket.pyc"]
-    )
+    assert_refused(server, server.port(), lab, ["socket.py", "copy.py", "msvcrt.py", "socket.pyc"])
 
 
 def test_the_sources_are_safe_behind_a_link_to_their_folder(spawn, lab, tmp_path):

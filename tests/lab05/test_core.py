@@ -55,7 +55,7 @@ def test_a_key_lives_with_its_owner_and_the_next_two(key, holders):
 )
 def test_what_can_be_no_view_of_a_ring_is_a_value_error(wrong):
     def view(epoch=1, m=5, ids=(2, 31), addresses=("a", "b"), ring=1):
-        return chord.View(epoch, m, tuple(map(chord.Node, ids, addresses)), ring)
+        return chord.View(epoch, m, tuple(map(chord.Node, ids, addresses, strict=False)), ring)
 
     assert view().epoch == 1
     with pytest.raises(ValueError):

@@ -36,7 +36,7 @@ class ElectionViolation(Violation):
         place, event: the server of the last event, and the event.
     """
 
-    def __init__(self, claims: list["Claim"], place: int, event: int):
+    def __init__(self, claims: list[Claim], place: int, event: int):
         found = [f"{' '.join(claim.what[:-1])} in term {claim.what[-1]}" for claim in claims]
         super().__init__(f"a second {', a second '.join(found)}")
         self.place, self.event = place, event

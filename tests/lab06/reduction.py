@@ -55,22 +55,22 @@ class Reduction:
         answers = [sent for after, sent in steps if self.alike[after] == state]
         return union(sent for sent in answers if not sent & self.table.claims)
 
-    def _least(self, states: tuple) -> list["Renaming"]:
+    def _least(self, states: tuple) -> list[Renaming]:
         """Return the renamings that make these states the least; what was sent decides then."""
         named = [tuple(self._name(r, states[old]) for old in r.order) for r in self.renamings]
         return [r for r, those in zip(self.renamings, named, strict=True) if those == min(named)]
 
-    def _renamed(self, renaming: "Renaming", states: tuple, sent: int) -> tuple:
+    def _renamed(self, renaming: Renaming, states: tuple, sent: int) -> tuple:
         olds = [states[place] for place in renaming.order]
         parts = [self._part(renaming, old, sent & self.visible[old]) for old in olds]
         return (*(state for state, _ in parts), union(things for _, things in parts))
 
-    def _part(self, renaming: "Renaming", state: int, sent: int) -> tuple[int, int]:
+    def _part(self, renaming: Renaming, state: int, sent: int) -> tuple[int, int]:
         """Return a server's state under its new name, and what of a set matters to it."""
         state, sent = self._name(renaming, state), renaming.of_set(sent)
         return state, union(first for group, first in self.matters[state] if group & sent)
 
-    def _name(self, renaming: "Renaming", state: int) -> int:
+    def _name(self, renaming: Renaming, state: int) -> int:
         return self.alike[renaming.states[state]]
 
     # What the table says

@@ -70,7 +70,7 @@ def _mutant(change: Change, rng: random.Random) -> Mutant | None:
         after = mutate_code(before, plugins.get_operator(name)(), occurrence)
         if after is None or _meaning(after) == _meaning(before):
             return None
-    except (AttributeError, SyntaxError):  # its operators do not know every expression
+    except AttributeError, SyntaxError:  # its operators do not know every expression
         return None
     operator = name.rpartition("/")[2]
     return Mutant(f"{change.file}:{change.place[0][0]} {operator}", change.file, before, after)

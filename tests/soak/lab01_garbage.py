@@ -57,7 +57,7 @@ def garbage(rng: random.Random) -> bytes:
 class Sink:
     """An Upload that stores nothing; it checks that it is written to only while it is open."""
 
-    still_open: set["Sink"] = set()
+    still_open: set[Sink] = set()
 
     def __init__(self, filename: str, total_size: int):
         assert re.fullmatch(r"[ -~]{1,255}", filename), f"the name {filename!r} is taken"

@@ -21,12 +21,10 @@ import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TypeVar
 
 from labtools.common.libc import libc
 from labtools.common.waiting import wait_until
 
-Result = TypeVar("Result")
 CLONE_NEWNET = 0x40000000  # <linux/sched.h>
 MTU = 1500  # bytes
 VANISHED = 100  # the priority of the rules of `vanish`, by which `reappear` finds them
@@ -58,7 +56,7 @@ class Host:
         self.call(lambda: Path("/proc/sys/net/ipv6/conf/all/disable_ipv6").write_text("0"))
         self.ip("link set lo up")
 
-    def call(self, function: Callable[[], Result]) -> Result:
+    def call[Result](self, function: Callable[[], Result]) -> Result:
         """Call a function in this namespace; a socket that it makes stays there."""
 
         def inside() -> Result:
@@ -171,7 +169,7 @@ def _new_namespace() -> int:
     return _in_a_thread(make)
 
 
-def _in_a_thread(function: Callable[[], Result]) -> Result:
+def _in_a_thread[Result](function: Callable[[], Result]) -> Result:
     """Call a function in a new thread, since each thread has its own namespace."""
     with ThreadPoolExecutor(1) as executor:
         return executor.submit(function).result()

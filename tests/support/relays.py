@@ -76,7 +76,7 @@ class TcpRelay:
                 ways = [(UP, near, far, [passing]), (DOWN, far, near, [passing, self._answering])]
                 pumps += [self._loop.create_task(self._pump(*way)) for way in ways]
                 await asyncio.gather(*pumps)
-            except (OSError, asyncio.CancelledError):
+            except OSError, asyncio.CancelledError:
                 for pump in pumps:
                     pump.cancel()
                 await asyncio.gather(*pumps, return_exceptions=True)

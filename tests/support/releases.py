@@ -52,7 +52,7 @@ def unpacked(commit: str, *paths: str) -> Path:
     command = ["git", "archive", "--format=zip", "-0", commit, *paths]
     try:
         archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         pytest.skip(f"needs a git clone that has the release {commit}")
     folder = tempfile.mkdtemp(prefix=f"release-{commit}-")
     atexit.register(shutil.rmtree, folder, ignore_errors=True)

@@ -20,8 +20,6 @@ import tokenize
 from collections.abc import Iterator
 from pathlib import Path
 
-_IN_BRACES = r"{([^{}]|{[^{}]*})*}"  # A format may have braces of its own: {term:>{width}}
-
 _ROLES = "FOLLOWER CANDIDATE LEADER"
 _INDEXES = "commit_index next_index match_index"
 _ELECTION = "state voted_for votes majority lock deadline self.timeout term"
@@ -97,7 +95,7 @@ def _meaningless(name: str) -> str:
 
 def _uses(source: str, entries: set[str], fields: set[str]) -> Iterator[tuple[str, int, int]]:
     """Yield the entry, the row and the column of each name that must change."""
-    tokens = list(_tokens(source))
+    tokens = list(tokenize.generate_tokens(io.StringIO(source).readline))
     words = [token.string for token in tokens]
     open_brackets = 0
     for place, token in enumerate(tokens):
@@ -117,21 +115,3 @@ def _uses(source: str, entries: set[str], fields: set[str]) -> Iterator[tuple[st
             yield f"self.{name}", *token.start
         elif name in entries and not may_be_field:
             yield name, *token.start
-
-
-def _tokens(source: str) -> Iterator[tokenize.TokenInfo]:
-    """Yield the tokens, also those within an f-string, which is one token before Python 3.12."""
-    for token in tokenize.generate_tokens(io.StringIO(source).readline):
-        yield token
-        if token.type == tokenize.STRING and re.match(r"(?i)r?f", token.string):
-            yield from _tokens_in_braces(token)
-
-
-def _tokens_in_braces(f_string: tokenize.TokenInfo) -> Iterator[tokenize.TokenInfo]:
-    """Yield the tokens of an f-string's expressions, with their places in the file."""
-    first_row, first_column = f_string.start
-    lines = (" " * first_column + f_string.string).split("\n")
-    for row, line in enumerate(lines, first_row):
-        for braces in re.finditer(_IN_BRACES, line.replace("{{", "  ")):
-            for token in _tokens(braces[0]):
-                yield token._replace(start=(row, braces.start() + token.start[1]))

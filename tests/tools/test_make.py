@@ -178,7 +178,7 @@ def test_make_says_that_python_is_too_old():
     python = Path("python3")
     python.write_text('#!/bin/sh\ntest "$1" = --version && echo Python 3.9.2\n')
     python.chmod(0o755)
-    assert "3.10 or later but has Python 3.9.2" in refusal("venv", "PYTHON=./python3")
+    assert "3.15 or later but has Python 3.9.2" in refusal("venv", "PYTHON=./python3")
     assert not Path(".venv").exists()
 
 

@@ -4,6 +4,7 @@ import os
 import runpy
 import shlex
 import sys
+import tomllib
 
 import pytest
 
@@ -124,7 +125,7 @@ def test_a_test_inherits_no_setting_of_the_user(tmp_path):
 
 
 def test_uv_installs_the_same_packages_for_the_tests_and_an_older_pytest_is_refused():
-    settings = pytest.importorskip("tomllib").loads((ROOT / "pyproject.toml").read_text("utf-8"))
+    settings = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
     lines = (ROOT / "requirements.txt").read_text("utf-8").splitlines()
     packages = [line for line in lines if line[:1].isalpha()]
     assert settings["dependency-groups"]["dev"] == packages

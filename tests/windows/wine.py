@@ -10,7 +10,7 @@ from importlib import metadata
 from pathlib import Path
 from subprocess import PIPE, STDOUT
 
-VERSION = "3.12"
+VERSION = "3.15"
 # Outside the checkout: a Wine prefix has a link to /, which tools that walk a tree would follow.
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
 HOME = CACHE / "distributed-systems-labs" / "windows"

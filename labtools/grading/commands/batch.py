@@ -50,7 +50,7 @@ def _grade_all(
     packages: list[str],
     warn: Callable[[str], object] = str,
     method: Method = Grader.grade,
-) -> Generator[Graded, None, None]:
+) -> Generator[Graded]:
     """Yield the results of each submission as they come; `warn` hears what the sandbox lacks."""
     if not work:
         return

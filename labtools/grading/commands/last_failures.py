@@ -75,7 +75,7 @@ def _checks_behind(failures: list[Result]) -> list[str]:
 def _read(folder: Path, lab: LabId, kind: str) -> list[str]:
     try:
         return cache_path(folder, lab, kind).read_text("utf-8").split()
-    except (OSError, ValueError, RuntimeError):
+    except OSError, ValueError, RuntimeError:
         return []
 
 

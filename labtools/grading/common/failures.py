@@ -3,7 +3,7 @@
 import itertools
 import re
 from dataclasses import dataclass, field, replace
-from enum import Enum
+from enum import StrEnum
 from typing import Any
 
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # a starter prints it; see loader/gaps.py
@@ -12,7 +12,7 @@ _OUTPUT = re.compile(r"(?m)^(?=.*:\n\s)")  # where a text begins to quote a prog
 _LAST_LINES = 4  # of a program's output, in a short account; a SyntaxError has so many
 
 
-class Kind(str, Enum):
+class Kind(StrEnum):
     """How a check has failed. The kinds that are simplest to fix come first."""
 
     GAP = "gap"  # a program has reached a TODO of the starter
@@ -60,13 +60,13 @@ class Failure:
     # Another run of the same test case has not shown it, as is usual for a race.
     is_intermittent: bool = False
 
-    def with_gaps(self, output: str) -> "Failure":
+    def with_gaps(self, output: str) -> Failure:
         """Return it with the gaps that a program's output names, and with a kind."""
         kind = Kind.GAP if GAP.search(output) else self.kind or Kind.WRONG
         return replace(self, kind=kind, gap=min(gaps_due(output, 0), default=0))
 
     @classmethod
-    def from_json(cls, fields: dict[str, Any]) -> "Failure":
+    def from_json(cls, fields: dict[str, Any]) -> Failure:
         failure = cls(**fields)
         failure.code = [Excerpt(**excerpt) for excerpt in fields["code"]]
         return failure

@@ -100,14 +100,14 @@ class Outcome:
     witness: str = ""  # of a violation: the check in which it was seen
     notes: list[str] = field(default_factory=list)  # for the teacher
     # The invariants that its history breaks, by the name of the check that states each.
-    violations: dict[str, "Outcome"] = field(default_factory=dict)
+    violations: dict[str, Outcome] = field(default_factory=dict)
     failure: Failure = field(default_factory=Failure)
     # The failures of its other rows and scenarios. It is excused only if they all are.
-    others: list["Outcome"] = field(default_factory=list)
+    others: list[Outcome] = field(default_factory=list)
     # How often each rule or invariant had something to judge, by the check that states it.
     counts: dict[str, dict[str, int]] = field(default_factory=dict)
     decided: list[str] = field(default_factory=list)  # invariants that have given a verdict
-    batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
+    batch: dict[str, Outcome] = field(default_factory=dict)  # of a batch: that of each check
     scenarios: dict[str, int] = field(default_factory=dict)  # as in a Result
     # If it has passed without testing anything: the dropped checks on which it relies.
     left_out_for: list[str] = field(default_factory=list, kw_only=True)

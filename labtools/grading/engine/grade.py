@@ -10,7 +10,6 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 
 from labtools import __version__
 from labtools.catalog import HAS_SOLUTIONS, LabId, label, parse_lab
@@ -53,8 +52,6 @@ from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
 _SIMULATION_TIME = 1800.0  # s; a last resort, as runner/simulating.py limits its processor time
 _EXAMPLES_TIME = 15.0  # s; a last resort, as sandbox/examples.py limits each example
-T = TypeVar("T")
-R = TypeVar("R")
 _Conclude = Callable[[Test, Job, Outcome], None]  # takes the job that has decided the check
 
 
@@ -384,7 +381,7 @@ class Grader:
         self._retries.run(job, {job.test: tries}, place)
         return ended[0]
 
-    def _each(self, function: Callable[[T], R], items: list[T]) -> list[R]:
+    def _each[T, R](self, function: Callable[[T], R], items: list[T]) -> list[R]:
         """Call a function for all items at once; the machine's budget makes them take turns."""
         with ThreadPoolExecutor(len(items) or 1) as executor:
             try:

@@ -62,7 +62,7 @@ class Cluster:
         *,
         config: str = "",
         config_line: str = "{id} {host} {port}",
-        start: Callable[["Cluster", int], Program] | None = None,
+        start: Callable[[Cluster, int], Program] | None = None,
         ports: Sequence[int] = (),
         swaps_ports: bool = False,
         down: Sequence[int] = (),

@@ -36,7 +36,7 @@ class GrpcServer:
         self._caller = Caller(f"{HOST}:{program.port}", scene, program.lane, lane)
         scene.callback(self._caller.close)
 
-    def client(self, lane: str) -> "GrpcServer":
+    def client(self, lane: str) -> GrpcServer:
         """Return another client's connection, with a lane of its own in the diagram."""
         return GrpcServer(self._scene, self._services, self.program, lane)
 

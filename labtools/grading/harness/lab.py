@@ -4,7 +4,7 @@ import inspect
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.harness import commands
@@ -15,7 +15,6 @@ from labtools.records.history import History
 CAP = 70  # % of a lab's points that it keeps at most, once it has shown a harmful outcome
 Invariant = Callable[[History], Unsafe | NothingToJudge | None]
 _Steps = Callable[[Scene], None]
-_Function = TypeVar("_Function", bound=_Steps)
 
 
 @dataclass(frozen=True)
@@ -177,7 +176,7 @@ def sentence_of(function: Callable[..., object]) -> str:
     return " ".join(paragraph.split()) or getattr(function, "__name__", "").replace("_", " ")
 
 
-def check(
+def check[Function: _Steps](
     *bare: object,
     points: float | None = None,
     requirement: str = "",
@@ -189,7 +188,7 @@ def check(
     batch: str = "",
     starts_early: bool = False,
     gives_way: bool = False,
-) -> Callable[[_Function], _Function]:
+) -> Callable[[Function], Function]:
     """Declare a check: a function that takes a `Scene`, and passes if it returns None.
 
     Reports show the first paragraph of its docstring. docs/teachers/grading.md explains retries and
@@ -220,7 +219,7 @@ def check(
         raise ValueError(f"milestone must be a whole number from 1 to 9, not {milestone!r}")
     causes = [excused_by] if isinstance(excused_by, str) or callable(excused_by) else excused_by
 
-    def declare(function: _Function) -> _Function:
+    def declare(function: Function) -> Function:
         sentence = sentence_of(function)
         vars(function)["declared"] = Check(
             function,
@@ -247,7 +246,9 @@ def _name_of(cause: _Steps | str) -> str:
     return cause if isinstance(cause, str) else cause.__name__
 
 
-def scenario_of(owner: _Steps, milestone: int = 0) -> Callable[[_Function], _Function]:
+def scenario_of[Function: _Steps](
+    owner: _Steps, milestone: int = 0
+) -> Callable[[Function], Function]:
     """Declare a function as a further test case of the check `owner`, which passes only if all do.
 
     Each test case has a scene of its own, runs beside the others, and is tried again by itself. The
@@ -260,7 +261,7 @@ def scenario_of(owner: _Steps, milestone: int = 0) -> Callable[[_Function], _Fun
     if not isinstance(declared, Check) or declared.batch:
         raise TypeError("scenario_of takes a function with @check(...), and without a batch")
 
-    def declare(function: _Function) -> _Function:
+    def declare(function: Function) -> Function:
         declared.scenarios.append(Scenario(function, milestone))
         return function
 

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import psutil
 
@@ -36,7 +36,6 @@ LAST_WORDS_TIME = 1.0  # s to read what a program wrote before its end
 WINDOW = 0.5  # s between two measurements of processor time
 WORK = 0.015  # s of processor time; with less, a window counts as idle
 SEES_WORK = sys.platform != "win32"  # Wine does not tell the processor time of another process
-_T = TypeVar("_T")
 
 
 class Stage(Protocol):
@@ -46,7 +45,7 @@ class Stage(Protocol):
     trace: Trace
     history: History
     network: Network
-    programs: list["Program"]
+    programs: list[Program]
     broken: list[str]
     tried: list[str]
     steps: Steps
@@ -56,8 +55,8 @@ class Stage(Protocol):
     def note_step(self, step: str, each_time: bool = False) -> None: ...
     def allow(self, seconds: float) -> float: ...
     def _keeps_waiting(self) -> bool: ...
-    def note_ports(self, program: "Program") -> None: ...
-    def enter_context(self, cm: contextlib.AbstractContextManager[_T], /) -> _T: ...
+    def note_ports(self, program: Program) -> None: ...
+    def enter_context[T](self, cm: contextlib.AbstractContextManager[T], /) -> T: ...
     def callback(self, callback: Callable[[], Any], /) -> object: ...
 
 

@@ -3,11 +3,8 @@
 import contextlib
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 from labtools.grading.harness.verdicts import Failed
-
-_Row = TypeVar("_Row")
 
 
 class RowPaths:
@@ -30,7 +27,7 @@ class RowPaths:
         self.failed = []
         self._counts.clear()
 
-    def name(self, rows: Iterable[_Row]) -> dict[str, _Row]:
+    def name[Row](self, rows: Iterable[Row]) -> dict[str, Row]:
         """Return a table's rows by their paths. The numbers go on from the table before."""
         table = {}
         for row in rows:
@@ -38,7 +35,7 @@ class RowPaths:
             table[f"{self._current}{self._counts[self._current]}."] = row
         return table
 
-    def choose(self, table: dict[str, _Row]) -> dict[str, _Row]:
+    def choose[Row](self, table: dict[str, Row]) -> dict[str, Row]:
         """Return the rows of a table that are chosen, or have a chosen row within them."""
         return {path: row for path, row in table.items() if _has_any(path, self.chosen)}
 

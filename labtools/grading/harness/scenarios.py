@@ -5,7 +5,6 @@ import inspect
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from labtools.grading.common.results import LOST
 from labtools.grading.harness import tested
@@ -21,8 +20,6 @@ from labtools.grading.harness.verdicts import (
     Unsafe,
 )
 from labtools.records.trace import GRADER, Event
-
-_Row = TypeVar("_Row")
 
 
 class RowCount(Counter[str]):
@@ -91,8 +88,8 @@ def _names(checks: Sequence[Callable[..., object] | str], caller: str) -> list[s
     return [check if isinstance(check, str) else check.__name__ for check in checks]
 
 
-def each_row(
-    scene: Scene, rows: Iterable[_Row], take: Callable[[_Row], object], most_failures: int = 0
+def each_row[Row](
+    scene: Scene, rows: Iterable[Row], take: Callable[[Row], object], most_failures: int = 0
 ) -> None:
     """Call `take(row)` for each row of a table, as a test case; then raise the worst failure.
 
@@ -115,8 +112,8 @@ def each_row(
     raise LeftOut  # The steps after the table may need all of its rows.
 
 
-def _take_rows(
-    scene: Scene, table: dict[str, _Row], take: Callable[[_Row], object], most_failures: int
+def _take_rows[Row](
+    scene: Scene, table: dict[str, Row], take: Callable[[Row], object], most_failures: int
 ) -> None:
     """Do as `each_row` says, for rows by their paths."""
     paths = scene.known(RowPaths)

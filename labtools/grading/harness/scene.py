@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Executor, ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from labtools.common.ports import free_port
 from labtools.grading.common.failures import Failure
@@ -37,8 +37,6 @@ _RECENT = 30  # the last steps of a report, among which repeats are counted
 _MAX_REPEATS = 3  # of those steps may be the same
 _READ_TIME = 0.02  # s that a step waits at most until the output of the step before is read
 _FLOOD = 50_000  # characters of output, after which no step waits for that program
-_T = TypeVar("_T")
-_Kind = TypeVar("_Kind", bound=Record)
 
 
 class Scene(contextlib.ExitStack):
@@ -145,7 +143,7 @@ class Scene(contextlib.ExitStack):
         self.tried.clear()
         self.trace.clear()
 
-    def once(self, make: Callable[["Scene"], _T]) -> _T:
+    def once[T](self, make: Callable[[Scene], T]) -> T:
         """Call `make(scene)` once for all checks of a batch; each gets its result or failure."""
         if make not in self._shared:
             try:
@@ -213,7 +211,7 @@ class Scene(contextlib.ExitStack):
             )
         return True
 
-    def record(self, record: _Kind, text: str) -> _Kind:
+    def record[Kind: Record](self, record: Kind, text: str) -> Kind:
         """Add your own `Record` to the history, and show this text in the lane of its sender."""
         record.events.append(self.trace.add("fact", record.sender, text))
         return self.history.add(record)
@@ -255,7 +253,7 @@ class Scene(contextlib.ExitStack):
     def time_limit(self, seconds: float) -> None:
         self._job.findings.time_limit = seconds
 
-    def known(self, kind: type[_T]) -> _T:
+    def known[T](self, kind: type[T]) -> T:
         """Pass a dataclass. The start-up check fills in an instance, and later checks get that.
 
         In this way all checks learn about a choice that the task leaves open. For example, a
@@ -470,7 +468,7 @@ class Scene(contextlib.ExitStack):
             listening, program, timeout=START_TIME, every=0.02, expected=expected or "a port"
         )
 
-    def concurrently(self, *clients: Callable[[], _T]) -> list[_T]:
+    def concurrently[T](self, *clients: Callable[[], T]) -> list[T]:
         """Call each function in a thread of its own; return their results, or raise a failure."""
         with ThreadPoolExecutor(len(clients) or 1) as executor:
             return list(executor.map(lambda client: client(), clients))

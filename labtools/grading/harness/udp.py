@@ -225,7 +225,7 @@ class UdpLink:
         self._sender = sender
         self._receiver = receiver
 
-    def pair_with(self, back: "UdpLink") -> None:
+    def pair_with(self, back: UdpLink) -> None:
         """Begin to relay in both directions."""
         for link, other in ((self, back), (back, self)):
             threading.Thread(target=link._run, args=[other._socket], daemon=True).start()

@@ -19,7 +19,7 @@ class Notes:
     time: float  # of `time.perf_counter`, at which the check has found the failure
     set_up_by: list[str] | None = None  # see setting_up and relying_on; otherwise None
     relies: bool = False  # it was raised inside `relying_on`
-    others: list["Failed"] = field(default_factory=list)  # as in an Outcome
+    others: list[Failed] = field(default_factory=list)  # as in an Outcome
     examined: Failure | None = None  # taken while its programs still ran; see runner/leads.py
     tried: list[str] | None = None  # the scene's steps at that time
     wrong_step: int = 0  # as in a Failure

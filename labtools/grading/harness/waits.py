@@ -7,7 +7,7 @@ import contextlib
 import math
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 import psutil
 
@@ -18,7 +18,6 @@ from labtools.grading.harness.verdicts import Failed
 IDLE_TIME = 2.0  # s in which the programs do nothing, after which a fact will not come
 BUSY_TIME = 10.0  # s for programs that keep computing or polling
 LAST_TIME = 0.2  # s for the last messages and lines of a program that has ended
-T = TypeVar("T")
 
 
 def processor_time(programs: Iterable[Program]) -> float:
@@ -31,10 +30,12 @@ def processor_time(programs: Iterable[Program]) -> float:
 
 
 @overload
-def wait(fact: Callable[[], T | None], *programs: Program, expected: str, **limits: Any) -> T: ...
+def wait[T](
+    fact: Callable[[], T | None], *programs: Program, expected: str, **limits: Any
+) -> T: ...
 @overload
-def wait(fact: Callable[[], T | None], *programs: Program, **limits: Any) -> T | None: ...
-def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
+def wait[T](fact: Callable[[], T | None], *programs: Program, **limits: Any) -> T | None: ...
+def wait[T](  # type: ignore[misc]  # The overloads pass the limits on by name.
     fact: Callable[[], T | None],
     *programs: Program,
     idle: float = IDLE_TIME,

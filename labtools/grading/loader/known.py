@@ -33,7 +33,7 @@ from labtools.grading.loader import recipes, variations
 
 HELP = "1 to 6, 6b, 6c, or the folder of a new lab that a teacher has written"
 BUNDLED = "grading/bundled"  # in a kit's copy of the package: the teacher's labs, by name
-_loaded: dict[LabId, "KnownLab"] = {}
+_loaded: dict[LabId, KnownLab] = {}
 _lock = threading.RLock()
 
 

@@ -38,7 +38,7 @@ class Row:
     end: int = 0
     lost: bool = False
     blamed: bool = False  # the check has marked it as evidence
-    folded: list["Row"] = field(default_factory=list)
+    folded: list[Row] = field(default_factory=list)
     more: str = ""  # of a message, its fields, which a click shows; of a failure, what was seen
     loss: str = "lost"  # what has become of a lost message; or "failed" or "too late"
 

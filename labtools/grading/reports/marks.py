@@ -92,7 +92,7 @@ class Mark:
         finding = None if hidden else self.lab.finding
         return replace(self.lab, results=shown, notes=notes, finding=finding)
 
-    def without_secrets(self) -> "Mark":
+    def without_secrets(self) -> Mark:
         """Return the same mark, with one nameless row in the place of all hidden checks."""
         hidden = [result for result in self.lab.results if result.test.visibility != "visible"]
         if not hidden:
@@ -115,7 +115,7 @@ class Mark:
         points = {name: given for name, given in self.override.points.items() if name in visible}
         return Mark(lab, replace(self.override, points=points))
 
-    def while_withheld(self) -> "Mark":
+    def while_withheld(self) -> Mark:
         """Return the mark of the visible checks, as if no hidden one had excused or failed them."""
         tests = (result.test for result in self.graded.results)
         hidden = [test for test in tests if test.visibility != "visible"]
@@ -201,13 +201,13 @@ class Sheet:
         results: list[LabResult],
         overrides: Overrides | None = None,
         of_class: Mapping[LabId, float] = {},
-    ) -> "Sheet":
+    ) -> Sheet:
         decided = overrides or Overrides()
         marks = {lab.lab: Mark(lab, decided.of(submission.name, lab.lab)) for lab in results}
         skipped = {lab: most for lab, most in of_class.items() if lab not in marks}
         return cls(submission, marks, skipped)
 
-    def only(self, labs: Collection[LabId]) -> "Sheet":
+    def only(self, labs: Collection[LabId]) -> Sheet:
         """Return the part of it that is about some labs."""
         marks = {lab: mark for lab, mark in self.marks.items() if lab in labs}
         return Sheet(self.submission, marks)

@@ -43,7 +43,7 @@ def local_time(seconds: float) -> str:
 
 
 @functools.cache
-def environment() -> "jinja2.Environment":
+def environment() -> jinja2.Environment:
     import jinja2  # here, since a check on the terminal needs no template
 
     jinja = jinja2.Environment(

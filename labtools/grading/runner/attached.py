@@ -67,7 +67,7 @@ def _owner(port: int, home: Path) -> psutil.Process | None:
 class _Server(Program):
     """The student's server. Its `process` is a placeholder, so `stop` spares the real one."""
 
-    scene: "_Scene"
+    scene: _Scene
     served = 0  # the port on which it was found
     owner: psutil.Process | None = None  # of that port
 

@@ -116,7 +116,7 @@ class Turn:
     def submission(self) -> tuple[float, ...]:
         return self.rank[:1]
 
-    def fits(self, other: "Turn") -> bool:
+    def fits(self, other: Turn) -> bool:
         """Tell whether two checks may run at the same time."""
         clash = self.alone or other.alone or (self.fixed_port and other.fixed_port)
         return not clash and self.party == other.party

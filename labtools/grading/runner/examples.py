@@ -40,7 +40,7 @@ class _Failure:
     example: FailedExample
     ran: _Lines  # in its docstring, up to the failure
 
-    def has_called(self, other: "_Failure") -> bool:
+    def has_called(self, other: _Failure) -> bool:
         ran = self.ran.get(other.example.file, ())
         return any(number in ran for number, _, _ in other.example.code)
 

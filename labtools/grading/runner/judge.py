@@ -9,7 +9,6 @@ import traceback
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 
 from labtools.grading import sandbox
 from labtools.grading.common.failures import Failure, Kind
@@ -60,7 +59,6 @@ from labtools.grading.runner.stubs import compile_protos
 from labtools.grading.sandbox.plain import Sandbox
 from labtools.records.history import History, Record
 
-_Kind = TypeVar("_Kind", bound=Record)
 _Tell = Callable[[Outcome], object]
 _RESTARTS = 4  # of a test case whose set-up has failed by chance
 # A traceback's frames above the student's first one, such as gRPC's. Only their paths are absolute.
@@ -287,7 +285,7 @@ class _Watched(History):
         self._history = history
         self.has_shown = False
 
-    def of(self, kind: type[_Kind]) -> list[_Kind]:
+    def of[KindT: Record](self, kind: type[KindT]) -> list[KindT]:
         found = self._history.of(kind)
         self.has_shown |= bool(found)
         return found

@@ -102,7 +102,7 @@ class Supervisor:
                     tell(jobs.decode_outcome(line.removeprefix(jobs.EARLY)))
                 line = self._answers.readline()
             return jobs.decode_outcome(line)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             if self._requests.closed:
                 return late
             self.reusable = False

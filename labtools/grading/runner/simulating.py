@@ -108,7 +108,7 @@ def _parse(printed: str, most_runs: int) -> Simulation | None:
     """Return the result in the program's output, unless a report could not safely show it."""
     try:
         simulation = Simulation(**json.loads(printed))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None
     for name, default in vars(Simulation()).items():
         if not isinstance(getattr(simulation, name), type(default)):

@@ -68,7 +68,7 @@ class _Tracer:
             return frame.f_trace
         return _Call(self, f"{os.getpid()}.{next(self._serials)}", _caller(frame))
 
-    def log(self, call: "_Call", frame: FrameType, statements: list[ast.stmt]) -> None:
+    def log(self, call: _Call, frame: FrameType, statements: list[ast.stmt]) -> None:
         now = time.perf_counter()
         since, count = self._logged.get(statements[0], (0, 0))
         if now >= since + _PERIOD:
@@ -106,7 +106,7 @@ class _Call:
         self._tracer = tracer
         self._last: list[ast.stmt] | None = None
 
-    def __call__(self, frame: FrameType, event: str, argument: object) -> "_Call":
+    def __call__(self, frame: FrameType, event: str, argument: object) -> _Call:
         if event != "line":
             return self
         try:
@@ -116,9 +116,6 @@ class _Call:
                 self._tracer.log(self, frame, statements)
         except Exception:  # It would be raised in the student's code.
             pass
-        # Up to Python 3.12, what `f_locals` last had is now written back. Meanwhile another thread
-        # may have changed a variable of a closure, so read them again.
-        _ = frame.f_locals
         return self
 
 

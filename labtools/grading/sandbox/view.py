@@ -28,7 +28,7 @@ class View:
     hidden: set[Path]
 
     @classmethod
-    def of(cls, job: Job) -> "View":
+    def of(cls, job: Job) -> View:
         private = real(*job.hidden, *map(os.path.expanduser, PRIVATE), *TEMPORARY)
         hidden = private - real(*SYSTEM)
         libraries = os.environ.get("LD_LIBRARY_PATH", "").split(":")

@@ -103,7 +103,7 @@ def _given_sources(lab: LabId) -> list[str]:
     return [name for name in known_lab.given if name.endswith((*known_lab.suffixes, ".proto"))]
 
 
-def read_folders(top: Path) -> dict[Path, "Folder"]:
+def read_folders(top: Path) -> dict[Path, Folder]:
     """Return all folders of a submission; raise Unusable if they are nested too deeply."""
     folders: dict[Path, Folder] = {}
     for path in work_paths(top):
@@ -177,14 +177,14 @@ class Folder:
         """Tell whether it has all the programs of some lab."""
         return any(len(self.scripts(lab)) == len(LABS[lab].roles) for lab in REQUIRED)
 
-    def continues(self, other: "Folder", lab: LabId) -> bool:
+    def continues(self, other: Folder, lab: LabId) -> bool:
         """Tell whether it is of a later week than another folder, and adds a further lab to it."""
         if not (self.number and other.number and int(self.number) > int(other.number)):
             return False
         sequels = (sequel for sequel in OPTIONAL if _extends(sequel, lab))
         return any(self.shows(sequel) and not other.shows(sequel) for sequel in sequels)
 
-    def tree(self) -> list["Folder"]:
+    def tree(self) -> list[Folder]:
         """Return this folder and all below it."""
         return [self, *(folder for child in self.children for folder in child.tree())]
 
@@ -268,7 +268,7 @@ class Folder:
             found.scripts[absent[0]] = spare[0]
             found.notes.append(f"{spare[0]} was taken for the {absent[0]}: no name fits that role")
 
-    def as_part(self, number: LabId, parent: "Folder") -> dict[str, str]:
+    def as_part(self, number: LabId, parent: Folder) -> dict[str, str]:
         """Return its scripts if it is named after a role, and is no lab by itself."""
         name = self.folder.name.lower()
         roles = LABS[number].roles
@@ -287,7 +287,7 @@ class Folder:
         }
         return scripts if len(scripts) < len(roles) else {}
 
-    def parts(self, scripts: dict[str, str]) -> list["Folder"]:
+    def parts(self, scripts: dict[str, str]) -> list[Folder]:
         """Return the subfolders that have some of these scripts."""
         used = {(self.folder / script).parent for script in scripts.values()}
         return [child for child in self.children if child.folder in used]

@@ -195,7 +195,7 @@ class _Collector:
             inside = entries(path) if path.is_dir() else []
             is_archive = path.is_file() and archives.is_archive(path.name)
             is_packed = is_archive and self._holds_an_export(path)
-        except (OSError, Unusable):  # grading reports it, for this submission alone
+        except OSError, Unusable:  # grading reports it, for this submission alone
             return None
         if is_packed:
             return self._export_in(self.extract(path), depth + 1)

@@ -163,7 +163,7 @@ def have_same_rows(lab: LabId, one: Path, other: Path) -> bool:
         if one.is_file() and one.read_bytes() == other.read_bytes():
             return True
         return rows_of(one, lab) == rows_of(other, lab)
-    except (Unusable, OSError):
+    except Unusable, OSError:
         return False
 
 
@@ -171,7 +171,7 @@ def is_source_of(tests: list[Test], path: Path, lab: LabId) -> bool:
     """Tell whether the recorded checks of a lab may have come from a file."""
     try:
         return as_stated_in(path, tests, lab) == tests
-    except (Unusable, ValueError):
+    except Unusable, ValueError:
         return False
 
 

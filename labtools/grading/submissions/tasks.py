@@ -129,5 +129,5 @@ def _read(folder: Path) -> str:
     path = folder / "TASK.md"
     try:
         return read_text(path) if path.is_file() and path.stat().st_size < _MOST else ""
-    except (Unusable, OSError):
+    except Unusable, OSError:
         return ""

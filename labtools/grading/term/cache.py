@@ -21,7 +21,7 @@ def load(term: Term, name: str) -> dict[str, Any]:
     try:
         stored = json.loads((term.folder / "cache" / name).read_bytes())
         return dict(stored[_code()])
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return {}
 
 

@@ -277,7 +277,7 @@ def _read_step(folder: Path) -> Step:
     path = folder / "run"
     try:
         return Step(**json.loads(path.read_bytes()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         raise Unusable(
             f"{path} is damaged: delete {folder.parent}, which only --undo needs"
         ) from None

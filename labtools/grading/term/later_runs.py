@@ -39,5 +39,5 @@ def _has_other_download(term: Term, step: Step) -> bool:
 def _downloads(settings: Path) -> set[str]:
     try:
         return set(json.loads(settings.read_bytes())["downloads"])
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return set()

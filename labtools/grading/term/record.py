@@ -224,7 +224,7 @@ class Term(contextlib.ExitStack):
         self._rubric_rows: dict[tuple[object, ...], Test] = {}
         self._is_locked = False
 
-    def __enter__(self) -> "Term":
+    def __enter__(self) -> Term:
         with contextlib.ExitStack() as on_error:
             on_error.callback(self.close)
             if self.folder.is_dir():
@@ -376,7 +376,7 @@ def locked(out: Path) -> Iterator[None]:
     with (out / FOLDER / "lock").open("ab") as file:
         try:
             system.lock_byte(file, 0)
-        except (BlockingIOError, PermissionError):
+        except BlockingIOError, PermissionError:
             raise Unusable(f"another run is writing to {out}: wait until it ends") from None
         yield
 
@@ -414,7 +414,7 @@ def read_account(path: Path) -> Account | None:
         if format_number < FORMAT:
             migration.upgrade(stored, format_number)
         return _from_json(stored)
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return None
 
 

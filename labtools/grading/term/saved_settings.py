@@ -9,7 +9,7 @@ import os
 from dataclasses import dataclass, field, is_dataclass
 from pathlib import Path
 from types import NoneType
-from typing import Any, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, get_args, get_origin, get_type_hints
 
 from labtools.catalog import LabId, label
 from labtools.grading.common.editions import parse_edition
@@ -19,7 +19,6 @@ from labtools.grading.term.record import FORMAT
 
 FILE = "settings.json"
 LAB_OPTIONS = "rubric", "map", "seed", "packages", "task_edition", "simulate"
-_T = TypeVar("_T")
 
 
 @dataclass(frozen=True)
@@ -154,7 +153,7 @@ def _parse_fields(value: object, kinds: dict[str, Any], out: Path) -> dict[str, 
     return fields
 
 
-def _checked(value: object, kind: type[_T]) -> _T:
+def _checked[T](value: object, kind: type[T]) -> T:
     if not isinstance(value, kind):
         raise TypeError(f"expected {kind.__name__}, not {json.dumps(value)}")
     return value

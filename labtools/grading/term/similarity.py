@@ -73,7 +73,7 @@ def read(path: Path) -> tuple[str, list[Match]]:
     try:
         stored = json.loads(path.read_bytes())
         return stored["key"], [Match(**match) for match in stored["matches"]]
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return "", []
 
 

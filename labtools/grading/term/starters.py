@@ -70,6 +70,6 @@ def _starter_in(solution: Path, lab: known.KnownLab) -> dict[str, str]:
         for name, path in lab.given.items():
             if path.suffix in lab.suffixes:
                 starter[name] = tables.read_text(path)
-    except (ValueError, Unusable):  # `labs new` refuses such a lab, so students have no starter.
+    except ValueError, Unusable:  # `labs new` refuses such a lab, so students have no starter.
         return {}
     return starter

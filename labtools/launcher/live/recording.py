@@ -1,7 +1,6 @@
 """Hand on what a scene records, and keep none of it: a watched run may last for hours."""
 
 from collections import deque
-from typing import TypeVar
 
 from labtools.author import Call, History, Record, Scene
 from labtools.common.words import cut
@@ -10,8 +9,6 @@ from labtools.records.trace import Event, Trace
 from labtools.watching.views import LONGEST_TEXT
 
 _STREAMED = 200  # the last messages of a stream, which are kept
-_T = TypeVar("_T")
-_Kind = TypeVar("_Kind", bound=Record)
 
 
 class _Trace(Trace):
@@ -31,7 +28,7 @@ class _History(History):
         super().__init__()
         self.new: deque[Call] = deque()
 
-    def add(self, record: _Kind) -> _Kind:
+    def add[Kind: Record](self, record: Kind) -> Kind:
         if isinstance(record, Call):
             self.new.append(record)
         return record
@@ -67,5 +64,5 @@ class Recording:
         return batch
 
 
-def _drain(queue: deque[_T]) -> list[_T]:
+def _drain[T](queue: deque[T]) -> list[T]:
     return [queue.popleft() for _ in range(len(queue))]

@@ -4,14 +4,9 @@ For a request, a server's method yields all that the task allows: the reason, th
 the next state. The reply has that result, and the term of that state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
+from typing import NamedTuple, Self
 
 FOLLOWER = "follower"
 CANDIDATE = "candidate"

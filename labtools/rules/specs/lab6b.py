@@ -1,16 +1,11 @@
 """Lab 6b as a specification: the log and the store, added to that of lab 6."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import Self
 
 from labtools.rules.specs import lab6
 from labtools.rules.specs.lab6 import LEADER, AppendEntries, Entry, Request, RequestVote
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 
 @dataclass(frozen=True)

@@ -62,7 +62,7 @@ def _tells_success(method: MethodDescriptor) -> bool:
 
 
 def _are_texts(fields: list[FieldDescriptor], *names: re.Pattern[str]) -> bool:
-    return len(fields) == len(names) and all(map(_is_text, fields, names))
+    return len(fields) == len(names) and all(map(_is_text, fields, names, strict=True))
 
 
 def _is_text(field: FieldDescriptor, name: re.Pattern[str]) -> bool:

@@ -33,7 +33,7 @@ class Sighting:
     end: int  # the number of the trace's next step
 
     @classmethod
-    def of(cls, variable: Variable, process: Process, trace: Trace) -> "Sighting":
+    def of(cls, variable: Variable, process: Process, trace: Trace) -> Sighting:
         places = [Place(trace.numbers.of(variable.owner), variable.key)]
         if hasattr(type(variable.value), "append"):
             places.append(Place(trace.numbers.of(variable.value), WHOLE))

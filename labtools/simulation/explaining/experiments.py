@@ -33,7 +33,7 @@ class Suspicion(NamedTuple):
     has_pause: bool
 
     @classmethod
-    def of(cls, race: Race) -> "Suspicion":
+    def of(cls, race: Race) -> Suspicion:
         activity = race.turn.activity
         began = min(race.turn.began, race.other.began)
         ended = max(race.turn.steps[-1].time, race.other.steps[-1].time)
@@ -42,16 +42,16 @@ class Suspicion(NamedTuple):
         return cls(activity.process.name, activity.noun, began, ended, has_pause)
 
     @property
-    def afterwards(self) -> "Suspicion":
+    def afterwards(self) -> Suspicion:
         """That of the control, which leaves the race as it is."""
         return self._replace(began=math.nextafter(self.ended, math.inf))
 
     @property
-    def everywhere(self) -> "Suspicion":
+    def everywhere(self) -> Suspicion:
         return self._replace(lane="", began=0.0)
 
     @property
-    def experiments(self) -> list[type["Experiment"]]:
+    def experiments(self) -> list[type[Experiment]]:
         return [OneAtATime, PauseAfterTurn] if self.has_pause else [OneAtATime]
 
 

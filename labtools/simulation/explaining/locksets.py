@@ -45,7 +45,7 @@ class Locksets:
             variables = (access.variable for access in shared_in(usage))
             self._variables[use] = set(filter(None, variables))
 
-    def add(self, other: "Locksets") -> None:
+    def add(self, other: Locksets) -> None:
         """Take what another run of the same program has noted."""
         self._variables |= other._variables
 

@@ -61,7 +61,7 @@ class RaftVariables:
     def means_leader(self, symbol: str) -> bool:
         return self.roles.get(symbol) == LEADER
 
-    def completed_by(self, defaults: "RaftVariables") -> "RaftVariables":
+    def completed_by(self, defaults: RaftVariables) -> RaftVariables:
         term_in_entry = defaults.term_in_entry if self.term_in_entry is None else self.term_in_entry
         names = defaults.names | self.names
         offsets = defaults.offsets | self.offsets

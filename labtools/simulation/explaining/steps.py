@@ -49,11 +49,11 @@ class Turn:
     began: float
     serves: Rpc | None
     reply: Rpc | None  # the call whose reply, or failure, it acts on
-    origin: "Step | None"  # in the first turn of a thread or a task: the step that has started it
-    steps: list["Step"] = field(default_factory=list)
+    origin: Step | None  # in the first turn of a thread or a task: the step that has started it
+    steps: list[Step] = field(default_factory=list)
 
     @property
-    def starter(self) -> "Step | None":
+    def starter(self) -> Step | None:
         """Its origin, if it goes on with that work at once, unlike a Timer."""
         return self.origin if self.origin and self.began < self.origin.time + AT_ONCE else None
 
@@ -74,7 +74,7 @@ class Step(trace.Step):
     def writes_a_file(self) -> bool:
         return any(access.place.owner == DISK for access in self.usage.writes)
 
-    def stack(self) -> Iterator["Step"]:
+    def stack(self) -> Iterator[Step]:
         return cast(Iterator[Step], trace.Step.stack(self))
 
 
@@ -139,7 +139,6 @@ class Trace(trace.Trace):
         activity = task.activity
         python_frame = _frame_of_program()
         if self._follows_data:  # The thread may be killed before it resumes.
-            _ = python_frame.f_locals  # Up to Python 3.12, this is a copy that keeps old values.
             self.numbers.release_dropped()
         turn = self._turn_of(activity, task.scheduler.now)
         frame = self._frames.get(hash(python_frame))

@@ -2,7 +2,6 @@
 
 import os
 import re
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import Enum, Flag, auto
@@ -106,7 +105,7 @@ def of_violation(violation: Violation) -> Finding:
 
 def ungrouped(error: BaseException) -> Iterator[BaseException]:
     """Yield an exception, or those in it if it is a group, as from a TaskGroup."""
-    if sys.version_info >= (3, 11) and isinstance(error, BaseExceptionGroup):  # noqa: F821
+    if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
             yield from ungrouped(inner)
     else:

@@ -37,7 +37,7 @@ class Member:
         """Whether its channels show its whole list of peers. Some open one only for a call."""
         return not self.called or len(self.called) >= _ENOUGH_CALLS
 
-    def has_channel_to(self, other: "Member") -> bool:
+    def has_channel_to(self, other: Member) -> bool:
         return not other.ports.isdisjoint(self.process.targets)
 
     @property

@@ -27,7 +27,7 @@ class Trial:
         self._thread = ThreadPoolExecutor(1)
         self._first = self._thread.submit(self._attempt, delay)
 
-    def __enter__(self) -> "Trial":
+    def __enter__(self) -> Trial:
         return self
 
     def __exit__(self, *exception: object) -> None:

@@ -4,7 +4,7 @@ import contextlib
 import math
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from labtools.simulation.explaining.screen import Screen
 from labtools.simulation.explaining.steps import Trace
@@ -19,7 +19,6 @@ from labtools.simulation.stepping.frames import Action, Impossible, Move, Positi
 from labtools.simulation.stepping.stepper import Stepper
 from labtools.simulation.world.chance import Seed
 
-_Run = TypeVar("_Run", bound=ScriptedRun)
 _TRANSCRIBING = 10.0  # real s to find a transcript, and to shorten it
 _DIGITS = 3, 4, 6, 9  # to which the seconds of a script are rounded, if its run stays the same
 _INSTANT = 1e-7  # s; even an action that is refused moves the clock a little
@@ -87,7 +86,7 @@ class Player(Stepper):
         self._watchdog.rest()
         return Screen(run, run.finding).with_lines()
 
-    def _started(self, plan: Plan, kind: type[_Run]) -> _Run:
+    def _started[RunT: ScriptedRun](self, plan: Plan, kind: type[RunT]) -> RunT:
         run = self._open(plan, kind)
         run.start()
         return run

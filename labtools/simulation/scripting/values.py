@@ -113,7 +113,7 @@ def request_of(
     for name, value in named.items():
         try:
             request.MergeFrom(type(request)(**{name: value}))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             is_text = known[name].type == known[name].TYPE_STRING
             why = f"{method.name} does not take {value!r} as its {name}"
             raise ValueError(f"{why}, which is a string" if is_text else why) from None

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from operator import itemgetter
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from labtools.rules.coverage import Coverage
 from labtools.simulation.cluster.calls import methods_of
@@ -33,7 +33,6 @@ from labtools.simulation.world.disk import Descriptors
 from labtools.simulation.world.program import Program
 from labtools.simulation.world.watchdog import Watchdog
 
-_Run = TypeVar("_Run", bound=Run)
 _LATER = 1.0  # virtual s by which an experiment may put a finding off; no pause is that long
 _FEWEST_TIMEOUTS = 6  # that a cluster must have had to recover in, or else it may only be slow
 
@@ -60,7 +59,7 @@ class Result:
     called: set[str] = field(default_factory=set)  # the full names of RPCs
     rows: list[str] = field(default_factory=list)  # that explain a finding
 
-    def is_like(self, other: "Result") -> bool:
+    def is_like(self, other: Result) -> bool:
         return (self.rule, self.lane) == (other.rule, other.lane)
 
 
@@ -227,15 +226,15 @@ class Runner:
             print(line, file=sys.__stdout__, flush=True)
 
     @contextlib.contextmanager
-    def _played(
-        self, kind: Callable[..., _Run], plan: Plan, until: float = float("inf")
-    ) -> Iterator[_Run]:
+    def _played[RunT: Run](
+        self, kind: Callable[..., RunT], plan: Plan, until: float = float("inf")
+    ) -> Iterator[RunT]:
         with self._prepared(kind, plan) as run:
             run.play(until, self._watchdog.feed)
             yield run
 
     @contextlib.contextmanager
-    def _prepared(self, kind: Callable[..., _Run], plan: Plan) -> Iterator[_Run]:
+    def _prepared[RunT: Run](self, kind: Callable[..., RunT], plan: Plan) -> Iterator[RunT]:
         """A context with a run that has not begun, in a clean copy of the folder."""
         gc.collect()  # This closes the files of the last run.
         self._descriptors.close()

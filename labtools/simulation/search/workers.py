@@ -68,7 +68,7 @@ class Workers:
             with contextlib.suppress(OSError):  # Its first job tells how it has ended.
                 connection.send((folder, make))
 
-    def __enter__(self) -> "Workers":
+    def __enter__(self) -> Workers:
         return self
 
     def __exit__(self, *exception: object) -> None:
@@ -119,7 +119,7 @@ class Workers:
     def _result_of(self, connection: Any) -> Any:
         try:
             result, error = connection.recv()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             report = self._folders[connection] / "stack.txt"
             text = report.read_text("utf-8", "replace") if report.exists() else ""
             raise WorkerEnded(self.busy[connection], text) from None

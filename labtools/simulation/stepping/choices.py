@@ -4,7 +4,7 @@ Unlike its number, such a name stays the same when the program is edited.
 """
 
 from collections.abc import Iterable
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from labtools.records.batch import CLIENT
 from labtools.rules.pre_votes import is_pre_vote
@@ -30,9 +30,6 @@ class _InFlight(Protocol):
     def is_held(self) -> bool: ...
 
 
-_Message = TypeVar("_Message", bound=_InFlight)
-
-
 def kind_of(call: Call, is_reply: bool) -> str:
     """Return the task's name for the RPC, as in "RequestVote" or "RequestVote reply"."""
     name = PRE_VOTE if is_pre_vote(call) else call.name
@@ -53,7 +50,9 @@ class Choice(NamedTuple):
     place: int = 0  # among the messages with that name: 0 is the oldest, and -1 the newest
 
     @classmethod
-    def of(cls, message: _Message, messages: Iterable[_Message], action: str) -> "Choice":
+    def of[Message: _InFlight](
+        cls, message: Message, messages: Iterable[Message], action: str
+    ) -> Choice:
         choice = cls(message.kind, message.sender, message.receiver)
         alike = choice._alike(messages, action)
         if message not in alike:
@@ -62,7 +61,7 @@ class Choice(NamedTuple):
         is_newest = 0 < place == len(alike) - 1
         return choice._replace(place=-1 if is_newest else place)
 
-    def among(self, messages: Iterable[_Message], action: str) -> _Message:
+    def among[Message: _InFlight](self, messages: Iterable[Message], action: str) -> Message:
         alike = self._alike(messages, action)
         if -len(alike) <= self.place < len(alike):
             return alike[self.place]
@@ -70,7 +69,7 @@ class Choice(NamedTuple):
         with_index = f" with the index {self.place}" if alike else ""
         raise Impossible(f"there is no {name}{with_index} to {action}")
 
-    def _alike(self, messages: Iterable[_Message], action: str) -> list[_Message]:
+    def _alike[Message: _InFlight](self, messages: Iterable[Message], action: str) -> list[Message]:
         name = self.kind, self.sender, self.receiver
         alike = [each for each in messages if (each.kind, each.sender, each.receiver) == name]
         if action in ("hold", "release"):

@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from labtools.simulation.cluster.lab import Lab
 from labtools.simulation.judging.run import Plan
@@ -14,8 +14,6 @@ from labtools.simulation.stepping.describing import Framer
 from labtools.simulation.stepping.frames import Action, Frame, Impossible, Move, Position
 from labtools.simulation.stepping.run import LONGEST_START, SteppedRun
 from labtools.simulation.world.watchdog import Watchdog
-
-_Run = TypeVar("_Run", bound=SteppedRun)
 
 # After which step time stops: any, one that is no idle heartbeat, or only one with a new finding.
 Stop = Literal["step", "news", "finding"]
@@ -102,7 +100,7 @@ class Stepper(Runner):
         """The files of a run stay open as long as anything refers to it."""
         del self._run, self._controls, self._framer
 
-    def _open(self, plan: Plan, kind: Callable[..., _Run]) -> _Run:
+    def _open[Run: SteppedRun](self, plan: Plan, kind: Callable[..., Run]) -> Run:
         """End the open run, and return a new one that has not begun."""
         self._close()
         known = self.raft_variables(plan)

@@ -10,11 +10,9 @@ import math
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeVar
 
 from labtools.simulation.world.scheduler import Scheduler
 
-_Option = TypeVar("_Option")
 _WINDOW = 0.1  # s; counting begins anew in each, so that one call more shifts no later choice
 NAME_LENGTH = 4
 
@@ -36,7 +34,7 @@ class Chance:
     def between(self, low: float, high: float, *key: object) -> float:
         return low + (high - low) * self.number(*key)
 
-    def pick(self, options: Sequence[_Option], *key: object) -> _Option:
+    def pick[Option](self, options: Sequence[Option], *key: object) -> Option:
         return options[int(self.number(*key) * len(options))]
 
 
@@ -64,11 +62,11 @@ class Seed:
     def __str__(self) -> str:
         return self._text
 
-    def variant(self, number: int) -> "Seed":
+    def variant(self, number: int) -> Seed:
         suffix = self._text.removeprefix(self._choices)
         return Seed(f"{self.number}.{number}{suffix}")
 
-    def unstretched(self) -> "Seed":
+    def unstretched(self) -> Seed:
         return Seed(f"{self._choices}x1")
 
     def chooses(self, share: float, what: str) -> bool:

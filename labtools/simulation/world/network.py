@@ -100,11 +100,11 @@ class Listener(Protocol):
 class Router:
     """Decides the fate of packets. This one delivers each at once."""
 
-    def route(self, network: "Network", packet: Packet) -> None:
+    def route(self, network: Network, packet: Packet) -> None:
         """Call `deliver` or `drop` of the network, now or later."""
         network.deliver(packet, 0.0005)
 
-    def carry(self, network: "Network", packet: Packet, delay: float) -> None:
+    def carry(self, network: Network, packet: Packet, delay: float) -> None:
         """Let a packet that is to be delivered `arrive` after this delay."""
         network.scheduler.after(delay, partial(network.arrive, packet))
 

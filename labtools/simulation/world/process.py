@@ -51,10 +51,10 @@ class Observer:
     def called(self, rpc: Rpc) -> None:
         """The running thread or task makes a call. With asyncio, that sets out only later."""
 
-    def printed(self, process: "Process", line: str, is_error: bool) -> None:
+    def printed(self, process: Process, line: str, is_error: bool) -> None:
         """A process has printed a line, to stdout or to stderr."""
 
-    def warned(self, process: "Process", place: Place, text: str) -> None:
+    def warned(self, process: Process, place: Place, text: str) -> None:
         """Python has warned, as of a coroutine that was never awaited."""
 
     def raised(self, task: Activity, error: BaseException, is_fatal: bool, ago: float = 0) -> None:
@@ -63,7 +63,7 @@ class Observer:
         If it is not fatal, gRPC, a Future or an event loop has taken it.
         """
 
-    def exited(self, process: "Process", place: Place | None) -> None:
+    def exited(self, process: Process, place: Place | None) -> None:
         """A process has ended by itself."""
 
 
@@ -80,7 +80,7 @@ class Surroundings:
     is_guarded: bool = True
     directory: str = ""  # the current one of the real process
     descriptors: Descriptors = field(default_factory=Descriptors)
-    lockers: dict[int, "Process"] = field(default_factory=dict)  # by descriptor: who last locked it
+    lockers: dict[int, Process] = field(default_factory=dict)  # by descriptor: who last locked it
 
     def unguarded(self) -> AbstractContextManager[None]:
         """A context in which a simulated thread may do real things, and prints for real."""

@@ -52,7 +52,7 @@ class Program:
                     self._add_own(file)
         self.folders = {parent.as_posix() for file in self._data for parent in Path(file).parents}
 
-    def edited(self, folder: Path) -> "Program":
+    def edited(self, folder: Path) -> Program:
         """Return the version in a folder with the same .proto files; this one if it is equal."""
         later = Program(folder, sorted(folder.rglob("*.py")), self.script, self.home)
         later.messages = self.messages

@@ -41,7 +41,7 @@ class Obstacle(Protocol):
     def taken(self) -> float:
         """The time since which the same thread has been in the way; infinite if it is not known."""
 
-    def holders(self) -> Sequence["Activity"]:
+    def holders(self) -> Sequence[Activity]:
         """Return those of which one must go on first; none if that is not known."""
 
 
@@ -158,7 +158,7 @@ class Scheduler:
 class _Carrier(greenlet):
     """Runs one thread after another, because a new greenlet costs more than a short thread."""
 
-    task: "Task"
+    task: Task
 
     def run(self) -> None:
         while True:

@@ -16,7 +16,7 @@ class Properties:
         self.applied: dict[int, object] = {}  # index -> entry
         self.states = [({}, {})]  # by index: values and sessions after that entry
 
-    def check(self, server, before: "History") -> None:
+    def check(self, server, before: History) -> None:
         """Check the properties that a step of this server can have broken."""
         after = History(server)
         if after.leads:

@@ -107,7 +107,7 @@ class Network:
         for call in list(self._calls.get(address, ())):
             self._send(address, call.source, 0, call.fail, UNAVAILABLE)
 
-    def calls(self, source: str, target: str) -> list["Call"]:
+    def calls(self, source: str, target: str) -> list[Call]:
         """Return the calls from one server to another that have no answer yet."""
         return [call for call in self._calls.get(target, ()) if call.source == source]
 
@@ -116,11 +116,11 @@ class Network:
         for call in self.calls(source, target):
             call.fail(UNAVAILABLE)
 
-    def channel(self, address: str, options=None) -> "Channel":
+    def channel(self, address: str, options=None) -> Channel:
         """What `grpc.aio.insecure_channel` is in a simulated process."""
         return Channel(self, asyncio.get_running_loop(), address.removeprefix("dns:///"))
 
-    def target_of(self, channel: "Channel") -> str:
+    def target_of(self, channel: Channel) -> str:
         """Return the address of the server to which a channel leads."""
         detour = self.detours.get((self.names[channel.loop], channel.target))
         is_taken = detour and channel.opened_at < detour.opened_before
@@ -128,7 +128,7 @@ class Network:
 
     # Messages
 
-    def carry(self, call: "Call") -> None:
+    def carry(self, call: Call) -> None:
         """Bring a call to its server, perhaps twice."""
         if self._is_suspended(call.source):
             self.world.errors.append(f"{call.source}, which is suspended, calls {call.path}")
@@ -156,7 +156,7 @@ class Network:
         if (source, target) not in self.cut:
             deliver(*args)
 
-    def _arrive(self, call: "Call") -> None:
+    def _arrive(self, call: Call) -> None:
         loop, find = self._listening.get(call.target, (None, None))
         if loop and not self._is_disconnected(loop):
             loop.call_soon(self._begin, loop, call, find(call.path))
@@ -171,7 +171,7 @@ class Network:
         paused_for = loop.resumed_at - loop.paused_at
         return paused_for > DISCONNECT and self.world.now < loop.resumed_at + RECONNECT
 
-    def _begin(self, loop: Loop, call: "Call", method) -> None:
+    def _begin(self, loop: Loop, call: Call, method) -> None:
         serve = method.unary_unary or partial(_collect, method.unary_stream)
         request = method.request_deserializer(call.data)
         task = loop.create_task(serve(request, Context()))
@@ -179,7 +179,7 @@ class Network:
         call.served.append((loop, task))
         task.add_done_callback(partial(self._reply, call, method, timer, loop, self.world.now))
 
-    def _reply(self, call: "Call", method, timer, loop, begun: float, task: asyncio.Task) -> None:
+    def _reply(self, call: Call, method, timer, loop, begun: float, task: asyncio.Task) -> None:
         timer.cancel()
         if task.cancelled():
             return
@@ -208,12 +208,12 @@ class Network:
         since = self._suspended.get(address, 0.0)
         return address in self._nodes and self._nodes[address].suspended and now > since
 
-    def cancel(self, call: "Call") -> None:
+    def cancel(self, call: Call) -> None:
         """Tell the server that the caller waits no longer."""
         for loop, task in call.served:
             self._send(call.source, call.target, 0, loop.call_soon, task.cancel)
 
-    def forget(self, call: "Call") -> None:
+    def forget(self, call: Call) -> None:
         self._calls.get(call.target, {}).pop(call, None)
 
 

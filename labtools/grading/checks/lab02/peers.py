@@ -180,7 +180,7 @@ class Run:
             if self.client.ends(0):
                 break
 
-    def finish(self) -> "Run":
+    def finish(self) -> Run:
         """Wait for the client; raise Failed unless the server has answered most of its numbers."""
         self.wait()
         exchanges = self.relay.exchanges()

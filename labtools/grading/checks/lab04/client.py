@@ -3,7 +3,6 @@
 import functools
 import re
 from collections.abc import Callable
-from typing import TypeVar
 
 from labtools.author import Failed, Scene, check, relying_on, wait
 from labtools.grading.checks import primes
@@ -31,16 +30,13 @@ def command_lines(scene: Scene) -> None:
     check_command_lines(scene, {SERVER: Server, CLIENT: connects})
 
 
-_T = TypeVar("_T")
-
-
 def _expect(client: Client, fact: Callable[[], object], expected: str) -> None:
     if not wait(fact, *client.programs):
         raise client.failure(expected)
 
 
-def _check_twice(
-    scene: Scene, function: str, give: Callable[[Client, _T], None], first: _T, second: _T
+def _check_twice[T](
+    scene: Scene, function: str, give: Callable[[Client, T], None], first: T, second: T
 ) -> None:
     """Give a client two commands. Excuse a failure of the second only if it works in a new one."""
     client = Client(scene, function)

@@ -142,7 +142,7 @@ def _interleave_streams(server: Server, lists: Sequence[Sequence[object]]) -> li
             alone += _stream_in_turns(server, [lane], [numbers])
     server.scene.note_step("open two isprime streams, and send numbers into them in turns")
     together = _stream_in_turns(server, lanes, lists)
-    return list(map(_Run, lanes, alone, together))
+    return list(map(_Run, lanes, alone, together, strict=True))
 
 
 @check(
@@ -168,7 +168,7 @@ def each_client_gets_its_own_answers(scene: Scene) -> None:
             alone = [ask() for ask in asks]
         scene.note_step("let the four clients do the same at once")
         together = scene.concurrently(*asks)
-        runs = list(map(_Run, _LANES, alone, together))
+        runs = list(map(_Run, _LANES, alone, together, strict=True))
         try:
             if function == "isprime" and method_of(scene, function).client_streaming:
                 runs += _interleave_streams(server, lists[:2])

@@ -27,7 +27,7 @@ class Entry:
     is_placed: bool = False  # Its save has named its owner.
     carried: str | None = None  # the text with which a handoff has brought it to its owner
 
-    def after(self, answer: Answer, owner: int) -> "Entry":
+    def after(self, answer: Answer, owner: int) -> Entry:
         if answer.success and answer.step.command == "save":
             return Entry(answer.text, is_placed=owner in answer.ids)
         if answer.success and answer.step.command == "remove":

@@ -5,7 +5,6 @@ A move is a few steps that right peers could take in any state.
 
 import random
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from labtools.author import GRADER, Failed, Scene, Spoiled
 from labtools.grading.checks.habits import forget
@@ -13,11 +12,12 @@ from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
 from labtools.rules.specs.lab6 import LEADER, ME
 
-_Server = TypeVar("_Server", bound=Subject)
-_Move = Callable[[_Server, random.Random], None]
+type _Move[Server: Subject] = Callable[[Server, random.Random], None]
 
 
-def walk(scene: Scene, start: Callable[[], _Server], moves: Sequence[_Move[_Server]]) -> None:
+def walk[Server: Subject](
+    scene: Scene, start: Callable[[], Server], moves: Sequence[_Move[Server]]
+) -> None:
     """Take moves in a random order. After a failure, see whether the last few show it too."""
     seed = scene.random.getrandbits(32)
     plan = list(enumerate(moves))

@@ -37,7 +37,7 @@ class Request:
     scheduler: str | None
 
     @classmethod
-    def of(cls, command: str, args: argparse.Namespace) -> "Request":
+    def of(cls, command: str, args: argparse.Namespace) -> Request:
         values = vars(args)
         given = {name: values[name] for name in REMEMBERED if _was_typed(values[name])}
         if given.get("rubric") == DEFAULT_RUBRIC:

@@ -25,7 +25,7 @@ class Rule:
 
     sentence: str
     vital: bool = False
-    needs: "Rule | None" = None
+    needs: Rule | None = None
 
 
 class Case(NamedTuple):

@@ -6,17 +6,14 @@ paper: the model judges the recorded answers without the steps that are left out
 
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
-
-_T = TypeVar("_T")
 
 
-def shrink(
-    history: list[_T],
-    on_paper: Callable[[list[_T]], str | None],
-    for_real: Callable[[list[_T]], list[_T] | None],
+def shrink[T](
+    history: list[T],
+    on_paper: Callable[[list[T]], str | None],
+    for_real: Callable[[list[T]], list[T] | None],
     deadline: float,
-) -> list[_T] | None:
+) -> list[T] | None:
     """Return the shortest history that a replay has shown to fail. One replay is always made.
 
     Args:
@@ -37,9 +34,9 @@ def shrink(
     return best
 
 
-def _candidates(
-    history: list[_T], on_paper: Callable[[list[_T]], str | None], deadline: float
-) -> Iterator[list[_T]]:
+def _candidates[T](
+    history: list[T], on_paper: Callable[[list[T]], str | None], deadline: float
+) -> Iterator[list[T]]:
     """Yield the boldest cut first, and the whole history last.
 
     The model does not know what a wrong program has stored, so later candidates keep its state as
@@ -48,7 +45,7 @@ def _candidates(
     state, tried = on_paper(history), []
     for kept in (0, 1, 3, 9, len(history)):
 
-        def still_fails(candidate: list[_T], kept: int = kept) -> bool:
+        def still_fails(candidate: list[T], kept: int = kept) -> bool:
             found = on_paper(candidate) if time.monotonic() < deadline else None
             return found is not None and (not kept or found == state)
 
@@ -57,7 +54,7 @@ def _candidates(
             yield candidate
 
 
-def _reduced(history: list[_T], still_fails: Callable[[list[_T]], bool], kept: int) -> list[_T]:
+def _reduced[T](history: list[T], still_fails: Callable[[list[T]], bool], kept: int) -> list[T]:
     """Leave out runs of steps, long ones first, as delta debugging does; keep the last ones."""
     size = len(history)
     while size:
@@ -72,6 +69,6 @@ def _reduced(history: list[_T], still_fails: Callable[[list[_T]], bool], kept: i
     return history
 
 
-def _without_a_run(history: list[_T], size: int) -> Iterator[list[_T]]:
+def _without_a_run[T](history: list[T], size: int) -> Iterator[list[T]]:
     end = len(history) - 1
     return (history[:at] + history[min(at + size, end) :] for at in range(0, end, size))

@@ -41,7 +41,7 @@ class _Found(NamedTuple):
     state: Any
     wrong: Wrong
 
-    def is_like(self, other: "_Found") -> bool:
+    def is_like(self, other: _Found) -> bool:
         one, two = self.wrong, other.wrong
         is_as_bad = bool(one.harm) >= bool(two.harm) and one.certain >= two.certain
         return (one.symptom or one.case) == (two.symptom or two.case) and is_as_bad

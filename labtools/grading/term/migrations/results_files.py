@@ -41,7 +41,7 @@ def _read(term: Term) -> dict[str, list[LabResult]]:
             if stored["labs"][0]["version"] > VERSION:
                 raise Unusable(f"{path} is from a newer grader: update, or give another folder")
             found[path.parent.name] = from_json(stored)
-        except (OSError, ValueError, LookupError, TypeError, AttributeError):
+        except OSError, ValueError, LookupError, TypeError, AttributeError:
             continue  # damaged, so it is graded again
     return found
 

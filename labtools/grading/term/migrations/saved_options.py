@@ -141,5 +141,5 @@ def _columns(out: Path) -> dict[LabId, str]:
         return {}
     try:
         return {lab: str(title) for lab, title in json.loads(path.read_bytes())}
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise Unusable(f"{path} is damaged: delete it, and give --column again") from None

@@ -21,7 +21,7 @@ REMOVED = "a removed student"
 class Census:
     """Knows the names of the record, and collects those that other files have beyond them."""
 
-    def __init__(self, term: Term, at_start: "Census | None" = None) -> None:
+    def __init__(self, term: Term, at_start: Census | None = None) -> None:
         """`at_start` is this run's first census, if the run has entered its download since."""
         self._at_start = at_start
         self.removed: dict[str, set[str]] = {}  # each folder, with the names that its student had

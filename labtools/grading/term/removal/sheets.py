@@ -102,7 +102,7 @@ def _text_if_shorter(path: Path, before: list[list[str]], now: list[list[str]]) 
 def _own_table(path: Path) -> list[list[str]]:
     try:
         return list(filter(None, csv.reader(io.StringIO(path.read_text("utf-8-sig")))))
-    except (ValueError, csv.Error):
+    except ValueError, csv.Error:
         return []
 
 

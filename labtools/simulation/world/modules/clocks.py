@@ -84,7 +84,7 @@ class _Datetime(datetime.datetime, metaclass=_StandsForItsBase):
 
     @classmethod
     def utcnow(cls) -> Any:
-        return cls.now(datetime.timezone.utc).replace(tzinfo=None)
+        return cls.now(datetime.UTC).replace(tzinfo=None)
 
     @classmethod
     def today(cls) -> Any:

@@ -56,10 +56,10 @@ class Channel(Identified):
         request_serializer: Callable[[Any], bytes] | None = None,
         response_deserializer: Callable[[bytes], Any] | None = None,
         _registered_method: bool = False,
-    ) -> "_Method":
+    ) -> _Method:
         return _Method(self, method, request_serializer, response_deserializer)
 
-    def unary_stream(self, method: str, *arguments: object, **options: object) -> "Stream":
+    def unary_stream(self, method: str, *arguments: object, **options: object) -> Stream:
         return Stream()
 
     stream_unary = unary_stream
@@ -72,7 +72,7 @@ class Channel(Identified):
         for call in list(self._in_flight):
             call._rpc.end(Outcome(StatusCode.CANCELLED, "Channel closed!"))
 
-    def __enter__(self) -> "Channel":
+    def __enter__(self) -> Channel:
         return self
 
     def __exit__(self, *exception: object) -> None:
@@ -106,7 +106,7 @@ class _Method:
     def __call__(self, *arguments: Any, **options: Any) -> Any:
         return self.future(*arguments, **options).result()
 
-    def with_call(self, *arguments: Any, **options: Any) -> tuple[Any, "Call"]:
+    def with_call(self, *arguments: Any, **options: Any) -> tuple[Any, Call]:
         call = self.future(*arguments, **options)
         return call.result(), call
 
@@ -118,7 +118,7 @@ class _Method:
         credentials: object = None,
         wait_for_ready: bool | None = None,
         compression: object = None,
-    ) -> "Call":
+    ) -> Call:
         task = running()
         if task.process.is_dead:
             raise Killed

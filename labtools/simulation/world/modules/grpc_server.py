@@ -66,12 +66,12 @@ class Server(Identified):
 
     # A call
 
-    def _begin(self, rpc: Rpc) -> "_Context":
+    def _begin(self, rpc: Rpc) -> _Context:
         context = _Context(rpc, self._pool, self._listener.calls)
         self._pool.add(partial(self._serve, rpc, context))
         return context
 
-    def _serve(self, rpc: Rpc, context: "_Context") -> None:
+    def _serve(self, rpc: Rpc, context: _Context) -> None:
         task = running()
         # gRPC leaves out a call whose sender has given up while it waited for a thread.
         if rpc not in self._listener.calls or (rpc.outcome and not context._was_in_time):
@@ -89,7 +89,7 @@ class Server(Identified):
         task.serves = None
         self._listener.answer(rpc, outcome)
 
-    def _handle(self, rpc: Rpc, context: "_Context") -> Outcome:
+    def _handle(self, rpc: Rpc, context: _Context) -> Outcome:
         find: Callable[[Any], Any] = self._listener.find_handler
         for interceptor in reversed(self._interceptors):
             find = partial(interceptor.intercept_service, find)

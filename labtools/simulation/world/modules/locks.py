@@ -1,15 +1,12 @@
 """The locks, conditions and events of `threading`. They serve their waiters in turn."""
 
-import sys
 import threading
 from collections.abc import Callable
 from threading import TIMEOUT_MAX, BrokenBarrierError
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from labtools.simulation.world.modules.overlays import Identified, stands_for
 from labtools.simulation.world.scheduler import Task, Waiters, running, running_or_none
-
-_Result = TypeVar("_Result")
 
 
 def _check_timeout(blocking: bool, timeout: float) -> None:
@@ -106,10 +103,8 @@ class RLock(_Mutex):
     def _is_owned(self) -> bool:
         return self._owner is running()
 
-    if sys.version_info >= (3, 14):
-
-        def locked(self) -> bool:
-            return self._owner is not None
+    def locked(self) -> bool:
+        return self._owner is not None
 
 
 @stands_for(threading.Condition)
@@ -126,10 +121,8 @@ class Condition(Identified):
     def __exit__(self, *exception: object) -> None:
         self._lock.__exit__(*exception)
 
-    if sys.version_info >= (3, 14):
-
-        def locked(self) -> bool:
-            return self._lock.locked()
+    def locked(self) -> bool:
+        return self._lock.locked()
 
     def wait(self, timeout: float | None = None) -> bool:
         self._require_lock("wait")
@@ -141,7 +134,9 @@ class Condition(Identified):
             self.acquire()
         return is_notified
 
-    def wait_for(self, predicate: Callable[[], _Result], timeout: float | None = None) -> _Result:
+    def wait_for[Result](
+        self, predicate: Callable[[], Result], timeout: float | None = None
+    ) -> Result:
         clock = running().process
         deadline = None if timeout is None else clock.now + timeout
         while not (result := predicate()):

@@ -4,11 +4,9 @@ import dis
 import functools
 from collections.abc import Callable, Mapping
 from types import BuiltinFunctionType, FunctionType, ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 from labtools.simulation.world.scheduler import running
-
-_Class = TypeVar("_Class", bound=type)
 
 
 def changed(real: ModuleType, replacements: Mapping[str, object]) -> ModuleType:
@@ -66,14 +64,14 @@ def refused(name: str) -> type:
     return _Refused(name, (), {})
 
 
-def stands_for(*reals: type) -> Callable[[_Class], _Class]:
+def stands_for[Class: type](*reals: type) -> Callable[[Class], Class]:
     """Let a class end the run at the use of an attribute that only these real ones have.
 
     An AttributeError would not do, because the program might catch it and go wrong. If they lack
     the name too, the mistake is the program's, and it gets the error that it would really get.
     """
 
-    def decorate(kind: _Class) -> _Class:
+    def decorate(kind: Class) -> Class:
         def look_up(thing: object, name: str) -> None:
             title = reals[0].__name__ if type(thing) is kind else type(thing).__name__
             if any(name in _attributes_of(real) for real in reals):

@@ -62,7 +62,7 @@ class _Socket(Identified):
     def gettimeout(self) -> float | None:
         return self._timeout
 
-    def __enter__(self) -> "_Socket":
+    def __enter__(self) -> _Socket:
         return self
 
     __exit__ = ignore

@@ -55,7 +55,7 @@ class Thread(Identified):
         self.__ident: int | None = None
 
     @classmethod
-    def _of(cls, task: Task) -> "Thread":
+    def _of(cls, task: Task) -> Thread:
         """Return the object for a thread that the program has not started itself."""
         thread = cls(name=task.name, daemon=task.is_daemon)
         thread.__attach(task)
@@ -155,7 +155,7 @@ class Local:
 
     __slots__ = "_arguments", "__dict__"
 
-    def __new__(cls, *arguments: Any, **options: Any) -> "Local":
+    def __new__(cls, *arguments: Any, **options: Any) -> Local:
         local = object.__new__(cls)
         object.__setattr__(local, "_arguments", (arguments, options))
         running().locals[id(local)] = local, object.__getattribute__(local, "__dict__")

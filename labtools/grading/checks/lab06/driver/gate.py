@@ -2,7 +2,6 @@
 
 import contextlib
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from labtools.author import HOST, Call, Failed, Scene, failure
 from labtools.grading.checks.lab06.driver import timing
@@ -18,7 +17,6 @@ from labtools.rules.requests import number_of
 from labtools.rules.specs.lab6 import ME, RequestVote
 from labtools.rules.task import APPEND, VOTE
 
-_Server = TypeVar("_Server", bound=Subject)
 _TIMER_WAITS = 40.0  # s of the time limit that are for waits for our timeouts
 _EMPTY_LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0)  # the index and the term; some count from -1
 _LEAP = 20  # terms; its own elections do not get so far while the machine stalls
@@ -199,12 +197,12 @@ def prove_elections(scene: Scene, own: list[Sample]) -> None:
     prove(scene, BALLOTS, ballots, Subject, votes)
 
 
-def prove(
+def prove[Server: Subject](
     scene: Scene,
     kind: str,
     own: list[Sample],
-    new: Callable[[Scene], _Server],
-    trial: Callable[[_Server], object],
+    new: Callable[[Scene], Server],
+    trial: Callable[[Server], object],
     doubt: str = "",
 ) -> None:
     """Let the grader send requests of a kind only if it can reproduce the server's `own`.
@@ -221,8 +219,8 @@ def prove(
         dialect.extras.obstacles[kind] = f"{doubt}, and the server does not take the grader's"
 
 
-def passes(
-    scene: Scene, new: Callable[[Scene], _Server], trial: Callable[[_Server], object]
+def passes[Server: Subject](
+    scene: Scene, new: Callable[[Scene], Server], trial: Callable[[Server], object]
 ) -> bool:
     """Tell whether a `new` server passes a trial. That is repeated if the machine stalls."""
     for _ in range(_TRIES):

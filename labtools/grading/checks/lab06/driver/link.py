@@ -69,7 +69,7 @@ class PeerCall:
     record: Call | None = None
 
 
-def _links(scene: Scene) -> list["Link"]:
+def _links(scene: Scene) -> list[Link]:
     return []
 
 

@@ -5,15 +5,13 @@ import functools
 import itertools
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import TypeVar
 
 from labtools.author import Failed, Scene, Spoiled, Unsafe, each_row
 from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab06.driver.subject import Subject
 
 _Scenario = Callable[[Scene], None]
-_Server = TypeVar("_Server", bound=Subject)
-Row = Callable[[_Server], object]
+type Row[Server: Subject] = Callable[[Server], object]
 # Limits for one table, since each failure or repeat takes seconds.
 _MOST_FAILURES = 2
 _MOST_REPEATS = 6
@@ -28,7 +26,9 @@ def rows(steps: Callable[..., object], **dimensions: Iterable[object]) -> list[R
     return found
 
 
-def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_Server]]) -> None:
+def table[Server: Subject](
+    scene: Scene, new: Callable[[Scene], Server], *parts: Iterable[Row[Server]]
+) -> None:
     """Take rows on one server, and after a failure on a `new` one.
 
     A row is repeated on a new server if its set-up fails on a used one, or if load may be at fault.
@@ -38,7 +38,7 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
     passed = 0
     repeats = 0
 
-    def take(row: Row[_Server]) -> None:
+    def take(row: Row[Server]) -> None:
         nonlocal server, opening, passed, repeats
         if server.is_spent:
             forget(scene)

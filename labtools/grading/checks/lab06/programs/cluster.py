@@ -9,7 +9,6 @@ import itertools
 import time
 from collections import Counter
 from collections.abc import Callable
-from typing import TypeVar
 
 from labtools import author
 from labtools.author import (
@@ -41,7 +40,6 @@ from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.requests import Sent, number_of, sent
 from labtools.rules.task import APPEND, VOTE
 
-_T = TypeVar("_T")
 _ELECTIONS = 5  # for a favoured candidate, whose votes a busy machine can make late
 _PRE_VOTES = 3  # that a voter must refuse; at first it may still believe in the last leader
 
@@ -276,7 +274,7 @@ class Cluster:
                 voters.add(request.receiver)
         return sorted(voters)
 
-    def until(self, fact: Callable[[], _T | None], expected: str, timeout: float = 0.0) -> _T:
+    def until[T](self, fact: Callable[[], T | None], expected: str, timeout: float = 0.0) -> T:
         programs = [server.program for server in self.servers.values()]
         timeout = timeout or patience(self.scene)
         if found := wait(fact, *programs, timeout=timeout, every=0.02):

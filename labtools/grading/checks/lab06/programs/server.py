@@ -97,7 +97,7 @@ class Server:
         self.caller = Caller(f"{HOST}:{self.port}", scene, self.lane)
         scene.callback(self.caller.close)
 
-    def called_by(self, lane: str) -> "Server":
+    def called_by(self, lane: str) -> Server:
         """Return the same server, with calls that come from another lane."""
         other = copy.copy(self)
         other.caller = Caller(f"{HOST}:{self.port}", self.scene, self.lane, lane)

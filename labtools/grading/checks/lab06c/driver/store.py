@@ -5,7 +5,7 @@ import itertools
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labtools.author import (
     GRADER,
@@ -35,7 +35,6 @@ from labtools.rules.task import APPEND, VOTE
 
 TIMEOUT = 6.0  # s for a result; that is many elections
 SENDING_TIME = 0.5  # s after which a leader that has not sent a new entry is not going to
-_T = TypeVar("_T")
 
 
 def new_key(scene: Scene) -> str:
@@ -127,11 +126,11 @@ class Servers:
 
         wait_with_extensions(self.scene, wait_once, seconds, self.measure_delay())
 
-    def until(self, fact: Callable[[], _T | None], expected: str) -> _T:
+    def until[T](self, fact: Callable[[], T | None], expected: str) -> T:
         """Wait for a fact, but not beyond an exception of a server."""
         programs = [self.cluster[number] for number in self.cluster.alive]
 
-        def look() -> _T | None:
+        def look() -> T | None:
             broken = [program for program in programs if program.crashed or program.has_own_error]
             if broken:
                 raise failure(expected, "", *broken)
@@ -157,7 +156,7 @@ class Store(Servers):
             self.leader()
 
     @staticmethod
-    def shared(scene: Scene) -> "Store":
+    def shared(scene: Scene) -> Store:
         """Return the cluster of the check before in this batch, unless that has failed."""
         stores = scene.known(list[Store])
         if not stores or not stores[-1].cluster.alive:
@@ -260,7 +259,7 @@ class Store(Servers):
 
     # Clients
 
-    def client(self) -> "Client":
+    def client(self) -> Client:
         """Return a new client. Every other one has an id that needs 63 bits, as drawn ones do."""
         number = next(self._client_ids)
         return Client(self, number if number % 2 else 9 * 10**18 + number, "client")
@@ -271,14 +270,14 @@ class Store(Servers):
         self.other.set(key, "new").send()
         return key
 
-    def begin_write(self, key: str, send: Callable[[], _T]) -> Future[_T]:
+    def begin_write[T](self, key: str, send: Callable[[], T]) -> Future[T]:
         """Send a write in the background, and wait until the leader has sent the entry."""
         before = len(self.entries(key))
         pending = self.begin(send)
         self.give_time(SENDING_TIME, until=lambda: len(self.entries(key)) > before)
         return pending
 
-    def overlap(self, key: str, *writes: "Write") -> None:
+    def overlap(self, key: str, *writes: Write) -> None:
         """Send writes in this order, and let none be committed before the last is sent."""
         fault = self.block_commits()
         in_flight = [self.begin_write(key, write.send) for write in writes]
@@ -346,10 +345,10 @@ class Client:
         self._sequences = itertools.count(1)
         self.connection = ClusterClient(store.scene, store.cluster, spec.has_result, lane, TIMEOUT)
 
-    def set(self, key: str, value: str | None) -> "Write":
+    def set(self, key: str, value: str | None) -> Write:
         return self._write("SetVal", key=key, value=value)
 
-    def swap(self, key: str, expected: str | None, value: str | None) -> "Write":
+    def swap(self, key: str, expected: str | None, value: str | None) -> Write:
         """Return a CompareAndSet; None stands for an absent value."""
         return self._write("CompareAndSet", key=key, expected=expected, value=value)
 
@@ -376,7 +375,7 @@ class Client:
             failed.steps = self._store.steps(fields["key"])
             raise
 
-    def _write(self, name: str, **fields: object) -> "Write":
+    def _write(self, name: str, **fields: object) -> Write:
         return Write(self, name, fields | {"client_id": self.id, "sequence": next(self._sequences)})
 
 

@@ -55,7 +55,7 @@ class Channel(Identified):
         request_serializer: Callable[[Any], bytes] | None = None,
         response_deserializer: Callable[[bytes], Any] | None = None,
         _registered_method: bool = False,
-    ) -> "UnaryUnaryMultiCallable":
+    ) -> UnaryUnaryMultiCallable:
         return UnaryUnaryMultiCallable(self, method, request_serializer, response_deserializer)
 
     def unary_stream(self, method: str, *arguments: object, **options: object) -> Stream:
@@ -95,7 +95,7 @@ class Channel(Identified):
         for call in list(self._in_flight):
             call.cancel()
 
-    async def __aenter__(self) -> "Channel":
+    async def __aenter__(self) -> Channel:
         return self
 
     async def __aexit__(self, *exception: object) -> None:
@@ -125,7 +125,7 @@ class UnaryUnaryMultiCallable:
         credentials: object = None,
         wait_for_ready: bool | None = None,
         compression: object = None,
-    ) -> "UnaryUnaryCall":
+    ) -> UnaryUnaryCall:
         channel = self._channel
         channel._require_open()
         channel._is_idle = False
@@ -235,7 +235,7 @@ class UnaryUnaryCall(Identified):
     def done(self) -> bool:
         return self._outcome is not None
 
-    def add_done_callback(self, callback: Callable[["UnaryUnaryCall"], object]) -> None:
+    def add_done_callback(self, callback: Callable[[UnaryUnaryCall], object]) -> None:
         if self.done():
             callback(self)
         else:

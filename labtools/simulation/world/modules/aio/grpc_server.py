@@ -83,7 +83,7 @@ class Server(Identified):
 
     # A call
 
-    def _begin(self, rpc: Rpc) -> "_Context":
+    def _begin(self, rpc: Rpc) -> _Context:
         handler = AsyncTask(self._process, rpc.method)
         handler.serves = rpc
         handler.obstacle = self._loop.selector
@@ -91,14 +91,14 @@ class Server(Identified):
         self._loop.selector.post(partial(self._start_task, handler, context))
         return context
 
-    def _start_task(self, handler: AsyncTask, context: "_Context") -> None:
+    def _start_task(self, handler: AsyncTask, context: _Context) -> None:
         assert self._variables is not None
         task = self._variables.copy().run(self._asyncio.Task, self._serve(context), loop=self._loop)
         handler.attach(task)
         handler.obstacle = None
         context._run_in(task)
 
-    async def _serve(self, context: "_Context") -> None:
+    async def _serve(self, context: _Context) -> None:
         rpc = context._rpc
         try:
             method = await self._find_handler(self._interceptors, details_of(rpc))
@@ -127,7 +127,7 @@ class Server(Identified):
         return await first.intercept_service(partial(self._find_handler, others), details)
 
 
-def _serve_in_thread(method: Any, request: Any, context: "_Context") -> None:
+def _serve_in_thread(method: Any, request: Any, context: _Context) -> None:
     """Run a handler that is no coroutine function. It goes on even if its call is cancelled."""
     thread = running()
     thread.serve(context._rpc)
@@ -258,7 +258,7 @@ class _Context:
     def time_remaining(self) -> float | None:
         return time_remaining(self._rpc)
 
-    def add_done_callback(self, callback: Callable[["_Context"], object]) -> None:
+    def add_done_callback(self, callback: Callable[[_Context], object]) -> None:
         self._callbacks.append(partial(callback, self))
 
     def peer(self) -> str:

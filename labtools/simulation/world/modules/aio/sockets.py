@@ -17,7 +17,7 @@ class _Unused:
     async def wait_closed(self, *exception: object) -> None:
         """It has nothing to send first."""
 
-    async def __aenter__(self) -> "_Unused":
+    async def __aenter__(self) -> _Unused:
         return self
 
     __aexit__ = wait_closed

@@ -28,7 +28,7 @@ class AsyncTask:
         process.around.observer.started(self)
 
     @classmethod
-    def of(cls, task: Any, process: Process) -> "AsyncTask":
+    def of(cls, task: Any, process: Process) -> AsyncTask:
         if "_activity" not in vars(task):
             function = getattr(task.get_coro(), "__name__", "")
             cls(process, f"the task {function}".strip()).attach(task)
