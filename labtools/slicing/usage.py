@@ -260,8 +260,10 @@ def _attribute(owner: Any, name: str) -> tuple[object, object]:
     for kind in (owner if is_class else type(owner)).__mro__:
         if name in vars(kind):
             value = vars(kind)[name]
-            if type(value) in _FIELDS and not is_class:
-                with contextlib.suppress(AttributeError):  # A slot may not be set yet.
+            is_field = type(value) in _FIELDS or value is io.TextIOWrapper.buffer
+            if is_field and not is_class:
+                # A slot may not be set yet, and a buffer may be detached.
+                with contextlib.suppress(AttributeError, ValueError):
                     return owner, value.__get__(owner)
             return kind, value
     return owner, _UNKNOWN

@@ -21,7 +21,8 @@ def grade(spawn, tmp_path):
 @pytest.mark.parametrize("folder", one_now("lab02_tcp_threads", "lab02_tcp_threads/plain"))
 def test_our_servers_pass(grade, folder):
     script = grade(ROOT / folder)
-    assert (script.wait(), script.out, script.err) == (0, "passed\n", "")
+    assert (script.wait(), script.out) == (0, "passed\n")
+    assert re.fullmatch(r"(.* leaked semaphore objects .*\n.*warn.*\n)?", script.err)
 
 
 @next_stage

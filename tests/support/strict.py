@@ -28,6 +28,8 @@ USUAL_SUMMARY = "fE"  # pytest's default for -r
 def pytest_configure(config: pytest.Config) -> None:
     for warning in WARNINGS_THAT_FAIL:
         config.addinivalue_line("filterwarnings", f"error::{warning}")
+    # Hypothesis gives this warning of a generator of its own, which it does keep.
+    config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
     if config.getoption("reportchars", None) == USUAL_SUMMARY:
         config.option.reportchars = "a"  # It also says why tests are skipped.
     if config.pluginmanager.hasplugin("timeout") and not is_timeout_given(config):

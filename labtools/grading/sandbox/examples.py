@@ -90,9 +90,10 @@ class Runner(doctest.DocTestRunner):
         name = ".".join(path.relative_to(top).with_suffix("").parts)
         own_folders = [str(top), str(path.parent), str(self._folder)]
         standard_folders = sys.path[1:]
-        for own_module in pkgutil.iter_modules(own_folders):
-            if own_module.name != "__main__":
-                sys.modules.pop(own_module.name, None)  # doctest may have loaded one of that name.
+        own_modules = {module.name for module in pkgutil.iter_modules(own_folders)} - {"__main__"}
+        for loaded in list(sys.modules):  # doctest may have loaded a package of such a name.
+            if loaded.partition(".")[0] in own_modules:
+                del sys.modules[loaded]
         sys.path[:] = [*own_folders, *standard_folders]
         module = import_module(name)
         sys.path.sort(key=lambda folder: folder in own_folders)
