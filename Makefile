@@ -7,7 +7,6 @@ override VENV := $(patsubst %/,%,$(VENV))
 ifneq ($(words $(VENV)),1)
 $(error VENV must name one folder, without spaces)
 endif
-REQUIREMENTS := requirements-dev.txt
 RUN := $(VENV)/bin/python
 # The stamps: empty files, each dated when pip has last installed some packages without an error.
 INSTALLED := $(VENV)/lib/installed
@@ -19,7 +18,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 # In a terminal, `. .venv/bin/activate` then gives the packages and `labs`.
 ## Install all packages into .venv; plain `make` does this
-venv: $(INSTALLED)-$(notdir $(REQUIREMENTS))
+venv: $(INSTALLED)-requirements-dev.txt
 	@$(IS_CONDA) || (. $(VENV)/bin/activate && test "$$VIRTUAL_ENV" -ef $(VENV)) || \
 		$(call fail,$(VENV) was moved or copied from another place. $(START_AFRESH))
 	@test "$$($(VENV)/bin/labs --version 2>/dev/null)" = "$$($(RUN) -m labtools --version)" || \
@@ -283,7 +282,7 @@ $(INSTALLED)-demo: labtools/requirements.txt | _environment
 	-@touch $@
 
 # Compiling would take most of the time, and few of these modules are ever imported.
-$(INSTALLED)-$(notdir $(REQUIREMENTS)): $(REQUIREMENTS) requirements.txt labtools/grading/term/requirements.txt $(INSTALLED)-demo
+$(INSTALLED)-requirements-dev.txt: requirements-dev.txt requirements.txt labtools/grading/term/requirements.txt $(INSTALLED)-demo
 	@echo "Installing the packages of $< ..."
 	@$(PIP_INSTALL) --no-compile --requirement $<
 	-@touch $@
