@@ -123,7 +123,13 @@ lab = Lab("rows", programs={"server": "server.py"})
 @check(points=POINTS)
 def doubles(scene):
     server = scene.run("server")
-    each_row(scene, ORDER, lambda n: require("wrong" not in server.answer(n), "right", n, n == "1"))
+
+    def take(n):
+        # Not `answer`: it would end at the pause in which Python formats a traceback.
+        verdict = server.ask(n, "right|wrong", "a verdict")[0]
+        require(verdict == "right", "right", n, certain=n == "1")
+
+    each_row(scene, ORDER, take)
 
 @check(points=1)
 def other(scene):
