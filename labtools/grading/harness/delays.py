@@ -61,7 +61,7 @@ class Delays:
         """
         if self._lateness() > STALL:
             return True
-        return self.matter(pids) and any(map(_runnable_threads, pids))
+        return self.matter(pids) and any(map(runnable_threads, pids))
 
 
 def too_much(late: float, waited: float, seconds: float) -> bool:
@@ -82,11 +82,11 @@ def is_load_ours() -> bool:
         return False
     beside_this_thread = int(runnable_and_all.partition("/")[0]) - 1
     descendants = psutil.Process().children(recursive=True)
-    ours = sum(_runnable_threads(process.pid) for process in descendants)
+    ours = sum(runnable_threads(process.pid) for process in descendants)
     return ours > max(beside_this_thread - ours, 0)
 
 
-def _runnable_threads(pid: int) -> int:
+def runnable_threads(pid: int) -> int:
     """Return how many threads of a process run or wait for a processor; 0 except on Linux."""
     count = 0
     with contextlib.suppress(OSError):  # The process has ended.

@@ -9,6 +9,7 @@ from dataclasses import replace
 from labtools.grading.common.results import LOST
 from labtools.grading.harness import tested
 from labtools.grading.harness.blame import steps_of, wrong_step
+from labtools.grading.harness.late_tracebacks import await_tracebacks
 from labtools.grading.harness.row_paths import RowPaths
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import (
@@ -184,6 +185,7 @@ def _is_own(failed: Failed) -> bool:
 def _freeze_report(scene: Scene, failed: Failed) -> Failed:
     """Store the steps, the output and the diagram in a failure before the next row changes them."""
     failed.trace = trace_of(scene, failed)
+    await_tracebacks(scene.programs)
     failed.seen = scene.with_exceptions(failed.seen)
     failed.notes.wrong_step = wrong_step(scene, failed)
     failed.steps, failed.spans = steps_of(scene, failed)

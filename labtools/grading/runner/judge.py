@@ -29,6 +29,7 @@ from labtools.grading.harness import pictures, tested
 from labtools.grading.harness.blame import steps_of, wrong_step
 from labtools.grading.harness.delays import Delays, is_load_ours
 from labtools.grading.harness.lab import sentence_of
+from labtools.grading.harness.late_tracebacks import await_tracebacks
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.row_paths import RowPaths
 from labtools.grading.harness.scenarios import RowCount, trace_of
@@ -227,6 +228,7 @@ def _add_circumstances(outcome: Outcome, scene: Scene, job: Job, delays: Delays)
     is_late = delays.matter(pids)
     outcome.starved = delays.may_explain_a_timeout(pids)
     outcome.has_own_load = is_late and is_load_ours()
+    await_tracebacks(scene.programs)  # The load was measured first, since this lets it pass.
     has_raised = any(program.has_own_error for program in scene.programs)
     outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
     outcome.delayed &= is_late and not has_raised
