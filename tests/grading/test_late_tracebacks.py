@@ -3,7 +3,6 @@
 import pytest
 
 from labtools.author import each_row, require
-from labtools.grading.common.jobs import Job
 from labtools.grading.harness import late_tracebacks
 from labtools.grading.harness.delays import Delays
 from labtools.grading.runner import judge
@@ -19,11 +18,6 @@ def serve():
         print("closed")
 """
 IN_A_THREAD = "(thread := threading.Thread(target=serve)).start()\nthread.join()\ninput()"
-
-
-@pytest.fixture
-def job(tmp_path):
-    return Job(2, "gate", "", home=str(tmp_path))
 
 
 def seen_by_a_check(scene, job, source, is_table=False):
