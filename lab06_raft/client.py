@@ -21,7 +21,8 @@ from cli import pipeline, shell
 from network import proto_stubs, rpc
 from network.rpc import grpc
 from raft_client import AsyncClient, OutcomeUnknown
-from raft_client.leader import TUNNEL_ADVICE
+from raft_client.contract import HAS_TO_WAIT
+from raft_client.leader import TUNNEL_ADVICE, has_to_wait
 from raft_client.process import Background
 from raft_client.status import ServerStatus
 
@@ -214,7 +215,7 @@ class Client(pipeline.Shell):
 
     def _why_failed(self, error: Exception) -> str:
         """Return the line for an error of the library, which names gRPC's last status."""
-        if TUNNEL_ADVICE in str(error):
+        if TUNNEL_ADVICE in str(error) or HAS_TO_WAIT in str(error):
             return cli.printable(str(error))
         if grpc.StatusCode.UNIMPLEMENTED.name in str(error):
             return rpc.lacks_call(self.target, "raft.proto")
@@ -234,7 +235,7 @@ class Client(pipeline.Shell):
                 return self.attempt(method, request, deadline)
             except grpc.RpcError as error:
                 errors.append(error)
-                if error.code() is not grpc.StatusCode.UNAVAILABLE:
+                if error.code() is not grpc.StatusCode.UNAVAILABLE or has_to_wait(error):
                     break
         is_swap, code = method in ("CompareAndSet", "Delete"), errors[-1].code()
         if is_swap and any(map(_may_have_run, errors)):
@@ -243,6 +244,9 @@ class Client(pipeline.Shell):
             self.fail(rpc.lacks_call(self.target, "raft.proto"))
         elif code in REFUSALS:
             self.fail(cli.printable(errors[-1].details()))
+        elif has_to_wait(errors[-1]):
+            self.fail("False" if method == "SetVal" else f"The server {self.target} is unavailable")
+            cli.complain(cli.printable(errors[-1].details()))
         else:
             self.fail(f"The server {self.target} is unavailable")
         return None
@@ -262,7 +266,8 @@ class Client(pipeline.Shell):
 def _may_have_run(error: grpc.RpcError) -> bool:
     """Tell whether a server may have carried out a failed call; only gRPC's text shows that."""
     was_not_sent = any(it in (error.details() or "") for it in ("failed to connect", "resol"))
-    return not (was_not_sent or error.code() in (*REFUSALS, grpc.StatusCode.UNIMPLEMENTED))
+    is_refused = has_to_wait(error) or error.code() in (*REFUSALS, grpc.StatusCode.UNIMPLEMENTED)
+    return not (was_not_sent or is_refused)
 
 
 def _describe(server: ServerStatus) -> str:

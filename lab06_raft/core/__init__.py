@@ -10,7 +10,10 @@
 
     guard.py           how a server that has lost its data recovers before it counts again
     memory_guard.py    that for a server without a data directory, which forgets at each stop
-    disk_guard.py      and for one whose data directory was lost
+    memories.py        what such a server knows of its own memory, and of its peers'
+    memory_reports.py  what each of its messages tells of that
+    caretaker.py       a leader that may lack a write sends only heartbeats
+    disk_guard.py      the guard of a server whose data directory was lost
     histories.py       notices a leader whose log does not continue the committed entries
 
     commands.py        what each command does to a value; add your own here

@@ -92,6 +92,13 @@ def has_result(entry: AnyEntry) -> bool:
     return VERSIONS[type(entry)] > 0
 
 
+def changes_empty_store(entry: AnyEntry) -> bool:
+    """Tell whether an entry may set a value in a store that has none."""
+    if isinstance(entry, SwapEntry):
+        return entry.compares and entry.expected is None and not entry.deletes
+    return bool(entry.key)
+
+
 def sizes_of(entry: AnyEntry) -> list[int]:
     """Return the bytes in each text of an entry: its key, its value, and any others."""
     sizes = [len(entry.key.encode()), len(entry.value.encode())]

@@ -21,7 +21,7 @@ the logs (histories.py), and can miss three cases:
 from collections.abc import Callable
 
 from . import histories
-from .guard import has_caught_up
+from .guard import has_caught_up, has_committed_as_leader
 from .protocol import (
     AppendEntriesRequest,
     Call,
@@ -60,6 +60,9 @@ class DiskGuard:
         warn: prints a line, unless it has done so before.
     """
 
+    has_disk = True
+    reason_to_wait = ""
+
     def __init__(self, raft: Raft, record: Record, new_id: int, warn: Callable[[str], None]):
         self._raft = raft
         self._warn = warn
@@ -69,6 +72,7 @@ class DiskGuard:
         self._committed = record.committed
         self._answered: set[int] = set()  # the peers that have answered a call for their terms
         self.is_recovering = record.is_recovering
+        self.has_caught_up = False
         if self._log.last_index and not record.directories:
             # An earlier format has neither ids nor a commit index. Assume that all peers have had
             # data, and that the cluster's very first write is committed.
@@ -94,43 +98,64 @@ class DiskGuard:
         del of_peers[self._raft.node_id]
         return ids_to_text(of_peers)
 
-    def admits_request(self, request: Request, headers: Headers, now: float) -> bool:
-        """Tell whether the core may answer a request.
+    def reconcile_request(self, request: Request, headers: Headers, now: float) -> None:
+        """Learn the sender's ids, which may show that this server has lost its data.
 
         Raises:
-            OtherHistory: following its sender would erase or spoil committed entries.
+            OtherHistory: following the sender would erase or spoil committed entries.
         """
         ids = headers.directories
         if not (ids or isinstance(request, RequestVoteRequest)):
             ids = ids_to_text({request.leader_id: _UNKNOWN})
-        if not self._learn(ids):
+        if self._is_other_cluster(ids):
             raise OtherCluster
+        self._learn(ids)
         if isinstance(request, RequestVoteRequest):
-            return not self.is_recovering
+            return
         if histories.contradicts(self._raft, request, headers.digest, self._commit_index):
             raise OtherHistory
+
+    def admits_request(self, request: Request, headers: Headers) -> bool:
+        if isinstance(request, RequestVoteRequest):
+            return not self.is_recovering
         if self.is_recovering and self._peers_to_ask():
             return False
         return not self._is_behind_snapshot(request)
 
-    def note_answered(self, request: Request) -> None:
-        if self.is_recovering and has_caught_up(self._raft, request):
+    def note_answered(self, request: Request, headers: Headers, now: float) -> None:
+        if has_caught_up(self._raft, request):
             self.is_recovering = False
+            self.has_caught_up = True
+        elif not (headers.directories or isinstance(request, RequestVoteRequest)):
+            self.has_caught_up = True  # A plain leader may never commit an entry of its own term.
 
-    def admits_reply(self, call: Call, reply: Reply, headers: Headers, now: float) -> bool:
-        is_own = self._learn(headers.directories)
-        if is_own and not call.request.term:
+    def turn_away(self, request: Request, headers: Headers, now: float) -> None:
+        """Do nothing: the timer asks for the terms."""
+
+    def reconcile_reply(self, call: Call, reply: Reply, headers: Headers, now: float) -> None:
+        if self._is_other_cluster(headers.directories):
+            return
+        self._learn(headers.directories)
+        if not call.request.term:
             self._answered.add(call.peer)
-        # A recovering server counts no vote: it may have stood before it knew of its loss.
-        return is_own and not (self.is_recovering and call.request.term)
 
-    def note_failure(self, call: Call, is_refused: bool, now: float) -> None:
+    def admits_reply(self, call: Call, headers: Headers) -> bool:
+        if self._is_other_cluster(headers.directories):
+            return False
+        # A recovering server counts no vote: it may have stood before it knew of its loss.
+        return not (self.is_recovering and call.request.term)
+
+    def note_failure(self, call: Call, is_refused: bool) -> None:
         """Do nothing: a peer that is down still has its disk."""
+
+    def begin_writing_if_safe(self, now: float) -> None:
+        """Do nothing: with disks, every winner writes at once."""
 
     def tick(self, now: float) -> None:
         """Do as Raft.tick; but while recovering, ask for terms in place of an election."""
         if not self.is_recovering:
             self._raft.tick(now)
+            self.has_caught_up |= has_committed_as_leader(self._raft)
             return
         self._warn(_RECOVERING)
         self._raft.resign(now)
@@ -144,13 +169,17 @@ class DiskGuard:
             return []
         return silent
 
-    def _learn(self, text: str) -> bool:
-        """Take over a peer's ids; return False if they are those of another cluster."""
+    def _is_other_cluster(self, text: str) -> bool:
+        """Tell whether a peer's ids are those of another cluster."""
         if text == self._text:
-            return True
-        ids = ids_from_text(text)
-        if _are_unrelated(ids, ids_from_text(self._told_ids())):
             return False
+        return _are_unrelated(ids_from_text(text), ids_from_text(self._told_ids()))
+
+    def _learn(self, text: str) -> None:
+        """Take over a peer's ids."""
+        if text == self._text:
+            return
+        ids = ids_from_text(text)
         own = self._raft.node_id
         if not self._log.last_index and ids.get(own) not in (None, self._ids[own]):
             self.is_recovering = True
@@ -159,7 +188,6 @@ class DiskGuard:
         for member in ids.keys() & {own, *self._raft.peers}:
             self._ids[member] = max(ids[member], self._ids.get(member, _UNKNOWN))
         self._text = ids_to_text(self._ids)
-        return True
 
     def _is_behind_snapshot(self, request: Request) -> bool:
         """Tell whether a leader has committed less than the snapshot has of its own term.

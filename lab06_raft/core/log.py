@@ -22,7 +22,7 @@ class Log:
 
     def __init__(self, snapshot_index: int, snapshot_term: int, entries: Sequence[Entry]):
         self.restart(snapshot_index, snapshot_term, entries)
-        self.saved_index, self._first_unsaved = self.last_index, self.last_index + 1
+        self.saved_index, self.first_unsaved = self.last_index, self.last_index + 1
 
     def restart(self, index: int, term: int, entries: Sequence[Entry]) -> None:
         """Replace all entries by these, which follow a snapshot up to (index, term)."""
@@ -30,7 +30,7 @@ class Log:
         self.snapshot_term = term
         self.entries: list[Entry] = []
         self._sizes = [0]  # running totals in bytes: before the first entry, and after each
-        self._first_unsaved = index + 1  # the first entry that no save has taken yet
+        self.first_unsaved = index + 1  # the first entry that no save has taken yet
         self.append(entries)
 
     @property
@@ -104,7 +104,7 @@ class Log:
         kept = index - self.snapshot_index - 1
         del self.entries[kept:], self._sizes[kept + 1 :]
         self.saved_index = min(self.saved_index, index - 1)
-        self._first_unsaved = min(self._first_unsaved, index)
+        self.first_unsaved = min(self.first_unsaved, index)
 
     def compact(self, index: int) -> None:
         """Drop all entries up to `index`, which are in the snapshot now (§7)."""
@@ -115,14 +115,10 @@ class Log:
 
     # The disk
 
-    @property
-    def is_unsaved(self) -> bool:
-        return self._first_unsaved <= self.last_index
-
     def take_unsaved(self) -> tuple[int, list[Entry]]:
         """Return the entries that no save has taken yet, and before them the index of the first."""
-        first = self._first_unsaved
-        self._first_unsaved = self.last_index + 1
+        first = self.first_unsaved
+        self.first_unsaved = self.last_index + 1
         return first, self.entries[first - self.snapshot_index - 1 :]
 
     def mark_saved(self, index: int, term: int) -> None:

@@ -80,7 +80,7 @@ class Headers(NamedTuple):
 
     directories: str = ""  # the ids of the data directories, see disk_guard.py
     digest: str = ""  # of the entry that a request continues, see histories.py
-    memory: bytes = b""  # what a sender without a data directory has, see memory_guard.py
+    memory: bytes = b""  # what a sender without a data directory has, see memory_reports.py
     versions: str = ""  # all that the sender knows, see versions.py
     older: str = ""  # those of a leader's older followers, likewise
 

@@ -22,7 +22,8 @@ The rules that make it safe:
   * an entry of the leader's own term is committed when a majority has it on disk, and so are then
     all entries before it (leader.py, §5.4.2); a committed entry is never lost, and all servers
     apply it in log order.
-They assume that no server forgets its vote or its log. guard.py deals with those that do.
+They assume that no server forgets its vote or its log. guard.py deals with those that do. It may
+let a winner lead as a caretaker, which adds nothing to the log (caretaker.py).
 
 How to drive it (serving/node.py does):
   1. Call a receiver when a message arrives, and `tick` at `deadline`. Times are in seconds.
@@ -94,7 +95,8 @@ class Raft:
         self.role = Role.FOLLOWER
         self.leader_id: int | None = None
         self.votes: set[int] = set()  # of a candidate
-        self.leadership: Leadership | None = None  # of a leader
+        self.leadership: Leadership | None = None  # of a leader, unless it is a caretaker
+        self.wins_as_caretaker = False  # Then a leader writes only after `begin_writing`.
         self._incoming: Incoming | None = None  # of a follower: the snapshot that is being received
         # For the driver.
         self._outbox: list[Call] = []
@@ -113,6 +115,10 @@ class Raft:
     def values(self) -> dict[str, str]:
         return self.replica.machine.values
 
+    @property
+    def is_caretaker(self) -> bool:
+        return self.role is Role.LEADER and not self.leadership
+
     # For the driver: what to send, what to save
 
     def take_outbox(self) -> list[Call]:
@@ -123,9 +129,13 @@ class Raft:
 
     @property
     def is_unsaved(self) -> bool:
-        """Tell whether the persistent state has changed since `take_unsaved`."""
+        """Tell whether the persistent state has changed since `take_unsaved`.
+
+        A leader's new entries count only once it sends them, so that a batch needs only one save.
+        """
         changed = (self.current_term, self.voted_for) != self._taken_state
-        return changed or self.replica.is_unsaved
+        last_index = self.leadership.released_index if self.leadership else self.log.last_index
+        return changed or self.replica.is_unsaved(last_index)
 
     def take_unsaved(self) -> Unsaved:
         """Return how the persistent state has changed since the last time."""
@@ -148,6 +158,9 @@ class Raft:
             return
         if self.leadership:
             self.leadership.broadcast()
+        elif self.is_caretaker:
+            heartbeat = AppendEntriesRequest(self.current_term, self.node_id, 0, 0, (), 0)
+            self._outbox += [Call(peer, heartbeat) for peer in self.peers]
         elif self.role is Role.FOLLOWER:
             self._become_candidate(now)
         else:
@@ -157,7 +170,7 @@ class Raft:
 
     def restart_timer(self, now: float) -> None:
         """Start the election timeout again, or a leader's time to its next heartbeat."""
-        self.timer.restart(now, leads=self.leadership is not None)
+        self.timer.restart(now, leads=self.role is Role.LEADER)
 
     # Receivers of requests
 
@@ -316,6 +329,13 @@ class Raft:
         if len(self.votes) < self.quorum:
             return
         self.role, self.leader_id = Role.LEADER, self.node_id
+        if self.wins_as_caretaker:
+            self.restart_timer(now)
+        else:
+            self.begin_writing(now)
+
+    def begin_writing(self, now: float) -> None:
+        """As the winner of this term, append its no-op, and take commands from now on."""
         self.leadership = Leadership(
             self.current_term, self.node_id, self.peers, self.quorum, self.replica, self._outbox
         )

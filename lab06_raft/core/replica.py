@@ -18,7 +18,7 @@ entries that leave the log have changed.
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from .commands import OWN_VERSION, PLAIN_VERSION, CommandFailed, version_of
+from .commands import OWN_VERSION, PLAIN_VERSION, CommandFailed, changes_empty_store, version_of
 from .log import Log
 from .protocol import Entry, Place, Saved, Snapshot, Unsaved
 from .state_machine import MAX_SESSIONS, StateMachine
@@ -98,6 +98,14 @@ class Replica:
         coming = self.log.entries[self.commit_index - self.log.snapshot_index :]
         return self.machine.may_have_forgotten(client_id, since, coming)
 
+    @property
+    def has_write(self) -> bool:
+        """Tell whether a command has changed a value, or will if the whole log is committed."""
+        if self.machine.has_changed:
+            return True
+        coming = self.log.entries[self.commit_index - self.log.snapshot_index :]
+        return any(map(changes_empty_store, coming))
+
     def last_place(self) -> Place:
         """Return the place of the last committed entry."""
         return Place(self.commit_index, self.log.term(self.commit_index))
@@ -171,11 +179,11 @@ class Replica:
 
     # The disk
 
-    @property
-    def is_unsaved(self) -> bool:
-        """Tell whether there are changes that no save has taken yet."""
+    def is_unsaved(self, last_index: int) -> bool:
+        """Tell whether there are changes that no save has taken; later entries do not count."""
         has_snapshot = bool(self._installed or self._compacted)
-        return has_snapshot or self.log.is_unsaved or self.peer_versions != self._taken_versions
+        has_entries = self.log.first_unsaved <= last_index
+        return has_snapshot or has_entries or self.peer_versions != self._taken_versions
 
     def take_unsaved(self, current_term: int, voted_for: int | None) -> Unsaved:
         """Take the changes, and return them with the rest of the persistent state."""

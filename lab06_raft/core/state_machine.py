@@ -46,6 +46,7 @@ class StateMachine:
         self.values = values
         self.ordered = Ordered(values)
         self.size = 0  # by how many characters the keys and values have grown since then
+        self.has_changed = bool(values)  # A command has set or deleted a value.
         self.sessions = sessions
         self._used: dict[int, int] = {}  # the index of each session's last entry since then
         self._restored_by = math.inf  # no other session was used after this index
@@ -76,6 +77,7 @@ class StateMachine:
         return change
 
     def _set(self, key: str, old: str | None, value: str | None) -> tuple[str, str | None]:
+        self.has_changed |= value != old
         if value is not None:
             self.size += len(value) + (len(key) if old is None else -len(old))
             self.values[key] = value

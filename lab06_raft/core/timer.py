@@ -3,15 +3,13 @@
 An election is due one election timeout after the timer's last restart (§5.2). As in the lab's text,
 a server keeps its timeout, and draws a new one only when an election of its own has failed.
 
-A silent leader need not be dead, so four things put an election off:
+A silent leader need not be dead, so three things put an election off:
   * Overload stretches the timeout (`note_lateness`).
   * After a stall of this process, heartbeats may still wait in its sockets (`note_lateness`).
-  * While a save runs, a candidate could not save its own vote (`is_saving`).
   * A leader checks an address before it sends heartbeats there (`restart_for_check`).
 A second stall or check in a row does not, or these could prevent every election.
 """
 
-import math
 from collections import deque
 from collections.abc import Callable
 
@@ -33,7 +31,6 @@ class Timer:
         self._new_timeout = new_timeout
         self.timeout = new_timeout()
         self.slowdown = 1.0  # the factor by which overload slows this process
-        self.is_saving = False
         self._lateness = deque([0.0] * _SAMPLES, maxlen=_SAMPLES)
         self._quiet_until = 0.0  # after a stall, no election begins before this time
         self.restart(now)
@@ -43,8 +40,6 @@ class Timer:
         """When the server has to act."""
         if self._leads:
             return self.ends_at
-        if self.is_saving:
-            return math.inf
         return max(self.ends_at + self.slack, self._quiet_until)
 
     @property

@@ -10,6 +10,7 @@
     resolver.py        looks a peer's host name up, and keeps its IP addresses
 
     trust.py           which process counts as which peer
+    setups.py          keeps out a server with other ids, or with another choice of --data-dir
     peer_checks.py     builds the links, has them checked, and answers the peers' checks
     peer_warnings.py   warns of a peer's wrong address
     loopback.py        warns if other machines cannot reach this server's own address

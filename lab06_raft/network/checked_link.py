@@ -2,15 +2,17 @@
 
 import asyncio
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import cli
-from core.raft import Raft
+from core.raft import Raft, Role
 
 from .codec import messages
 from .link import DISCONNECTED, CallFailed, Failure, Link
 from .peer_warnings import Warnings
-from .trust import Message, StatusReply, Trust, Verdict, has_other_id
+from .setups import Setups
+from .trust import Message, StatusReply, Trust, Verdict, has_other_id, name_of
 
 _CALL_BACK_TIMEOUT = 1.0  # s for each of two attempts
 _CHECK_TIMEOUT = 2.5  # s; it covers the call back
@@ -25,7 +27,8 @@ class Caller:
     raft: Raft
     trust: Trust
     warnings: Warnings
-    is_suspended: bool = False  # then no call goes out
+    setups: Setups
+    is_suspended: Callable[[], bool]  # then no call goes out
 
 
 class CheckedLink:
@@ -53,7 +56,7 @@ class CheckedLink:
         if self.finding.verdict is Verdict.UNKNOWN:
             timeout = await self._await_check(timeout)
         stands_back = method == "RequestVote" and self._trust.should_stand_back()
-        if self._caller.is_suspended or stands_back or not self.finding.counts:
+        if self._caller.is_suspended() or stands_back or not self.finding.counts:
             raise CallFailed(Failure.NOT_SENT)
         message.addressee = self.finding.name
         if method in _WITH_SENDER:
@@ -132,7 +135,9 @@ class CheckedLink:
             peer_id=raft.node_id,
             process=self._trust.process,
             ids=[raft.node_id, *raft.peers],
-            leader_term=raft.current_term if raft.leadership else 0,
+            leader_term=raft.current_term if raft.role is Role.LEADER else 0,
+            setup=self._caller.setups.own(),
+            addressee=name_of(self._peer_id, 0),
         )
 
     async def _judge(self, status: StatusReply | Failure) -> None:
@@ -141,7 +146,11 @@ class CheckedLink:
         elif isinstance(status, Failure):
             self._trust.doubt(self._peer_id)
         else:
-            self._trust.note_status(self._peer_id, status, self._now())
+            setups = self._caller.setups
+            difference = setups.difference(self._peer_id, status.addresses, status)
+            self._trust.note_status(self._peer_id, status, self._now(), bool(difference))
+            if self.finding.verdict is Verdict.OTHER_SETUP:
+                setups.exit_or_warn(difference, status.setup)
             self._caller.warnings.about_peer(self._peer_id, self.address, status)
             if not self.finding.counts:
                 await self._link.abandon()
@@ -176,7 +185,7 @@ class CheckedLink:
         self, request: Message, timeout: float, anew: bool = False
     ) -> StatusReply | Failure:
         """Call Status, on new channels if `anew`. A plain solution's reply counts as empty."""
-        if self._caller.is_suspended:
+        if self._caller.is_suspended():
             return Failure.NOT_SENT
         call = self._link.call_anew if anew else self._link.call
         try:

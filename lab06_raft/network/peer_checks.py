@@ -7,7 +7,7 @@ second only while it has a problem, or while this server leads or is a candidate
 
 import asyncio
 import secrets
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 import cli
 from core.raft import Raft
@@ -15,6 +15,7 @@ from core.raft import Raft
 from .checked_link import Caller, CheckedLink
 from .link import Link
 from .peer_warnings import Warnings
+from .setups import Setups
 from .trust import Message, Trust
 
 CHECK_INTERVAL = 1.0  # s
@@ -25,16 +26,24 @@ class PeerChecks:
 
     Args:
         raft: the core. addresses: "host:port" of each server, by id.
+        is_suspended: tells whether this server must make no call now.
     """
 
-    def __init__(self, raft: Raft, addresses: Mapping[int, str]) -> None:
+    def __init__(
+        self,
+        raft: Raft,
+        addresses: Mapping[int, str],
+        setups: Setups,
+        is_suspended: Callable[[], bool],
+    ) -> None:
         self._raft = raft
+        self._setups = setups
         self._now = asyncio.get_running_loop().time
         self.trust = Trust(raft, process=secrets.randbits(62) + 1)
         self._warnings = Warnings(raft, self.trust, _complain)
-        self.caller = Caller(raft, self.trust, self._warnings)
+        caller = Caller(raft, self.trust, self._warnings, setups, is_suspended)
         self.links = {
-            peer_id: CheckedLink(self.caller, peer_id, Link(addresses[peer_id]))
+            peer_id: CheckedLink(caller, peer_id, Link(addresses[peer_id]))
             for peer_id in raft.peers
         }
 
@@ -55,17 +64,26 @@ class PeerChecks:
 
     async def answer(self, request: Message, reply: Message) -> None:
         """Fill in what a StatusReply says of this process, and of the peer that is asked about."""
-        if request.ids:
-            self._warnings.about_ids(request.peer_id, request.ids)
         if request.HasField("peer_id"):
             timer = self._raft.timer
             has_restarted = self.trust.is_leaders(request) and timer.restart_for_check(self._now())
             await self._call_back(request, reply)
             if has_restarted and reply.peer_process == request.process:
                 timer.restart_after_check(self._now())
+        if request.ids:
+            self._compare_setups(request, reply.peer_process)
+        reply.setup.CopyFrom(self._setups.own())
         reply.process = self.trust.process
         reply.partners.update(self.trust.partners())
         reply.names_sender = True
+
+    def _compare_setups(self, check: Message, reached_process: int) -> None:
+        """Compare them also for a caller, since this server's config.conf may not name that."""
+        is_foreign = reached_process not in (0, check.process)
+        if is_foreign or not self.trust.is_own(check.addressee):
+            return
+        if difference := self._setups.difference(check.peer_id, check.ids, check):
+            self._setups.exit_or_warn(difference, check.setup)
 
     async def _call_back(self, request: Message, reply: Message) -> None:
         peer_id = request.peer_id

@@ -1,6 +1,6 @@
 """What a server tells its operator about the findings of trust.py: each problem once."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 
 from core.raft import Raft
 
@@ -27,11 +27,6 @@ _IMPOSTOR = (
     "a process calls this server as server {id}, but a different one answers at {address}. Perhaps"
     " the config.conf of another cluster names this server"
 )
-_OTHER_IDS = (
-    "server {id} has the ids {theirs} in its config.conf, but this server has {ours}. They may"
-    " elect two leaders and lose writes, so correct the wrong file. To add or remove servers, see"
-    ' "Another size" in docs/labs/raft.md'
-)
 
 
 class Warnings:
@@ -45,14 +40,14 @@ class Warnings:
         self._raft = raft
         self._trust = trust
         self._warn = warn
-        self._told: set[tuple[str, int | None]] = set()  # each text, and the peer that it was about
+        self._told: set[tuple[str, int]] = set()  # each text, and the peer that it was about
         self._unreached: dict[int, tuple[int, float]] = {}  # by id: a caller's process, since when
 
     def about_peer(self, peer_id: int, address: str, status: StatusReply) -> None:
         """Warn of what a check has just found at a peer's address."""
         finding = self._trust.findings[peer_id]
-        if finding.counts and status.addresses:
-            self.about_ids(peer_id, status.addresses)
+        if finding.verdict is Verdict.PARTNER:  # So calls back that failed before did not last.
+            self._unreached.pop(peer_id, None)
         if not finding.is_lasting:
             return
         if finding.verdict is Verdict.ONE_WAY:
@@ -76,18 +71,7 @@ class Warnings:
         elif now - since >= LASTING:
             self._once(_UNCALLABLE if reached is None else _IMPOSTOR, peer_id, address=address)
 
-    def about_ids(self, server_id: int, ids: Iterable[int]) -> None:
-        """Warn if another server's config.conf has these ids, and ours has others."""
-        own_ids = {self._raft.node_id, *self._raft.peers}
-        if set(ids) != own_ids and (_OTHER_IDS, None) not in self._told:
-            self._told.add((_OTHER_IDS, None))
-            self._warn(_OTHER_IDS.format(id=server_id, theirs=_listed(ids), ours=_listed(own_ids)))
-
     def _once(self, text: str, peer_id: int, **fields: object) -> None:
         if (text, peer_id) not in self._told:
             self._told.add((text, peer_id))
             self._warn(text.format(id=peer_id, **fields))
-
-
-def _listed(ids: Iterable[int]) -> str:
-    return " ".join(map(str, sorted(ids)))

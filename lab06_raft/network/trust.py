@@ -18,6 +18,7 @@ server calls an address, it checks the way there and back with Status:
 6. A leader's heartbeats wait for its check, which takes several round trips. So the check restarts
    the election timer as they would. But two checks in a row do not, or a leader whose heartbeats
    never arrive could prevent every election.
+7. A peer that is set up differently does not count; see setups.py.
 
 Plain solutions cannot answer these questions, and count as they are.
 
@@ -29,7 +30,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from core.raft import Raft
+from core.raft import Raft, Role
 
 type Message = Any  # of raft.proto, whose classes exist only at run time
 
@@ -47,6 +48,7 @@ class StatusReply(Protocol):
     peer_is_unreachable: bool
     partners: Mapping[int, int]
     names_sender: bool
+    setup: Message
 
 
 class Verdict(enum.Enum):
@@ -59,9 +61,11 @@ class Verdict(enum.Enum):
     PLAIN = enum.auto()  # it tells no process id, like a plain solution
     WRONG_ID = enum.auto()
     FOREIGN = enum.auto()  # the right id, but among other servers than ours
+    OTHER_SETUP = enum.auto()
 
 
-_NOT_COUNTED = Verdict.UNKNOWN, Verdict.WRONG_ID, Verdict.FOREIGN
+_SHUT_OUT = Verdict.FOREIGN, Verdict.OTHER_SETUP  # The calls of such a process are refused too.
+_NOT_COUNTED = Verdict.UNKNOWN, Verdict.WRONG_ID, *_SHUT_OUT
 
 
 def name_of(server_id: int, process: int) -> bytes:
@@ -109,14 +113,16 @@ class Trust:
         self.process = process
         self.name = name_of(raft.node_id, process)
         self.findings = {peer_id: Finding() for peer_id in raft.peers}
-        self._foreign: dict[int, int] = {}  # by id, the process that has last proved foreign
+        self._foreign: dict[int, int] = {}  # by id, the process that was last shut out
 
     # Checks
 
-    def note_status(self, peer_id: int, status: StatusReply, now: float) -> None:
+    def note_status(
+        self, peer_id: int, status: StatusReply, now: float, has_other_setup: bool = False
+    ) -> None:
         """Judge the StatusReply from a peer's address."""
         finding = self.findings[peer_id]
-        verdict = self._judge(peer_id, status)
+        verdict = self._judge(peer_id, status, has_other_setup)
         was_partner = self.partners().get(peer_id) == status.process
         if verdict is Verdict.PARTNER and not (was_partner or status.recovering):
             self._doubt_one_way_peers()  # The new partner may expose one of them, see rule 4.
@@ -130,20 +136,22 @@ class Trust:
         finding.is_recovering = status.recovering
         has_majority = len(status.partners) + 1 > len(status.addresses) // 2
         finding.could_lead = status.names_sender and has_majority and not status.recovering
-        if verdict is Verdict.FOREIGN:
+        if verdict in _SHUT_OUT:
             self._foreign[peer_id] = status.process
         elif self.is_foreign(peer_id, status.process):
             del self._foreign[peer_id]
 
-    def _judge(self, peer_id: int, status: StatusReply) -> Verdict:
+    def _judge(self, peer_id: int, status: StatusReply, has_other_setup: bool) -> Verdict:
         if has_other_id(status, peer_id):
             return Verdict.WRONG_ID
         if not (status.addresses and status.process):
             return Verdict.PLAIN
-        if status.peer_process == self.process:
-            return Verdict.PARTNER
-        if status.peer_process:
+        if status.peer_process not in (0, self.process):
             return Verdict.FOREIGN
+        if has_other_setup:
+            return Verdict.OTHER_SETUP
+        if status.peer_process:
+            return Verdict.PARTNER
         ours = self.partners()
         shared_ids = ours.keys() & status.partners.keys()
         if status.peer_is_unreachable and shared_ids:
@@ -222,6 +230,6 @@ class Trust:
         may_call_back = len(counted) - len(one_way)
         if not one_way or may_call_back + 1 >= self._raft.quorum:
             return False
-        if self._raft.leadership and not any(finding.is_lasting for finding in one_way):
+        if self._raft.role is Role.LEADER and not any(finding.is_lasting for finding in one_way):
             return False  # One failed call is no reason to resign.
         return any(finding.could_lead for finding in counted)

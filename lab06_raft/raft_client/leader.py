@@ -19,11 +19,17 @@ from typing import Any
 import grpc
 
 from .calls import Attempts, Connections, check_address
+from .contract import HAS_TO_WAIT
 from .identity import Server, identify, is_balanced, is_peer
 
 TUNNEL_ADVICE = "If you use a tunnel, forward the leader's port too, and give the client that one"
 _STALE_HINT = 0.5  # s for which followers may still name a leader that has died
 _HINT_INTERVAL = 0.25  # s until the first check that a follower still names the same leader
+
+
+def has_to_wait(error: grpc.RpcError) -> bool:
+    """Tell whether a running server has put a command off, which has then had no effect."""
+    return (error.details() or "").startswith(HAS_TO_WAIT)
 
 
 @dataclass
@@ -62,16 +68,22 @@ class Leader:
         self.address = other.address
         self._known = other._known.copy()
 
-    async def replace(self, address: str, attempts: Attempts, has_answered: bool) -> None:
-        """Move on from a server that has failed: to the leader that it names, else to the next."""
-        if has_answered:
+    async def replace(
+        self, address: str, attempts: Attempts, error: grpc.RpcError | None = None
+    ) -> None:
+        """Move on from a server that has failed: to the leader that it names, else to the next.
+
+        Args:
+            error: that of the failed call, or None if the server has replied without success.
+        """
+        if not error:
             problem = self._problems.get(address, "it does not lead a majority")
             attempts.problem = f"{address}: {problem}"
         await attempts.pause()
         if self.address != address or self._connections.is_closed:
             return
         if not self._search or self._search.done():
-            if not has_answered:
+            if error and not has_to_wait(error):
                 self.address = self._next_after(address)
                 return
             self._search = self._spawn(self._follow_hint(address, attempts.timed_out))
@@ -103,7 +115,7 @@ class Leader:
         self._problems.pop(follower, None)
         hint = await self._ask_hint(follower, attempts)
         if not hint:
-            self.address = self._next_after(follower)
+            await self._try_next(follower, attempts)
             return
         # A leader that hangs is silent for seconds, but the others elect a new one much sooner.
         locating = self._spawn(self._locate(hint, follower, attempts))
@@ -114,10 +126,25 @@ class Leader:
         if found := locating.result():
             self._adopt(found)
             return
-        self.address = self._next_after(follower)
         if hint.problem:
             self._problems[follower] = hint.problem
             await self._connections.drop(follower)  # A new connection may lead to the leader.
+        await self._try_next(follower, attempts)
+
+    async def _try_next(self, follower: str, attempts: Attempts) -> None:
+        """Leave a server that answers only for another that does.
+
+        During an election no server knows the leader, and the next may be the old one, which hangs.
+        """
+
+        async def move_to(address: str) -> None:
+            has_answered = await identify(self._connections, address, attempts)
+            if has_answered and self.address == follower:
+                self.address = address
+
+        address = self._next_after(follower)
+        if address != follower:
+            await asyncio.wait([self._spawn(move_to(address))], timeout=_HINT_INTERVAL)
 
     def _adopt(self, address: str) -> None:
         self._problems.pop(address, None)

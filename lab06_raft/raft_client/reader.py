@@ -43,13 +43,13 @@ class Reader:
         try:
             async with self._connections.to(address, attempts) as server:
                 answer = await ask(server, attempts)
-        except grpc.aio.AioRpcError:
-            await self._leader.replace(address, attempts, has_answered=False)
+        except grpc.aio.AioRpcError as error:
+            await self._leader.replace(address, attempts, error)
             return None
         except Refused as reason:
             raise ConnectionError(f"{address}: {reason}") from None
         if answer is None:
-            await self._leader.replace(address, attempts, has_answered=True)
+            await self._leader.replace(address, attempts)
         return answer
 
     async def _get(self, key: str, server: Connection, attempts: Attempts) -> Message:

@@ -24,7 +24,7 @@ from .calls import Attempts, Connection, Connections, give_up
 from .contract import MAX_RESULTS, NOT_ANSWERED, UNKNOWN_COMMAND
 from .gathering import Gathering
 from .identity import ask_status
-from .leader import Leader
+from .leader import Leader, has_to_wait
 from .process import CLOSED, now
 
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
@@ -164,9 +164,8 @@ class Session:
             self._oldest.queued = writes[0].called
             address = self._leader.address
             if self._leader.is_out_of_reach:  # A timeout in mid-call would leave a write unknown.
-                await self._leader.replace(address, self._attempts, has_answered=True)
+                await self._leader.replace(address, self._attempts)
                 continue
-            reply = None
             try:
                 async with self._connections.to(address, self._attempts) as server:
                     await self._renew_since(server)
@@ -175,16 +174,17 @@ class Session:
                     send = self._send_one if server.stream.is_missing else self._send_all
                     began = now()
                     reply = await send(server)
-            except grpc.aio.AioRpcError:
-                pass
+            except grpc.aio.AioRpcError as error:
+                await self._leader.replace(address, self._attempts, error)
+                continue
             except Refused as reason:
                 await self._on_refusal(f"{address}: {reason}")
                 continue
-            if reply and reply.success:
+            if reply.success:
                 self._expect_writes(now() - began)
                 self._commit(reply)
             else:
-                await self._leader.replace(address, self._attempts, reply is not None)
+                await self._leader.replace(address, self._attempts)
 
     async def _renew_since(self, server: Connection) -> None:
         is_needed = not (self._sent or server.stream.is_missing)  # `_send_one` names no index.
@@ -289,13 +289,14 @@ class Session:
 
     async def _call(self, server: Connection, method: str, request: Message, old: int) -> Message:
         """Send a request; if it is refused, put back all but the `old` writes of earlier ones."""
-        if self._version == _PLAIN:  # Every server knows it.
-            return await server.call(method, request, self._attempts)
         try:
+            if self._version == _PLAIN:  # Every server knows it.
+                return await server.call(method, request, self._attempts)
             with refusals():
                 return await server.call(method, request, self._attempts)
-        except Refused:
-            self._put_back(old)
+        except (Refused, grpc.aio.AioRpcError) as error:
+            if isinstance(error, Refused) or has_to_wait(error):
+                self._put_back(old)
             raise
 
     def _expect_writes(self, seconds: float) -> None:

@@ -5,10 +5,11 @@ import contextlib
 import logging
 import secrets
 from collections.abc import AsyncIterator, Iterator, Sequence
+from typing import NoReturn
 
 from core import protocol
 from core.commands import AnyEntry, Entry, SwapEntry, UnknownCommand, has_result, name_of, sizes_of
-from core.contract import MAX_COMMAND, MAX_RESULTS, PAGE_SIZE, UNKNOWN_COMMAND
+from core.contract import HAS_TO_WAIT, MAX_COMMAND, MAX_RESULTS, PAGE_SIZE, UNKNOWN_COMMAND
 from network.codec import Message, messages
 from network.encoding import decode
 from network.link import CallFailed
@@ -23,7 +24,9 @@ from .waiting import COMMIT_TIMEOUT, READ_TIMEOUT
 logger = logging.getLogger(__name__)
 
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
+ELECTION_WAIT = 0.5  # s that a command waits for the end of an election, before it is refused
 _PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
+_NOT_CAUGHT_UP = "this server has not caught up, and no leader has answered the read for it"
 
 
 class RaftServicer(PeerServicer):
@@ -38,6 +41,7 @@ class RaftServicer(PeerServicer):
         self.printer = printer
         self._listing_turn = asyncio.Lock()
         self._last_forwarded = 0  # index of the latest write that a leader has committed for it
+        self._caretaker_term: int | None = None  # in which it has last refused a call for one
 
     async def GetLeader(self, request: Message, context: Context) -> Message:
         await self._check(context)
@@ -95,8 +99,6 @@ class RaftServicer(PeerServicer):
         ]
         return await self._write_all(request, entries, context)
 
-    ExecuteChecked = Execute
-
     async def _write_one(self, request: Message, entry: AnyEntry, context: Context) -> Message:
         """Answer a request with one command, which a follower passes on to the leader."""
         await self._check_addressee(request, context)
@@ -109,9 +111,11 @@ class RaftServicer(PeerServicer):
             reason = "the commands of a session are numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
         if not has_result(entry) or self._result(entry) is None:
+            deadline = self.node.loop.time() + COMMIT_TIMEOUT
+            await self._check_caretaker(context)
             if reason := self.node.versions.refusal([entry]):
                 await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
-            reply = await self._commit_or_forward(request, entry)
+            reply = await self._commit_or_forward(request, entry, deadline)
             if reply is None:
                 reply = self._reply(entry, None)
         else:  # a retry of a command whose result the session has kept
@@ -128,6 +132,7 @@ class RaftServicer(PeerServicer):
         if not (entries and request.client_id and 0 < request.sequence <= MAX_INDEX):
             reason = "expected commands of a session, numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+        await self._check_caretaker(context)
         if not self.raft.leadership:
             self._log(entries, False, context)
             return messages.SetValsReply()
@@ -155,22 +160,33 @@ class RaftServicer(PeerServicer):
                 reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
                 await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
-    async def _commit(self, entries: Sequence[AnyEntry], timeout: float) -> protocol.Place | None:
-        """Commit a client's commands as the leader, except those that are done already.
+    async def _check_caretaker(self, context: Context, needs_leader: bool = False) -> None:
+        """Abort the call if the leader is a caretaker.
 
-        No other step comes between their entries. So the last is in no log without the others.
+        A new leader may be one for only a moment, so the first calls of its term wait for that.
+        With `needs_leader`, a call also waits so long if there is no leader yet.
         """
-        leadership = self.raft.leadership
+        guard = self.node.guard
+        is_lasting = self._caretaker_term == self.raft.current_term
+        if (needs_leader or guard.reason_to_wait) and not is_lasting:
+            await self.node.waiting.until(self._has_writing_leader, ELECTION_WAIT)
+            await self._check(context)
+        if reason := guard.reason_to_wait:
+            self._caretaker_term = self.raft.current_term
+            await _refuse(context, reason)
+
+    def _has_writing_leader(self) -> bool:
+        return self.raft.leader_id is not None and not self.node.guard.reason_to_wait
+
+    async def _commit(self, entries: Sequence[AnyEntry], timeout: float) -> protocol.Place | None:
+        """Commit a client's commands as the leader, except those that are done already."""
         last = entries[-1]
-        done = self.raft.replica.machine.sessions.get(last.client_id, 0)
-        if last.client_id and done >= last.sequence:
-            return self.raft.replica.last_place() if done == last.sequence else None
-        if not leadership:
-            return None
-        new = [entry for entry in entries[:-1] if entry.sequence > done]
-        if new and not leadership.propose(*new):
-            return None
-        return await self.node.waiting.commit(last, timeout)
+        if last.client_id:
+            done = self.raft.replica.machine.sessions.get(last.client_id, 0)
+            if done >= last.sequence:
+                return self.raft.replica.last_place() if done == last.sequence else None
+            entries = [entry for entry in entries if entry.sequence > done]
+        return await self.node.submit(entries, timeout)
 
     def _result(self, entry: AnyEntry) -> bool | None:
         return self.raft.replica.machine.result(entry.client_id, entry.sequence)
@@ -194,13 +210,14 @@ class RaftServicer(PeerServicer):
                     success,
                 )
 
-    async def _commit_or_forward(self, request: Message, entry: AnyEntry) -> Message | None:
+    async def _commit_or_forward(
+        self, request: Message, entry: AnyEntry, deadline: float
+    ) -> Message | None:
         """Commit a command here if this server leads, else pass its request to the leader.
 
         If that leader does not answer, a command with a session is passed on again, to it or to the
         next leader. One without a session is not: it might be applied twice.
         """
-        deadline = self.node.loop.time() + COMMIT_TIMEOUT
         while not self.node.suspended:
             left = deadline - self.node.loop.time()
             if left <= 0:
@@ -208,14 +225,16 @@ class RaftServicer(PeerServicer):
             if self.raft.leadership:
                 place = await self._commit([entry], left)
                 return self._reply(entry, place)
-            if request.forwarded or self.raft.leader_id is None:
+            leader_id = self.raft.leader_id
+            if request.forwarded or leader_id is None or self.node.guard.reason_to_wait:
                 break
-            if reply := await self._ask_leader(self.raft.leader_id, request, left):
+            if reply := await self._ask_leader(leader_id, request, left):
                 return await self._copied(reply, deadline - self.node.loop.time())
             if not request.client_id:
                 break
             await asyncio.sleep(RETRY_INTERVAL)
-            await self._await_leader(0, deadline - self.node.loop.time())
+            left = deadline - self.node.loop.time()
+            await self.node.waiting.until(self._has_writing_leader, left)
         return None
 
     async def _await_leader(self, term: int, timeout: float) -> None:
@@ -262,33 +281,44 @@ class RaftServicer(PeerServicer):
         await self._check(context)
         await self._check_addressee(request, context)
         logger.info("%s: getval %s", context.peer(), request.key)
+        await self._check_caretaker(context, needs_leader=not self._knows(request.key))
         leads = bool(self.raft.leadership)
-        lacks_own_write = self.raft.commit_index < self._last_forwarded
-        if not leads and (lacks_own_write or self.node.guard.is_recovering):
+        if not (leads or self._knows(request.key)):
             return await self._read_at_leader(request, context)
         confirmed = leads and await self.node.waiting.confirm_read()
         await self._check(context)
+        if not (confirmed or self._knows(request.key)):
+            await _refuse(context, _NOT_CAUGHT_UP)
         value = self.raft.values.get(request.key)
         return messages.GetValReply(
             success=value is not None, value=value, confirmed=confirmed, asked_as_leader=leads
         )
 
+    def _knows(self, key: str) -> bool:
+        """Tell whether this server may answer a read from its own values, which can be stale.
+
+        It must not take back a write that it has confirmed, or deny a key because of a restart.
+        """
+        guard = self.node.guard
+        if guard.is_recovering or self.raft.commit_index < self._last_forwarded:
+            return False
+        return guard.has_caught_up or key in self.raft.values
+
     async def _read_at_leader(self, request: Message, context: Context) -> Message:
-        """Answer with the leader's value, since this server lacks writes that it has confirmed."""
         reply = None
         if self.raft.leader_id is not None:
             with contextlib.suppress(CallFailed):
                 reply = await self.node.peers[self.raft.leader_id].get_value(request, READ_TIMEOUT)
         await self._check(context)
         if not (reply and reply.confirmed):
-            reason = "this server is catching up, and no leader has answered the read for it"
-            await context.abort(grpc.StatusCode.UNAVAILABLE, reason)
+            await _refuse(context, _NOT_CAUGHT_UP)
         # Without `confirmed`, or a client would take this server for the leader.
         return messages.GetValReply(success=reply.success, value=reply.value)
 
     async def List(self, request: Message, context: Context) -> AsyncIterator[Message]:
         await self._check(context)
         logger.info("%s: list the keys with the prefix %r", context.peer(), request.prefix)
+        await self._check_caretaker(context)
         if not (self.raft.leadership and await self.node.waiting.confirm_read()):
             return
         yield messages.ListPage()
@@ -334,3 +364,8 @@ class RaftServicer(PeerServicer):
 
     async def Watch(self, request: Message, context: Context) -> None:
         await watch(self.node, context)
+
+
+async def _refuse(context: Context, reason: str) -> NoReturn:
+    """Abort a call that has had no effect, and that the client may retry."""
+    await context.abort(grpc.StatusCode.UNAVAILABLE, f"{HAS_TO_WAIT}: {reason}")

@@ -7,23 +7,25 @@ the event loop and a leader's calls do not.
 """
 
 import asyncio
+import math
 import os
 import sqlite3
 import sys
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Executor
 from functools import cache, partial
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 import cli
-from core.commands import CommandFailed
+from core.commands import AnyEntry, CommandFailed
 from core.disk_guard import OtherCluster, OtherHistory
 from core.guard import Guard
 from core.protocol import (
     Call,
     Headers,
     InstallSnapshotReply,
+    Place,
     Reply,
     Request,
     RequestVoteReply,
@@ -39,6 +41,7 @@ from disk.storage import StorageError
 from network.link import CallFailed, Failure
 from network.peer_checks import PeerChecks
 from network.peers import Peer
+from network.setups import Setups
 
 from .waiting import Waiting
 
@@ -61,13 +64,17 @@ _COMMAND_FAILED = (
 )
 
 
+def _exit(reason: str) -> NoReturn:
+    os._exit(cli.complain(reason))
+
+
 def _call_core(action: Callable, *args: object) -> Any:
     """Call a method of the core that may commit entries; end the process if a command raises."""
     try:
         return action(*args)
     except CommandFailed as failure:
         traceback.print_exception(failure.__cause__)
-        os._exit(cli.complain(_COMMAND_FAILED.format(failure)))
+        _exit(_COMMAND_FAILED.format(failure))
 
 
 class Announced(NamedTuple):
@@ -99,7 +106,9 @@ class Node:
     ):
         self.loop = asyncio.get_running_loop()
         self.raft = raft
-        self.checks = PeerChecks(raft, addresses)
+        self.suspended = False
+        setups = Setups(raft, guard, cli.complain, _exit)
+        self.checks = PeerChecks(raft, addresses, setups, lambda: self.suspended)
         self.peers = {peer: Peer(link, raft.timer) for peer, link in self.checks.links.items()}
         self.waiting = Waiting(raft, self.step)
         self.versions = Versions(raft)
@@ -112,6 +121,7 @@ class Node:
         self._announce = announce
         self._tasks: set[asyncio.Task] = set()
         self._wake_up: asyncio.TimerHandle | None = None
+        self._is_saving = False
         self._save_began = self._save_ended = 0.0
         # What waits for the save under way, and what waits for the one that follows it; in order.
         self._after_save: dict[Callable, None] = {}
@@ -145,6 +155,20 @@ class Node:
             watcher.look()
         return result
 
+    async def submit(self, commands: Sequence[AnyEntry], timeout: float) -> Place | None:
+        """Commit a client's commands as the leader, and return the place of the last one.
+
+        No other entry comes between them, so the last is in no log without the others. Return None
+        if it is lost, if it takes longer than `timeout` seconds, or if too many commands wait.
+        """
+        outcome = self.step(self._propose, commands)
+        return await self.waiting.within(outcome, timeout) if outcome else None
+
+    def _propose(self, commands: Sequence[AnyEntry]) -> asyncio.Future | None:
+        leadership = self.raft.leadership
+        place = leadership.propose(*commands) if leadership else None
+        return self.waiting.add_write(place) if place else None
+
     async def answer(self, receive: Callable, request: Request, headers: Headers) -> Reply | None:
         """Return the core's reply to a peer's request, once all that it relies on is on disk.
 
@@ -152,32 +176,35 @@ class Node:
         """
         call = Call(self.raft.node_id, request)  # as its sender has made it
         self._tell_watchers(True, call)
-        reply = self.step(self._take_request, receive, request, headers, self.loop.time())
-        if reply:
-            await self.saved()
-            self._tell_watchers(False, call, reply)
+        now = self.loop.time()
+        # A step of its own: if it drops the log, waiting commands must not meet the new entries.
+        try:
+            self.step(self.guard.reconcile_request, request, headers, now)
+        except OtherHistory as error:
+            self._exit_or_warn(error, request)
+            return None
+        if not self.guard.admits_request(request, headers):
+            self.step(self.guard.turn_away, request, headers, now)
+            return None
+        reply = self.step(self._take_request, receive, request, headers, now)
+        await self.saved()
+        self._tell_watchers(False, call, reply)
         return reply
 
     def _take_request(
         self, receive: Callable, request: Request, headers: Headers, now: float
-    ) -> Reply | None:
-        if not self._admits(request, headers, now):
-            return None
+    ) -> Reply:
         reply = receive(request, now)
-        self.guard.note_answered(request)
+        self.guard.note_answered(request, headers, now)
         return reply
 
-    def _admits(self, request: Request, headers: Headers, now: float) -> bool:
-        """Ask the guard; end the process if the request would do harm to the data directory."""
-        try:
-            return self.guard.admits_request(request, headers, now)
-        except OtherHistory as error:
-            # A wrong address in another cluster's config.conf must not end a server of this one.
-            goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
-            if not (isinstance(error, OtherCluster) and goes_on):
-                os._exit(cli.complain(_OTHER_HISTORY.format(request.leader_id)))
-            self._warn(_OTHER_CLUSTER)
-            return False
+    def _exit_or_warn(self, error: OtherHistory, request: Request) -> None:
+        """End the process if a request that would harm the data directory is from its leader."""
+        # A wrong address in another cluster's config.conf must not end a server of this one.
+        goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
+        if not (isinstance(error, OtherCluster) and goes_on):
+            _exit(_OTHER_HISTORY.format(request.leader_id))
+        self._warn(_OTHER_CLUSTER)
 
     def headers(self, request: Request | None = None) -> Headers:
         """Return what goes with a request of this server, or with any reply."""
@@ -209,10 +236,6 @@ class Node:
 
     # The disk
 
-    @property
-    def _is_saving(self) -> bool:
-        return self.raft.timer.is_saving
-
     def _is_unsaved(self, is_idle: bool = False) -> bool:
         return self.raft.is_unsaved or self.guard.is_unsaved(is_idle)
 
@@ -225,7 +248,7 @@ class Node:
             self._save(unsaved)
             _call_core(self.raft.mark_saved, unsaved)
         else:
-            self.raft.timer.is_saving = True
+            self._is_saving = True
             self._save_began = self.loop.time()
             saved = self.loop.run_in_executor(self._executor, self._save, unsaved)
             saved.add_done_callback(partial(self._end_save, unsaved))
@@ -233,7 +256,7 @@ class Node:
     def _end_save(self, unsaved: Unsaved, saved: asyncio.Future) -> None:
         if error := saved.exception():
             self._fail(error)
-        self.raft.timer.is_saving = False
+        self._is_saving = False
         self._save_ended = self.loop.time()
         released, self._after_save, self._after_next = self._after_save, self._after_next, {}
         self.step(self.raft.mark_saved, unsaved)
@@ -244,7 +267,7 @@ class Node:
         # The vote or entry is in memory but not on disk: after a restart it would be forgotten.
         if not isinstance(error, OSError | sqlite3.OperationalError | StorageError):
             traceback.print_exception(error)  # not the disk's fault, but the program's
-        os._exit(cli.complain(f"cannot save: {error}"))
+        _exit(f"cannot save: {error}")
 
     def _when_saved(self, effect: Callable) -> None:
         """Call `effect` when all changes so far are on disk."""
@@ -257,9 +280,16 @@ class Node:
 
     # Time
 
+    @property
+    def _deadline(self) -> float:
+        """When the core has to act. During a save, a candidate could not save its own vote."""
+        if self._is_saving and self.raft.role is not Role.LEADER:
+            return math.inf
+        return self.raft.deadline
+
     def _arm_timer(self) -> None:
         """Plan the next wake-up: at the core's deadline, or after 50 ms, to notice a stall."""
-        deadline = self.raft.deadline
+        deadline = self._deadline
         if self._wake_up and self._wake_up.when() > deadline:
             self._disarm_timer()
         if not self._wake_up and not self.suspended:
@@ -285,7 +315,7 @@ class Node:
         hangs = self._is_saving and now - self._save_began > LONGEST_SAVE
         if hangs and self.raft.leadership and self.peers:  # alone, none could take over
             self.step(self.raft.resign, now)
-        elif now >= self.raft.deadline:
+        elif now >= self._deadline:
             self.step(self._tick, now)
         else:
             self._arm_timer()
@@ -297,10 +327,6 @@ class Node:
             self.raft.restart_timer(now)
         else:
             self.guard.tick(now)
-
-    @property
-    def suspended(self) -> bool:
-        return self.checks.caller.is_suspended
 
     def suspend(self, period: float) -> None:
         """Send nothing, receive nothing and let no timer run, for `period` seconds."""
@@ -315,7 +341,7 @@ class Node:
         self._arm_timer()
 
     def _set_suspended(self, suspended: bool) -> None:
-        self.checks.caller.is_suspended = suspended
+        self.suspended = suspended
         for watcher in self.watchers:
             watcher.look()
 
@@ -352,14 +378,20 @@ class Node:
     def _note_lost(self, call: Call, is_refused: bool) -> None:
         self.raft.call_lost(call)
         if not self.suspended:
-            self.step(self.guard.note_failure, call, is_refused, self.loop.time())
+            self.step(self._take_failure, call, is_refused, self.loop.time())
+
+    def _take_failure(self, call: Call, is_refused: bool, now: float) -> None:
+        self.guard.note_failure(call, is_refused)
+        self.guard.begin_writing_if_safe(now)
 
     def _take_reply(self, call: Call, reply: Reply, headers: Headers, now: float) -> None:
         raft = self.raft
-        if not self.guard.admits_reply(call, reply, headers, now):
+        self.guard.reconcile_reply(call, reply, headers, now)
+        if not self.guard.admits_reply(call, headers):
             raft.call_lost(call)
         elif isinstance(reply, RequestVoteReply):
             raft.request_vote_reply(call, reply, now)
+            self.guard.begin_writing_if_safe(now)
         else:
             self.versions.learn_from_follower(call.peer, versions_from_text(headers.versions))
             is_piece = isinstance(reply, InstallSnapshotReply)

@@ -14,7 +14,6 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 
-from core.commands import AnyEntry
 from core.protocol import Place, Read
 from core.raft import Raft
 
@@ -45,20 +44,12 @@ class Waiting:
         self._flush_timer: asyncio.TimerHandle | None = None
         self._flush_deadline = 0.0
 
-    async def commit(self, command: AnyEntry, timeout: float) -> Place | None:
-        """Append a command if this server leads; return its place once it is done.
-
-        Return None if it is lost, if it takes longer than `timeout` seconds, or if too many
-        commands wait already.
-        """
-        leadership = self.raft.leadership
-        place = leadership.propose(command) if leadership else None
-        if not place:
-            return None
+    def add_write(self, place: Place) -> asyncio.Future:
+        """Return a future for a command just appended: its place once it is done, None if lost."""
         future = self.loop.create_future()
         self._writes.append((place, future))
         self._gather()
-        return place if await self._within(future, timeout) else None
+        return future
 
     async def confirm_read(self) -> bool:
         """Wait until a majority has followed this leader after the read came in (§8)."""
@@ -66,7 +57,7 @@ class Waiting:
         self._new_reads[future] = None
         self._gather()
         try:
-            return bool(await self._within(future, READ_TIMEOUT))
+            return bool(await self.within(future, READ_TIMEOUT))
         finally:
             self._new_reads.pop(future, None)
 
@@ -76,7 +67,7 @@ class Waiting:
             future = self.loop.create_future()
             self._facts[future] = fact
             try:
-                return bool(await self._within(future, timeout))
+                return bool(await self.within(future, timeout))
             finally:
                 del self._facts[future]
         return True
@@ -116,9 +107,9 @@ class Waiting:
         writes, before = self._writes, len(self._writes)
         while writes and writes[0][0].index <= self.raft.commit_index:
             place, future = writes.popleft()
-            _settle(future, self.raft.replica.outcome(place))
+            _settle(future, place if self.raft.replica.outcome(place) else None)
         while writes and not self.raft.log.holds(*writes[-1][0]):
-            _settle(writes.pop()[1], False)
+            _settle(writes.pop()[1], None)
         return before - len(writes)
 
     def _settle_reads(self) -> int:
@@ -182,7 +173,7 @@ class Waiting:
         else:
             self.step(self.raft.leadership.replicate)
 
-    async def _within(self, future: asyncio.Future, timeout: float):
+    async def within(self, future: asyncio.Future, timeout: float):
         """Return the future's result, or None after the timeout (cheaper than asyncio.wait)."""
         timer = self.loop.call_later(timeout, _settle, future, None)
         try:
@@ -191,6 +182,6 @@ class Waiting:
             timer.cancel()
 
 
-def _settle(future: asyncio.Future, result: bool | None) -> None:
+def _settle(future: asyncio.Future, result: Place | bool | None) -> None:
     if not future.done():  # it is if its time was up, or if the client has gone away
         future.set_result(result)

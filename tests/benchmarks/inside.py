@@ -57,7 +57,7 @@ def raft(*arguments: str) -> int:
         async def caller(first: int) -> bool:
             for i in range(first, int(count), int(callers)):
                 entry = Entry(key=f"key{i % 100}", value=f"{i}")
-                if not await servicer.node.waiting.commit(entry, 5):
+                if not await servicer.node.submit([entry], 5):
                     return False
             return True
 

@@ -47,16 +47,15 @@ def leader(**options):
 
 def save(it):
     """Let the disk take what has changed."""
-    if it.is_unsaved:
-        it.mark_saved(it.take_unsaved())
+    it.mark_saved(it.take_unsaved())
 
 
 def propose(it, *keys, value="1"):
     """Give the leader commands that set these keys, and save and send them; return the calls."""
     for key in keys:
         it.leadership.propose(Entry(key=key, value=value))
-    save(it)
     it.leadership.replicate()
+    save(it)
     return it.take_outbox()
 
 

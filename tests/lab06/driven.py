@@ -33,6 +33,7 @@ class Driven(core.Node):
         guard = memory_guard.MemoryGuard(raft, lambda: 1, print)
         addresses = dict.fromkeys(raft.peers, "nowhere:1")
         super().__init__(raft, addresses, save, executor, self._note, guard)
+        raft.wins_as_caretaker = False  # The test gives the votes to the core itself.
         self.peers = {1: Silent(), 2: Silent()}
 
     def _note(self, before, after) -> None:
@@ -42,8 +43,8 @@ class Driven(core.Node):
         """Arm no timer: the test calls `tick`."""
 
     async def commit(self, key: str):
-        """Set a key as a client's command does; return what Waiting.commit() returns."""
-        return await self.waiting.commit(protocol.Entry(key=key, value="1"), waiting.COMMIT_TIMEOUT)
+        """Set a key as a client's command does; return what Node.submit() returns."""
+        return await self.submit([protocol.Entry(key=key, value="1")], waiting.COMMIT_TIMEOUT)
 
     def lead(self) -> None:
         """Win the next election, with the vote of server 1."""

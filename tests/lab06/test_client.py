@@ -128,6 +128,9 @@ class Unavailable(rpc.grpc.RpcError):
     def code(self):
         return rpc.grpc.StatusCode.UNAVAILABLE
 
+    def details(self):
+        return "Socket closed"
+
 
 def connected(failures):
     """Return our client, and the list of its calls; the first of them fail."""

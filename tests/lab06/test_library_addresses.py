@@ -104,6 +104,24 @@ def test_a_client_with_all_addresses_does_not_wait_for_a_hung_leader(
         write.result()
 
 
+def test_a_client_that_comes_during_an_election_does_not_wait_for_the_hung_leader(
+    three, endless_attempts, relay
+):
+    """No server can name a leader, so the client tries each address in turn."""
+    leader, (follower, late) = three.roles()
+    three.servers[leader].pause()
+    three.servers[late].pause()
+    wait_until(lambda: three.states()[follower][0] == "candidate", "an election")
+    silent = relay(three.ports[leader])
+    ports = three.ports[follower], silent.port, three.ports[late]
+    addresses = [f"127.0.0.1:{port}" for port in ports]
+    with ThreadPoolExecutor() as pool, raft_client.Client(*addresses) as client:
+        write = pool.submit(client.set, "hung", "x")
+        wait_until(lambda: silent.connections or write.done(), "the client to try the hung leader")
+        three.servers[late].resume()
+        write.result()
+
+
 class Named(Cluster):
     """A cluster whose servers know each other by `names`, which are balancers."""
 

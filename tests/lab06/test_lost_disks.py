@@ -18,16 +18,15 @@ Guard = disk_guard.DiskGuard
 
 
 def admits(guard, request):
-    return guard.admits_request(request, protocol.Headers(), 0.0)
+    guard.reconcile_request(request, protocol.Headers(), 0.0)
+    return guard.admits_request(request, protocol.Headers())
 
 
 class Three(Cluster):
     """Three servers, which a test starts by itself."""
 
     def __init__(self, seed):
-        super().__init__(seed)
-        self.addresses = {member: self.addresses[member] for member in range(3)}
-        self.disks = {member: self.disks[member] for member in range(3)}
+        super().__init__(seed, size=3)
 
     def run_only(self, *members):
         for member in self.addresses:

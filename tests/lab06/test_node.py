@@ -66,7 +66,7 @@ def test_a_leader_takes_commands_although_some_of_an_earlier_term_were_lost(play
 def test_all_commands_that_waited_for_a_majority_are_answered_though_the_log_is_compacted(play):
     async def scene(node):
         waited = node.write(*map(str, range(50)))
-        await until(lambda: len(node.keys) == 50)
+        await until(lambda: len(node.sent) == 50)
         node.acknowledge_all()
         assert node.raft.log.snapshot_index > 40
         assert None not in await asyncio.gather(*waited)

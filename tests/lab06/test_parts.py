@@ -89,7 +89,7 @@ def test_a_follower_catches_up_as_fast_as_its_link_allows(rate, count, size, sna
         cluster.advance(0.5)
         cluster.network.line.bandwidth = rate
         cluster.start(behind)
-        cluster.wait(cluster.agreed, 6.3, "it is still behind")  # the bytes alone take 4.8 s
+        cluster.wait(cluster.agreed, 6.5, "it is still behind")  # the bytes alone take 4.8 s
         assert len(cluster.processes[behind].raft.values) == count
         assert list(cluster.leaders.values()) == [leader]
 

@@ -1,11 +1,14 @@
 """Lab 6 without --data-dir: what survives restarts, in which a server forgets everything."""
 
+from functools import partial
+
 import pytest
 
+from labtools.clients import raft_client
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.sim_servers import restarts
 from tests.lab06.sim_servers.cluster import Cluster
-from tests.lab06.sim_servers.network import Line, server
+from tests.lab06.sim_servers.network import Line
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.lab06.test_lasting_faults import is_written
 from tests.lab06.test_simulated_servers import lose
@@ -33,10 +36,24 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
     cluster.start(restarted)
     cluster.servers[behind].resume()
     waiting = f"waiting for server {leader},"
-    wait_until(lambda: waiting in cluster.servers[restarted].err, "a line on stderr")
-    wait_until(lambda: waiting in cluster.servers[behind].err, "a line of the other server")
-    assert not cluster.setval(behind, "city", "Perm")
-    assert cluster.getval(restarted, "city") is None  # no answer, rather than "no value"
+    cluster.servers[behind].expect_err(waiting)
+    assert cluster.leader(other_than=leader) == behind
+    for member in behind, restarted:
+        client = cluster.client(member)
+        commands = "setval city Perm", "getval city", "delete city"
+        for line in (f"connect 127.0.0.1 {cluster.ports[member]}", *commands, "quit"):
+            client.send(line)
+        client.wait()
+        unavailable = f"The server 127.0.0.1:{cluster.ports[member]} is unavailable"
+        assert client.lines[1:-1] == ["False", unavailable, unavailable]
+        assert client.err.count("the command has to wait: ") == len(commands)
+    addresses = [f"127.0.0.1:{cluster.ports[member]}" for member in (behind, restarted, leader)]
+    with raft_client.Client(*addresses, timeout=2) as store:
+        # The outcome of a write is unknown if the timeout passes just during an attempt.
+        errors = ConnectionError, raft_client.OutcomeUnknown
+        for operation in partial(store.set, "city", "Perm"), partial(store.get, "city"):
+            with pytest.raises(errors, match="has to wait: .* waiting for"):
+                operation()
     cluster.servers[leader].resume()
     assert all_have(cluster, "city") == ["Kazan"] * 3
 
@@ -57,6 +74,23 @@ def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
     assert all_have(cluster, "city") == [None] * 3
     assert all_have(cluster, "river") == ["Kama"] * 3
     assert "drops its values and starts over" in cluster.servers[2].err
+
+
+@next_stage
+def test_a_history_without_a_write_gives_way_to_the_server_that_has_the_values(start):
+    cluster = start(3)
+    cluster.roles()
+    cluster.write("city", "Kazan")
+    wait_until(lambda: cluster.value(2, "city"))
+    cluster.servers[2].pause()
+    for member in 0, 1:
+        cluster.servers[member].kill()
+    for member in 0, 1:
+        cluster.start(member)
+    wait_until(lambda: cluster.getval(0, "city") is not None, "a new history")
+    cluster.servers[2].resume()
+    wait_until(lambda: all(cluster.value(member, "city") for member in range(3)), "the old value")
+    assert not any("starts over" in server.err for server in cluster.servers)
 
 
 @next_stage
@@ -132,13 +166,14 @@ def test_servers_that_restart_one_after_the_other_wait_for_a_silent_leader(seed)
         for process in followers(cluster, leader):
             restart(cluster, process.member)
             cluster.advance(5.0)
-        assert all(process.warnings for process in followers(cluster, leader))
+        (caretaker,) = (process for process in followers(cluster, leader) if process.leads)
+        assert caretaker.warnings[-1].startswith(f"waiting for server {leader},")
         cluster.end_faults()
         cluster.wait(cluster.agreed, 5.0, "no agreement")
         assert "a" in cluster.processes[0].raft.values
 
 
-@pytest.mark.parametrize("fault, seconds", [("kill", 0.7), ("stop", 6.0)])
+@pytest.mark.parametrize("fault, seconds", [("kill", 0.0), ("stop", 4.0)])
 @pytest.mark.parametrize("seed", seeds(5))
 def test_a_first_start_needs_only_a_majority(seed, fault, seconds):
     cluster = Cluster(seed, size=3, has_disks=False)
@@ -146,25 +181,42 @@ def test_a_first_start_needs_only_a_majority(seed, fault, seconds):
         cluster.begin(clients=1, until=0.0)
         cluster.advance(0.01)
         lose(cluster, 2, fault)
-        cluster.wait(lambda: bool(cluster.leaders), seconds, "no leader")
+        cluster.wait(lambda: bool(cluster.leaders), 0.7, "no leader")
+        cluster.advance(seconds + 0.1)
+        assert is_written(cluster, 0)
         assert cluster.complaints == []
+
+
+@pytest.mark.parametrize("delay", [0.001, 0.02])
+@pytest.mark.parametrize("seed", seeds(20))
+def test_the_first_leader_of_an_ordinary_start_writes_in_its_own_term(seed, delay):
+    cluster = Cluster(seed, has_disks=False)
+    cluster.network.line = Line(delay=(0.0005, delay))
+    with cluster.simulated():
+        cluster.begin(clients=1, until=0.0)
+        cluster.wait(cluster.agreed, 3.0, "no leader")
+        cluster.advance(1.0)
+        assert len(cluster.leaders) == 1
+
+
+@pytest.mark.parametrize("seed", seeds(5))
+def test_a_server_that_starts_late_elects_a_caretaker_beside_a_suspended_leader(seed):
+    cluster = Cluster(seed, size=3, has_disks=False)
+    with cluster.simulated():
+        cluster.begin(clients=1, until=0.0)
+        cluster.kill(2)
+        cluster.advance(1.0)
+        (leader,) = cluster.leaders.values()
+        lose(cluster, leader, "stop")
+        cluster.start(2)
+        cluster.advance(10.0)
+        assert list(cluster.leaders.values()) == [leader, 1 - leader]
+        assert not is_written(cluster, 1 - leader)
+        cluster.kill(leader)
+        cluster.advance(1.5)
+        assert is_written(cluster, 1 - leader)
 
 
 @next_stage
 def test_every_seed_with_restarts_keeps_its_promise():
-    assert [found for seed in range(30) if (found := restarts.violation(seed))] == []
-
-
-@pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A failed run stops midway.
-@pytest.mark.parametrize(
-    "method, broken",
-    [
-        ("_knows_terms", lambda guard, leader: True),
-        ("_knows_of_entries", property(lambda guard: False, lambda guard, value: None)),
-        ("_start_over", lambda guard, peer, now: None),
-    ],
-)
-def test_the_seeds_notice_a_guard_that_lacks_a_rule(monkeypatch, method, broken):
-    monkeypatch.setattr(server.MemoryGuard, method, broken, raising=False)
-    assert any(map(restarts.violation, range(100)))
+    assert [found for seed in range(40) if (found := restarts.violation(seed))] == []

@@ -124,7 +124,7 @@ def test_a_candidate_asks_for_votes_only_when_its_own_vote_is_on_disk(play, disk
         node.step(node.raft.tick, node.raft.deadline)
         await until(lambda: disk.begun)
         assert node.peers[1].asked == []
-        assert node.raft.deadline == math.inf  # the candidacy does not end before it has begun
+        assert node._deadline == math.inf  # the candidacy does not end before it has begun
         disk.may_save.release()
         await until(lambda: node.peers[1].asked)
         assert isinstance(node.peers[1].asked[0], protocol.RequestVoteRequest)
@@ -153,10 +153,10 @@ def test_a_follower_stands_for_no_election_while_it_saves(play, disk, executor):
             node.answer(node.raft.request_vote, vote(1), protocol.Headers())
         )
         await until(lambda: disk.begun)
-        assert node.raft.deadline == math.inf
+        assert node._deadline == math.inf
         disk.may_save.release()
         await reply
-        assert node.raft.deadline == node.raft.timer.ends_at
+        assert node._deadline == node.raft.timer.ends_at
 
     play(scene, leads=False, save=disk.save, executor=executor)
 
@@ -171,6 +171,7 @@ def test_a_leader_with_a_slow_disk_sends_heartbeats_and_entries_and_commits_late
         node.vote()
         node.acknowledge_all()
         assert node.raft.commit_index == 0
+        assert node._deadline == node.raft.timer.ends_at
         written = node.write("a")
         await until(lambda: node.sent == ["a"])
         asked = len(node.peers[2].asked)
@@ -184,6 +185,18 @@ def test_a_leader_with_a_slow_disk_sends_heartbeats_and_entries_and_commits_late
         assert await written[0] == (2, 1)
 
     play(scene, leads=False, save=disk.save, executor=executor)
+
+
+def test_the_commands_of_a_batch_share_one_save(play):
+    saves = []
+
+    async def scene(node):
+        saves.clear()
+        node.write(*"abc")
+        await until(lambda: node.sent == list("abc"))
+        assert [[entry.key for entry in save.entries] for save in saves] == [list("abc")]
+
+    play(scene, save=saves.append)
 
 
 def test_a_save_that_fails_ends_the_process_before_anything_is_answered(play, executor):

@@ -1,7 +1,5 @@
 """Lab 6, the core: what puts an election off, and how often."""
 
-import math
-
 import pytest
 
 from tests.lab06.core import append, leader, server
@@ -47,11 +45,3 @@ def test_only_lasting_overload_stretches_the_timeout(wake_ups, deadline):
     for _ in range(wake_ups):
         timer.note_lateness(3 * USUAL, USUAL, 0.0)
     assert timer.deadline == pytest.approx(deadline)
-
-
-def test_a_save_holds_an_election_back_but_no_heartbeat():
-    follower = server()
-    leading, _ = leader()
-    follower.timer.is_saving = True
-    leading.timer.is_saving = True
-    assert (follower.deadline, leading.deadline) == (math.inf, leading.timer.ends_at)

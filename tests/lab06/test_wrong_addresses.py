@@ -177,18 +177,6 @@ def test_a_foreign_server_passes_for_a_peer_until_another_id_runs_in_both_cluste
     assert other.value(2, "city") == "theirs"
 
 
-@pytest.mark.parametrize("size", [1, 2])
-def test_servers_with_different_sets_of_ids_both_say_so_and_go_on(apart, size):
-    smaller = apart.start(0, apart.ports[:size])
-    larger = apart.start(2)
-    fewer = " ".join(map(str, range(size)))
-    smaller.expect_err(
-        f"server 2 has the ids 0 1 2 in its config.conf, but this server has {fewer}"
-    )
-    larger.expect_err(f"server 0 has the ids {fewer} in its config.conf, but this server has 0 1 2")
-    assert apart.answers(0) and apart.answers(2)
-
-
 @next_stage
 @pytest.mark.parametrize("own_ip, warns", [("127.0.1.1", True), ("0.0.0.0", False)])
 def test_a_server_warns_if_its_name_means_the_loopback_and_its_peers_are_elsewhere(

@@ -24,7 +24,7 @@ class Client:
         self.number = number
         self.client_id = number if has_session else 0
         self.history: list[Operation] = []
-        self.unconfirmed: list[tuple[str, str | None]] = []  # reads that may be out of date
+        self.unconfirmed: list[tuple[int, Operation]] = []  # reads that may be stale, by server
         self._count = 0
         channels = map(network.channel, addresses)
         self.stubs = [server.services.RaftStub(channel) for channel in channels]
@@ -78,10 +78,11 @@ class Client:
         reply = await self.call(stub, "GetVal", messages.GetValRequest(key=key), timeout)
         if reply:
             value = reply.value if reply.success else None
+            read = Operation("read", key, value, called, self.world.now)
             if reply.confirmed:
-                self.history.append(Operation("read", key, value, called, self.world.now))
+                self.history.append(read)
             else:
-                self.unconfirmed.append((key, value))
+                self.unconfirmed.append((self.stubs.index(stub), read))
         return reply
 
 

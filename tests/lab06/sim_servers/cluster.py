@@ -25,7 +25,7 @@ from tests.lab06.sim_servers.loop import Ended, World
 from tests.lab06.sim_servers.network import Line, Network, grpc, server
 from tests.lab06.sim_servers.server import Process
 from tests.support.harness import load
-from tests.support.linearizability import is_linearizable
+from tests.support.linearizability import Operation, is_linearizable
 
 replica = load(ROOT / "lab06_raft/core/replica.py")
 SYNC_TIME = 0.002  # s that a save takes at most on a good disk
@@ -52,6 +52,8 @@ class Cluster:
             snapshot_after=self.pick(1, 3, 10, 100),
         )
         self.has_disks = has_disks
+        # By server, for its next start: how many servers its config.conf has, and if it has a disk.
+        self.setups = dict.fromkeys(self.addresses, (size, has_disks))
         self.saves_in_thread = True  # in a thread of their own, as with --data-dir
         self.disks = {member: Disk(self.random, SYNC_TIME) for member in self.addresses}
         self.properties = Properties()
@@ -60,6 +62,9 @@ class Cluster:
         self.complaints: list[str] = []  # of all servers
         self.clients: list[Client] = []
         self.on_elected: Callable[[int], None] = lambda member: None
+        self.on_step: list[Callable[[Process], None]] = []  # called after each step of a server
+        self.on_start_over: list[Callable[[Process], None]] = []  # and before it drops its log
+        self._shown: list[tuple[int, float, set[str]]] = []  # a killed server, when, and its keys
 
     def pick(self, *options):
         return self.random.choice(options)
@@ -72,6 +77,8 @@ class Cluster:
 
     def kill(self, member: int) -> None:
         if process := self.processes.pop(member, None):
+            if process.is_started:
+                self._shown.append((member, self.world.now, set(process.raft.values)))
             process.loop.kill()
             self.network.leave(self.addresses[member])
 
@@ -81,19 +88,24 @@ class Cluster:
         self.disks[member] = Disk(self.random, self.disks[member].slowest)
 
     def _exit(self, status: int) -> None:
-        """Replace os._exit: after a failed save, the server starts again 0.3 s later."""
+        """Replace os._exit."""
         loop = server.asyncio.get_running_loop()
         for member, process in list(self.processes.items()):
             if process.loop is loop:
                 self.kill(member)
-                if "cannot save" in self.complaints[-1]:
-                    self.world.after(0.3, self.start, member)
-                else:
-                    self.world.errors.append(f"server {member} has met another history")
+                self.exited(process, self.complaints[-1])
         raise Ended(status)
 
+    def exited(self, process: Process, reason: str) -> None:
+        """After a failed save, the server starts again 0.3 s later. Any other exit is an error."""
+        if "cannot save" in reason:
+            self.world.after(0.3, self.start, process.member)
+        else:
+            self.world.errors.append(f"server {process.member} has met another history")
+
     def elected(self, process: Process, term: int) -> None:
-        if self.leaders.setdefault(term, process.member) != process.member:
+        """Note a leader. Without disks a term may have two, but only one that writes."""
+        if self.leaders.setdefault(term, process.member) != process.member and self.has_disks:
             self.world.errors.append(f"two servers announce that they lead term {term}")
         self.on_elected(process.member)
 
@@ -117,6 +129,9 @@ class Cluster:
         """Start all servers, and clients that ask them until a time."""
         for member in self.addresses:
             self.start(member)
+        self.add_clients(clients, until, swappers)
+
+    def add_clients(self, clients: int, until: float = 0.0, swappers: int = 0) -> None:
         kinds = [Client] * clients + [Swapper] * swappers
         self.world.outside.call_soon(self._begin_clients, kinds, until)
 
@@ -169,6 +184,7 @@ class Cluster:
             len(processes) == len(self.addresses)
             and not any(node.suspended or node.guard.is_recovering for node in nodes)
             and sum(process.leads for process in processes) == 1
+            and any(raft.leadership for raft in rafts)
             and len(states) == 1
             and first.commit_index == first.log.last_index
             and all(raft.values == first.values for raft in rafts)
@@ -189,8 +205,16 @@ class Cluster:
             if done and (operation.key, operation.value) not in applied:
                 raise Violation(f"an acknowledged write is lost: {operation}")
         for client in self.clients:
-            for key, value in client.unconfirmed:
-                if value is not None and (key, value) not in applied:
-                    raise Violation(f"{key}: {value} was read, which was never committed")
+            for member, read in client.unconfirmed:
+                if read.value is None:
+                    self._check_denial(member, read)
+                elif (read.key, read.value) not in applied:
+                    raise Violation(f"{read.key}: {read.value} was read, which was never committed")
         if not is_linearizable(history):
             raise Violation("Linearizability: no order explains what the clients saw")
+
+    def _check_denial(self, member: int, read: Operation) -> None:
+        """A server that has had a key must not deny it after a restart; no client deletes it."""
+        for killed, killed_at, keys in self._shown:
+            if killed == member and killed_at < read.called and read.key in keys:
+                raise Violation(f"after its restart, server {member} denies the key {read.key}")

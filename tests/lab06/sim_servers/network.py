@@ -30,7 +30,7 @@ NO_CONNECTION = UNAVAILABLE, "failed to connect to all addresses"
 REFUSED = UNAVAILABLE, "failed to connect to all addresses; last error: Connection refused"
 DISCONNECT = 0.55  # s: after a longer stop, other processes have closed their connections
 RECONNECT = 0.15  # s until they have opened new ones
-LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.1}  # s until a server has an answer
+LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.6}  # s until a server has an answer
 
 
 @dataclass

@@ -1,18 +1,22 @@
 """Servers without a disk that restart, in virtual time: play seeds and name those that fail.
 
     python -m tests.lab06.sim_servers.restarts 1000
+    python -m tests.lab06.sim_servers.restarts 1000 --size 5
 
 A server counts as restarted until it has applied as many entries as it had before, and at least
-one. The seed picks one of three kinds of run, each with its own promise:
+one. invariants.py has what holds in every run. The seed picks a kind of run with further promises:
 
-  minority   All faults of faults.py, but only a minority counts as restarted at a time. Nothing is
-             lost, and every property of a cluster with disks holds.
-  keeper     Any servers restart and fall silent, except one. No acknowledged write that it has is
-             lost.
-  anything   All servers restart and fall silent at will. Writes after the last restart survive, and
-             a server that drops committed entries says so.
+  minority     All faults of faults.py, but only a minority counts as restarted at a time. Nothing
+               is lost, and every property of a cluster with disks holds.
+  keeper       Any servers restart and fall silent, except one. No acknowledged write that it has
+               is lost.
+  anything     All servers restart and fall silent at will. Writes after the last restart survive.
+  by hand      See by_hand.py. A write survives while a server has it, and no restarted server
+               denies it, unless a majority restarts while all others are silent.
+  first start  Some machines never start. The others take writes, however their elections are
+               disturbed.
 
-In the end, all servers have the same values, and any majority of them takes writes.
+After all faults, the servers have the same values, and any majority of them takes writes.
 """
 
 import asyncio
@@ -21,14 +25,14 @@ import sys
 from functools import partial
 
 from tests.lab06.sim_core.properties import Violation
+from tests.lab06.sim_servers import invariants
+from tests.lab06.sim_servers.by_hand import SHORTEST_RESTART, run_by_hand, run_first_start
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.faults import Faults, settle
 from tests.lab06.sim_servers.network import Line
-from tests.lab06.sim_servers.server import Process
 from tests.support import seeds
 
 FAULTY = 8.0  # s with faults; a restarted majority waits some seconds for a silent server
-SHORTEST_RESTART = 0.3  # s that Python takes to start; no call lasts longer, see core/guard.py
 
 
 class Restarts(Faults):
@@ -168,8 +172,7 @@ class ManyRestarts(Restarts):
     def _keys_of_keeper(self) -> set[str]:
         if self.keeper is None or not self.cluster.processes[self.keeper].is_started:
             return set()
-        raft = self.cluster.processes[self.keeper].raft
-        return {*raft.values, *(entry.key for entry in raft.log.entries)}
+        return self.cluster.processes[self.keeper].keys
 
 
 def run_with_minority(cluster: Cluster) -> None:
@@ -181,30 +184,16 @@ def run_with_minority(cluster: Cluster) -> None:
 
 
 def run_with_many(cluster: Cluster, keeper: int | None) -> None:
-    cluster.properties.check = lambda *ignored: None  # Figure 3 holds only within one history.
-    cluster.elected = lambda process, term: cluster.leaders.update({term: process.member})
     cluster.begin(clients=1, until=0.0)
     cluster.advance(cluster.pick(0.01, 0.5, 0.5))
     faults = ManyRestarts(cluster, keeper)
-    commit_indices: dict[Process, int] = {}
-    check = partial(_drops_entries_silently, cluster, commit_indices)
-    cluster.wait(check, FAULTY - cluster.world.now)
+    cluster.advance(FAULTY - cluster.world.now)
     cluster.end_faults()
-    cluster.wait(check, 1.0)
+    cluster.advance(1.0)
     cluster.wait(cluster.agreed, 10.0, "the servers keep different values, or have no leader")
     if lost := faults.promised - cluster.processes[0].raft.values.keys():
         raise Violation(f"acknowledged writes are lost: {sorted(lost)}")
     _restart_but_for_a_minority(cluster)
-
-
-def _drops_entries_silently(cluster: Cluster, commit_indices: dict[Process, int]) -> bool:
-    for process in cluster.processes.values():
-        index = process.raft.commit_index if process.is_started else 0
-        has_said_so = any("starts over" in line for line in process.warnings)
-        if index < commit_indices.get(process, 0) and not has_said_so:
-            raise Violation(f"server {process.member} drops committed entries without a word")
-        commit_indices[process] = index
-    return False
 
 
 def _restart_but_for_a_minority(cluster: Cluster) -> None:
@@ -221,32 +210,45 @@ def _restart_but_for_a_minority(cluster: Cluster) -> None:
 
     def has_copies() -> bool:
         is_led = any(process.leads for process in processes)
-        return is_led and all(process.raft.values == values for process in processes)
+        return is_led and all(values.items() <= other.raft.values.items() for other in processes)
 
     cluster.wait(has_copies, 10.0, "a majority is back, but has no leader or lacks the values")
 
 
-def run(seed: int) -> Cluster:
+def run_with_keeper(cluster: Cluster) -> None:
+    run_with_many(cluster, keeper=cluster.pick(*cluster.addresses))
+
+
+def run_with_anything(cluster: Cluster) -> None:
+    run_with_many(cluster, keeper=None)
+
+
+KINDS = run_with_minority, run_with_keeper, run_with_anything, run_by_hand, run_first_start
+
+
+def run(seed: int, size: int = 0) -> Cluster:
     """Run one seed; raise Violation if a promise is broken."""
-    cluster = Cluster(seed, has_disks=False)
+    cluster = Cluster(seed, size, has_disks=False)
+    kind = KINDS[seed % len(KINDS)]
+    if kind is not run_with_minority:
+        cluster.properties.check = lambda *ignored: None  # Figure 3 holds only within one history.
     with cluster.simulated():
-        kind = cluster.pick("minority", "keeper", "anything")
-        if kind == "minority":
-            run_with_minority(cluster)
-        else:
-            run_with_many(cluster, cluster.pick(*cluster.addresses) if kind == "keeper" else None)
+        invariants.watch(cluster)
+        kind(cluster)
     return cluster
 
 
-def violation(seed: int) -> str | None:
+def violation(seed: int, size: int = 0) -> str | None:
     """Run one seed; return what went wrong, if anything, and how to see it again."""
     try:
-        run(seed)
+        run(seed, size)
     except Violation as error:
-        return f"{error}: python -m tests.lab06.sim_servers.restarts 1 --first {seed}"
+        return f"{error}: python -m tests.lab06.sim_servers.restarts 1 --first {seed} --size {size}"
     return None
 
 
 if __name__ == "__main__":
-    args = seeds.parser("lab06.sim_servers.restarts", __doc__.splitlines()[0]).parse_args()
-    sys.exit(seeds.play(args, violation))
+    parser = seeds.parser("lab06.sim_servers.restarts", __doc__.splitlines()[0])
+    parser.add_argument("--size", type=int, default=0, help="of the cluster (default: 3 or 5)")
+    args = parser.parse_args()
+    sys.exit(seeds.play(args, partial(violation, size=args.size)))

@@ -2,7 +2,7 @@
 
 from functools import cache, partial
 
-from tests.lab06.sim_core.properties import History, Properties, Violation, state
+from tests.lab06.sim_core.properties import History, Violation, state
 from tests.lab06.sim_servers.loop import Loop
 from tests.lab06.sim_servers.network import server
 
@@ -10,9 +10,10 @@ from tests.lab06.sim_servers.network import server
 class Watched(server.Raft):
     """The core, whose state is checked in `compact`: a node calls that once in each step."""
 
-    def observe_with(self, properties: Properties, errors: list[str]) -> None:
-        self._properties = properties
-        self._errors = errors
+    def observe_in(self, process: Process) -> None:
+        self._process = process
+        self._cluster = process.cluster
+        self._properties = process.cluster.properties
         self._before = History(self)
 
     def compact(self) -> None:
@@ -20,10 +21,17 @@ class Watched(server.Raft):
             try:
                 self._properties.check(self, self._before)
             except Violation as error:
-                self._errors.append(str(error))
+                self._cluster.world.errors.append(str(error))
+        for look in self._cluster.on_step:
+            look(self._process)
         super().compact()
         if state(self) != self._before.state:
             self._before = History(self)
+
+    def start_over(self, now: float) -> None:
+        for look in self._cluster.on_start_over:
+            look(self._process)
+        super().start_over(now)
 
 
 class Process:
@@ -32,6 +40,9 @@ class Process:
     def __init__(self, cluster, member: int):
         self.cluster = cluster
         self.member = member
+        self.address = cluster.addresses[member]
+        self.setup = cluster.setups[member]
+        self.born_at = cluster.world.now
         self.disk = cluster.disks[member]
         self.warnings: list[str] = []  # of its guard
         self.loop = Loop(cluster.world)
@@ -39,17 +50,18 @@ class Process:
 
     def _serve(self) -> None:
         cluster = self.cluster
-        addresses = self.cluster.addresses
+        size, has_disk = self.setup
+        addresses = {member: cluster.addresses[member] for member in range(size)}
         chance = cluster.world.random
         new_timeout = partial(chance.uniform, *server.ELECTION_TIMEOUT_RANGE)
-        store = self.disk if cluster.has_disks else server.Memory()
+        store = self.disk if has_disk else server.Memory()
         saved = store.load()
         limits = cluster.limits
         now = self.loop.time()
         self.raft = Watched(self.member, addresses, new_timeout, now, saved, limits)
-        self.raft.observe_with(cluster.properties, cluster.world.errors)
-        executor = self.disk if cluster.has_disks and cluster.saves_in_thread else None
-        if cluster.has_disks:
+        self.raft.observe_in(self)
+        executor = self.disk if has_disk and cluster.saves_in_thread else None
+        if has_disk:
             new_id = chance.randrange(1, 2**31)
             guard = server.DiskGuard(self.raft, saved.record, new_id, cache(self.warn))
         else:
@@ -77,4 +89,18 @@ class Process:
 
     @property
     def leads(self) -> bool:
-        return self.is_started and bool(self.raft.leadership) and not self.loop.is_paused
+        return self.is_started and self.raft.role.value == "leader" and not self.loop.is_paused
+
+    @property
+    def is_awake(self) -> bool:
+        return self.is_started and not (self.loop.is_paused or self.node.suspended)
+
+    @property
+    def keys(self) -> set[str]:
+        """The keys that it has values for, or commands in its log."""
+        return {*self.raft.values, *(entry.key for entry in self.raft.log.entries if entry.key)}
+
+    @property
+    def history(self) -> int:
+        """The name of its history, as it tells its peers; only without a disk."""
+        return int(self.node.guard.headers(None).memory.split()[3])
