@@ -168,8 +168,9 @@ def test_a_listing_larger_than_a_message_shows_one_instant(start):
 
 @pytest.mark.slow
 @pytest.mark.ci
-def test_a_cluster_of_the_last_release_is_upgraded_one_server_at_a_time(start):
-    cluster = start(3, "--data-dir", "data", script=unpacked(LATEST) / SERVER)
+@pytest.mark.parametrize("options", [(), ("--data-dir", "data")], ids=["memory", "disk"])
+def test_a_cluster_of_the_last_release_is_upgraded_one_server_at_a_time(start, options):
+    cluster = start(3, *options, script=unpacked(LATEST) / SERVER)
     cluster.roles()
     cluster.script = SERVER
     with client_of(cluster) as store:

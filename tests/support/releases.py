@@ -30,6 +30,7 @@ RELEASES = {
     "ba208116": "1.12.0",
     "5be9efe4": "1.13.0",
     "e153c9eb": "1.14.0",
+    "437ee3fb": "1.15.0",
 }
 LATEST = list(RELEASES)[-1]
 
