@@ -8,10 +8,10 @@ for the terms of so many peers that every majority which it was part of has one 
 has caught up, it neither votes nor stands: it counts as a server that is down, as Raft tolerates.
 
 A loss goes unnoticed if no running peer knows the old id: the peers are emptied too, have been down
-since before that server got its first entry, have no data directory, or are plain solutions. The
-servers may then begin a second history. One that has the first history refuses their leader, so
-that its entries survive. It recognises an emptied majority by the new ids. Otherwise it compares
-the logs (histories.py), and can miss three cases:
+since before that server got its first entry, or are plain solutions. The servers may then begin a
+second history. One that has the first history refuses their leader, so that its entries survive. It
+recognises an emptied majority by the new ids. Otherwise it compares the logs (histories.py), and
+can miss three cases:
   * It was killed within 0.1 s of a commit, and only those last writes are missing.
   * Its file was just migrated from format 4 or earlier, so it does not know what is committed.
   * It gets a snapshot, which shows only the number of each client's last command. That says nothing
