@@ -21,6 +21,7 @@ can miss three cases:
 from collections.abc import Callable
 
 from . import histories
+from .commands import PLAIN_VERSION
 from .guard import has_caught_up, has_committed_as_leader
 from .protocol import (
     AppendEntriesRequest,
@@ -72,7 +73,7 @@ class DiskGuard:
         self._committed = record.committed
         self._answered: set[int] = set()  # the peers that have answered a call for their terms
         self.is_recovering = record.is_recovering
-        self.has_caught_up = False
+        self._has_caught_up = False
         if self._log.last_index and not record.directories:
             # An earlier format has neither ids nor a commit index. Assume that all peers have had
             # data, and that the cluster's very first write is committed.
@@ -80,6 +81,12 @@ class DiskGuard:
             writes = (index for index, entry in enumerate(self._log.entries, 1) if entry.key)
             self._committed = self._log.snapshot_index or next(writes, 0)
         self._text = ids_to_text(self._ids)
+
+    @property
+    def has_caught_up(self) -> bool:
+        # Beside a plain solution, that cannot be awaited: as the leader, it may commit no entry of
+        # its own term, and confirm no read.
+        return self._has_caught_up or PLAIN_VERSION in self._raft.replica.peer_versions.values()
 
     def start(self) -> None:
         """Apply the entries that were committed before this start, without waiting for a leader."""
@@ -125,9 +132,7 @@ class DiskGuard:
     def note_answered(self, request: Request, headers: Headers, now: float) -> None:
         if has_caught_up(self._raft, request):
             self.is_recovering = False
-            self.has_caught_up = True
-        elif not (headers.directories or isinstance(request, RequestVoteRequest)):
-            self.has_caught_up = True  # A plain leader may never commit an entry of its own term.
+            self._has_caught_up = True
 
     def turn_away(self, request: Request, headers: Headers, now: float) -> None:
         """Do nothing: the timer asks for the terms."""
@@ -155,7 +160,7 @@ class DiskGuard:
         """Do as Raft.tick; but while recovering, ask for terms in place of an election."""
         if not self.is_recovering:
             self._raft.tick(now)
-            self.has_caught_up |= has_committed_as_leader(self._raft)
+            self._has_caught_up |= has_committed_as_leader(self._raft)
             return
         self._warn(_RECOVERING)
         self._raft.resign(now)
