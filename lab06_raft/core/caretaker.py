@@ -99,6 +99,7 @@ class Caretaker:
         if self._are_majority(election.remembering_voters) or not election.rivals:
             self._begin_writing(now, is_new_history=not self._memories.history.name)
         elif self._is_first_start(election.began):
+            self._memories.warn_of_new_history()
             self._begin_writing(now, is_new_history=True)
 
     def _begin_writing(self, now: float, is_new_history: bool) -> None:

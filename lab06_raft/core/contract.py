@@ -9,4 +9,4 @@ NEEDS_UPGRADE = "this command needs an upgrade of all servers"
 UNKNOWN_COMMAND = f"{NEEDS_UPGRADE}: this one is older, or has another .proto"
 NOT_ANSWERED = ", or has not answered yet"  # By these words, clients know to retry a refusal.
 # So begins the reason of an UNAVAILABLE from a server that runs. The command has had no effect.
-HAS_TO_WAIT = "the command has to wait"
+HAS_TO_WAIT = "try again later"

@@ -24,9 +24,12 @@ from .raft import Raft
 FIRST_WARNING = 1.0  # s after which a server says for which peers it waits
 WARNING_INTERVAL = 10.0  # s until it says so again
 _WAITING = (
-    "waiting for {servers}, which may have writes that a server has forgotten in a restart. The"
-    " wait for a server ends when it answers, or when its port refuses connections; see"
-    ' "Restarts" in docs/labs/raft.md'
+    "waiting for {servers}, which may have the only copy of a write. The wait for a server ends"
+    ' when it answers, or when its port refuses connections; see "Restarts" in docs/labs/raft.md'
+)
+_NEW_HISTORY = (
+    "going on without {servers}, as at a first start. Any values there are dropped if a client"
+    ' writes before they are back; see "Restarts" in docs/labs/raft.md'
 )
 _STARTING_OVER = (
     "server {id} has another history, which began while some servers were silent. This server"
@@ -119,9 +122,8 @@ class Memories:
 
     # Saying for which peers this server waits
 
-    def waiting_line(self) -> str:
-        servers = " and ".join(f"server {peer}" for peer in sorted(self.silent))
-        return _WAITING.format(servers=servers)
+    def silent_servers(self) -> str:
+        return " and ".join(f"server {peer}" for peer in sorted(self.silent))
 
     def warn_of_wait(self, now: float) -> None:
         """Call this again and again while a wait lasts; it prints only now and then."""
@@ -129,7 +131,11 @@ class Memories:
             self._warn_at = now + FIRST_WARNING
         elif now >= self._warn_at and self.silent:
             self._warn_at = now + WARNING_INTERVAL
-            self._warn(self.waiting_line())
+            self._warn(_WAITING.format(servers=self.silent_servers()))
+
+    def warn_of_new_history(self) -> None:
+        if self.silent:
+            self._warn(_NEW_HISTORY.format(servers=self.silent_servers()))
 
     def end_wait(self) -> None:
         self._warn_at = None

@@ -20,8 +20,8 @@ from .protocol import Call, Headers, Reply, Request, RequestVoteReply, RequestVo
 from .raft import Raft, Role
 
 _LEADER_WAITS = (
-    "the leader, server {id}, is waiting for a server that may have the only copy of a write; see"
-    ' "Restarts" in docs/labs/raft.md'
+    "the leader, server {id}, is waiting for {servers}, which may have the only copy of a write;"
+    ' see "Restarts" in docs/labs/raft.md'
 )
 
 
@@ -57,12 +57,11 @@ class MemoryGuard:
     @property
     def reason_to_wait(self) -> str:
         raft = self._raft
-        if raft.is_caretaker and self._memories.silent:
-            return f"this server is {self._memories.waiting_line()}"
         follows_caretaker = raft.leader_id is not None and raft.current_term == self._caretaker_term
-        if raft.is_caretaker or follows_caretaker:
-            return _LEADER_WAITS.format(id=raft.leader_id)
-        return ""
+        if not (raft.is_caretaker or follows_caretaker):
+            return ""
+        servers = self._memories.silent_servers() if raft.is_caretaker else ""
+        return _LEADER_WAITS.format(id=raft.leader_id, servers=servers or "a silent server")
 
     def headers(self, request: Request | None) -> Headers:
         memory = encode_report(self._memories.own_report())

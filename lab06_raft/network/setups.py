@@ -20,7 +20,14 @@ _OTHER_IDS = "server {id} has the ids {theirs} in its config.conf, but this serv
 _HAS_DISK = "server {id} runs with --data-dir, but this server runs without"
 _LACKS_DISK = "server {id} runs without --data-dir, but this server runs with it"
 _SEE = 'see "Servers that are set up differently" in docs/labs/raft.md'
-_EXITING = "{difference}. That could lose writes, so start this server as the others run; {see}"
+_EXITING = (
+    "{difference}. Together they could lose writes, so this one exits, as the newcomer. Correct"
+    " whichever is wrong; {see}"
+)
+_NEW_FILES = (
+    ". The files raft-{id}.* have no entries yet, but name these ids: move them out of the data"
+    " directory if you change this server's config.conf"
+)
 _IGNORING = "{difference}. They do not count each other until one of them is corrected; {see}"
 
 
@@ -71,8 +78,12 @@ class Setups:
 
     def exit_or_warn(self, difference: str, theirs: Message) -> None:
         """End the process if the peer with this Setup has the higher standing."""
-        if theirs.standing > self._standing():
-            self._stop(_EXITING.format(difference=difference, see=_SEE))
+        standing = self._standing()
+        if theirs.standing > standing:
+            line = _EXITING.format(difference=difference, see=_SEE)
+            if theirs.has_disk and self._guard.has_disk and standing is Standing.EMPTY:
+                line += _NEW_FILES.format(id=self._raft.node_id)  # The ids are what differs.
+            self._stop(line)
         self._warn_once(_IGNORING.format(difference=difference, see=_SEE))
 
 

@@ -26,7 +26,7 @@ logger = logging.getLogger(__name__)
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
 ELECTION_WAIT = 0.5  # s that a command waits for the end of an election, before it is refused
 _PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
-_NOT_CAUGHT_UP = "this server has not caught up, and no leader has answered the read for it"
+_NOT_CAUGHT_UP = "this server has not caught up, and cannot get the value from a leader"
 
 
 class RaftServicer(PeerServicer):

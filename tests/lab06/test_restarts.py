@@ -46,13 +46,13 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
         client.wait()
         unavailable = f"The server 127.0.0.1:{cluster.ports[member]} is unavailable"
         assert client.lines[1:-1] == ["False", unavailable, unavailable]
-        assert client.err.count("the command has to wait: ") == len(commands)
+        assert client.err.count("try again later: ") == len(commands)
     addresses = [f"127.0.0.1:{cluster.ports[member]}" for member in (behind, restarted, leader)]
     with raft_client.Client(*addresses, timeout=2) as store:
         # The outcome of a write is unknown if the timeout passes just during an attempt.
         errors = ConnectionError, raft_client.OutcomeUnknown
         for operation in partial(store.set, "city", "Perm"), partial(store.get, "city"):
-            with pytest.raises(errors, match="has to wait: .* waiting for"):
+            with pytest.raises(errors, match="try again later: .* waiting for"):
                 operation()
     cluster.servers[leader].resume()
     assert all_have(cluster, "city") == ["Kazan"] * 3
@@ -184,7 +184,8 @@ def test_a_first_start_needs_only_a_majority(seed, fault, seconds):
         cluster.wait(lambda: bool(cluster.leaders), 0.7, "no leader")
         cluster.advance(seconds + 0.1)
         assert is_written(cluster, 0)
-        assert cluster.complaints == []
+        warnings = [line.partition(",")[0] for line in cluster.complaints]
+        assert warnings == ["going on without server 2"] * (fault == "stop")
 
 
 @pytest.mark.parametrize("delay", [0.001, 0.02])

@@ -6,6 +6,7 @@ import pytest
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
+from tests.lab06.cluster import SERVER
 from tests.lab06.sim_servers.by_hand import SHORTEST_RESTART
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.test_wrong_addresses import Apart
@@ -45,6 +46,17 @@ def test_a_server_that_comes_back_differently_says_what_differs_and_exits(
 
 
 @next_stage
+def test_a_newcomer_with_other_ids_says_that_its_new_files_name_them(spawn, tmp_path, start):
+    cluster = start(1, "--data-dir", "data")
+    cluster.write("city", "Kazan")
+    (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {cluster.ports[0]}\n1 127.0.0.1 0\n")
+    newcomer = spawn(SERVER, 1, "--data-dir", "data", cwd=tmp_path)
+    assert newcomer.wait() == 1
+    assert "raft-1.* have no entries yet" in newcomer.err
+    assert cluster.value(0, "city") == "Kazan"
+
+
+@next_stage
 def test_the_setup_that_has_a_majority_stays_although_the_other_has_started_first(spawn, tmp_path):
     apart = Apart(spawn, tmp_path, [free_port() for _ in range(3)])
     odd = apart.start(0, [*apart.ports, free_port(), free_port()])
@@ -79,7 +91,7 @@ class Mixed(Cluster):
         self.start(member)
 
     def exited(self, process, reason):
-        if "start this server as the others run" not in reason:
+        if "as the newcomer" not in reason:
             super().exited(process, reason)
         elif process.node.guard.has_caught_up:
             self.world.errors.append(f"server {process.member} exits, although it has served")

@@ -28,7 +28,7 @@ class Hands:
         self.world = cluster.world
         self.pick = cluster.pick
         self.members = list(cluster.addresses)
-        self.acknowledged: dict[str, float] = {}  # when each key was
+        self.acknowledged: dict[str, float] = {}  # by key, when
         self.owed: set[str] = set()  # the keys that the cluster must not lose
         self._told: set[Process] = set()  # those that have heard of a commit from a peer
         self._cut_off: set[int] = set()
@@ -60,10 +60,8 @@ class Hands:
         leader = leader_of(majority)
         knows = any(map(self._knows_of_commit, majority))
         self.cluster.advance(0.3)
-        is_unchanged = majority == connected_majority(self.cluster) and leader == leader_of(
-            majority
-        )
-        if leader and knows and is_unchanged:
+        has_lasted = majority == connected_majority(self.cluster) and leader == leader_of(majority)
+        if leader and knows and has_lasted:
             self._told.update(majority)
 
     def _forget_last_copies(self) -> None:
