@@ -4,9 +4,9 @@ Elections are Raft's: every server votes, and a majority makes a leader. But the
 write that a voter has forgotten (memories.py). So it appends entries only if its election shows:
   1. A majority that remembers has voted for it, as in Raft. Or:
   2. Every peer is gone, or has answered and has no better log. Or:
-  3. It has waited for the silent peers in vain, and has heard of no commit, and of no write that
-     it lacks. That is what a first start looks like while a machine is off. A majority that has
-     restarted looks the same, so the winner begins a new history.
+  3. It has waited for the silent peers in vain, and has heard of no commit. That is what a first
+     start looks like while a machine is off. A majority that has restarted looks the same, so the
+     winner begins a new history.
 
 The replies that show this may come just after the deciding vote. So the election lasts until its
 calls have timed out, and an ordinary first start needs no second term.
@@ -22,12 +22,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from .memories import Memories
-from .memory_reports import Report
+from .memory_reports import History, Report
 from .protocol import Call, RequestVoteReply, RequestVoteRequest
 from .raft import Raft, Role
 from .timer import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL
 
-FIRST_START_WAIT = 2.5  # s from the first caretaker until rule 3 applies
+FIRST_START_WAIT = 2.5  # s from the first caretaker until rule 3 applies, if no leader writes
 _ELECTION_TIME = ELECTION_TIMEOUT_RANGE[1] + HEARTBEAT_INTERVAL  # s until its calls have ended
 
 
@@ -73,6 +73,11 @@ class Caretaker:
         """Note that this server is a caretaker, or follows one. Any of them may win next."""
         self._waits_since = min(self._waits_since, now)
 
+    def end_wait(self) -> None:
+        """Note that this server writes, or follows one that does. A later wait begins anew."""
+        self._waits_since = math.inf
+        self._memories.end_wait()
+
     # The election
 
     def note_reply(self, call: Call, reply: RequestVoteReply, voter: Report) -> None:
@@ -105,11 +110,11 @@ class Caretaker:
     def _begin_writing(self, now: float, is_new_history: bool) -> None:
         memories = self._memories
         if is_new_history:
-            old = memories.history
-            name = max(self._time_of_day(), old.name + 1)  # This machine's clock may be behind.
-            memories.join(old._replace(name=name))
+            # Later than the old one, even if this machine's clock is behind.
+            name = max(self._time_of_day(), memories.history.name + 1)
+            memories.join(History(name=name))
         memories.remembers = True
-        memories.end_wait()
+        self.end_wait()
         self._raft.begin_writing(now)
 
     def _end_election_if_due(self, now: float) -> None:
@@ -126,7 +131,7 @@ class Caretaker:
         voters = memories.remembering_peers - memories.silent
         if self._are_majority(voters) or not memories.silent or self._is_first_start(now):
             self._raft.resign(now)
-        elif self._has_sign_of_data():
+        elif memories.knows_of_commit:
             memories.warn_of_wait(now)
 
     # The rules
@@ -138,10 +143,4 @@ class Caretaker:
     def _is_first_start(self, began: float) -> bool:
         """Tell whether rule 3 holds for an election that began at this time."""
         has_waited = began >= self._waits_since + FIRST_START_WAIT
-        return has_waited and not self._has_sign_of_data()
-
-    def _has_sign_of_data(self) -> bool:
-        """Tell whether anything suggests that a silent peer has more than this server."""
-        memories = self._memories
-        lacks_write = memories.history.has_write and not self._raft.replica.has_write
-        return memories.knows_of_commit or lacks_write
+        return has_waited and not self._memories.knows_of_commit

@@ -7,6 +7,9 @@ memories.py explains the words, and caretaker.py has the rules for a leader. Tho
     from n - quorum + 1 that remember, such as 3 in a cluster of 5: every majority has one of those.
   * It follows no leader of a lesser history, and no caretaker whose log is worse than its own. So
     its election timeout passes, and it takes that leader's place.
+
+A leader takes no command before its history has a commit. So a server that holds a write always
+knows of a commit, and never mistakes the cluster for a new one.
 """
 
 from collections.abc import Callable
@@ -19,6 +22,7 @@ from .memory_reports import PLAIN, Report, decode_report, encode_report
 from .protocol import Call, Headers, Reply, Request, RequestVoteReply, RequestVoteRequest, Unsaved
 from .raft import Raft, Role
 
+_FIRST_COMMIT = "this server is the first leader, and no majority has its first entry yet"
 _LEADER_WAITS = (
     "the leader, server {id}, is waiting for {servers}, which may have the only copy of a write;"
     ' see "Restarts" in docs/labs/raft.md'
@@ -57,6 +61,8 @@ class MemoryGuard:
     @property
     def reason_to_wait(self) -> str:
         raft = self._raft
+        if raft.leadership and not (self._memories.knows_of_commit or self.has_caught_up):
+            return _FIRST_COMMIT
         follows_caretaker = raft.leader_id is not None and raft.current_term == self._caretaker_term
         if not (raft.is_caretaker or follows_caretaker):
             return ""
@@ -124,8 +130,8 @@ class MemoryGuard:
             self._caretaker.note_wait(now)
             return
         self._caretaker_term = None
+        self._caretaker.end_wait()
         memories = self._memories
-        memories.end_wait()
         if not memories.has_caught_up:
             has_first_entry = self._has_voted_for(request) and raft.log.last_term == request.term
             memories.has_caught_up = has_caught_up(raft, request)

@@ -41,7 +41,7 @@ class RaftServicer(PeerServicer):
         self.printer = printer
         self._listing_turn = asyncio.Lock()
         self._last_forwarded = 0  # index of the latest write that a leader has committed for it
-        self._caretaker_term: int | None = None  # in which it has last refused a call for one
+        self._refusing_term: int | None = None  # in which `_check_leader` has last refused a call
 
     async def GetLeader(self, request: Message, context: Context) -> Message:
         await self._check(context)
@@ -112,7 +112,7 @@ class RaftServicer(PeerServicer):
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
         if not has_result(entry) or self._result(entry) is None:
             deadline = self.node.loop.time() + COMMIT_TIMEOUT
-            await self._check_caretaker(context)
+            await self._check_leader(context)
             if reason := self.node.versions.refusal([entry]):
                 await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
             reply = await self._commit_or_forward(request, entry, deadline)
@@ -132,7 +132,7 @@ class RaftServicer(PeerServicer):
         if not (entries and request.client_id and 0 < request.sequence <= MAX_INDEX):
             reason = "expected commands of a session, numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        await self._check_caretaker(context)
+        await self._check_leader(context)
         if not self.raft.leadership:
             self._log(entries, False, context)
             return messages.SetValsReply()
@@ -160,19 +160,19 @@ class RaftServicer(PeerServicer):
                 reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
                 await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
-    async def _check_caretaker(self, context: Context, needs_leader: bool = False) -> None:
-        """Abort the call if the leader is a caretaker.
+    async def _check_leader(self, context: Context, needs_leader: bool = False) -> None:
+        """Abort the call if the leader takes no commands, as a caretaker does not.
 
-        A new leader may be one for only a moment, so the first calls of its term wait for that.
+        For a new leader that may last only a moment, so the first calls of its term wait for that.
         With `needs_leader`, a call also waits so long if there is no leader yet.
         """
         guard = self.node.guard
-        is_lasting = self._caretaker_term == self.raft.current_term
+        is_lasting = self._refusing_term == self.raft.current_term
         if (needs_leader or guard.reason_to_wait) and not is_lasting:
             await self.node.waiting.until(self._has_writing_leader, ELECTION_WAIT)
             await self._check(context)
         if reason := guard.reason_to_wait:
-            self._caretaker_term = self.raft.current_term
+            self._refusing_term = self.raft.current_term
             await _refuse(context, reason)
 
     def _has_writing_leader(self) -> bool:
@@ -220,15 +220,14 @@ class RaftServicer(PeerServicer):
         """
         while not self.node.suspended:
             left = deadline - self.node.loop.time()
-            if left <= 0:
+            if left <= 0 or self.node.guard.reason_to_wait:
                 break
             if self.raft.leadership:
                 place = await self._commit([entry], left)
                 return self._reply(entry, place)
-            leader_id = self.raft.leader_id
-            if request.forwarded or leader_id is None or self.node.guard.reason_to_wait:
+            if request.forwarded or self.raft.leader_id is None:
                 break
-            if reply := await self._ask_leader(leader_id, request, left):
+            if reply := await self._ask_leader(self.raft.leader_id, request, left):
                 return await self._copied(reply, deadline - self.node.loop.time())
             if not request.client_id:
                 break
@@ -281,7 +280,7 @@ class RaftServicer(PeerServicer):
         await self._check(context)
         await self._check_addressee(request, context)
         logger.info("%s: getval %s", context.peer(), request.key)
-        await self._check_caretaker(context, needs_leader=not self._knows(request.key))
+        await self._check_leader(context, needs_leader=not self._knows(request.key))
         leads = bool(self.raft.leadership)
         if not (leads or self._knows(request.key)):
             return await self._read_at_leader(request, context)
@@ -318,7 +317,7 @@ class RaftServicer(PeerServicer):
     async def List(self, request: Message, context: Context) -> AsyncIterator[Message]:
         await self._check(context)
         logger.info("%s: list the keys with the prefix %r", context.peer(), request.prefix)
-        await self._check_caretaker(context)
+        await self._check_leader(context)
         if not (self.raft.leadership and await self.node.waiting.confirm_read()):
             return
         yield messages.ListPage()

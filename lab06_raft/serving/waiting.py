@@ -130,7 +130,8 @@ class Waiting:
         """Check the facts after a change that can make one true; there may be thousands of them."""
         raft, log = self.raft, self.raft.log
         versions = raft.replica.peer_versions
-        view = raft.current_term, raft.leader_id, log.last_index, log.last_term, versions
+        log_state = log.last_index, log.last_term, raft.commit_index > 0
+        view = raft.current_term, raft.leader_id, log_state, versions
         if view != self._view:
             self._view = view
             for future, fact in self._facts.items():

@@ -36,8 +36,13 @@ RULES = {
     "a peer that is gone is no rival": (Guard.note_failure, "if is_refused", "if False"),
     "a first start goes on": (Caretaker._is_first_start, "has_waited and", "False and"),
     "a first start waits": (Caretaker._is_first_start, "has_waited and", ""),
-    "a commit is no first start": (Caretaker._has_sign_of_data, "memories.knows_of_commit or", ""),
-    "a write is no first start": (Caretaker._has_sign_of_data, "or lacks_write", ""),
+    "a later wait begins anew": (Caretaker.end_wait, "math.inf", "self._waits_since"),
+    "a commit is no first start": (
+        Caretaker._is_first_start,
+        "self._memories.knows_of_commit",
+        "False",
+    ),
+    "no command before a commit": (Guard.reason_to_wait.fget, "if raft.leadership", "if False"),
     "a first start begins a history": (
         Caretaker.begin_writing_if_safe,
         "is_new_history=True",
@@ -83,5 +88,5 @@ def without(rule):
     source = textwrap.dedent(inspect.getsource(method))
     assert source.count(old) == 1
     defined = {}
-    exec(source.replace(old, new), method.__globals__, defined)
+    exec(source.replace(old, new).removeprefix("@property\n"), method.__globals__, defined)
     return method, "__code__", defined[method.__name__].__code__

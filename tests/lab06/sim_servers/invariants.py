@@ -85,7 +85,8 @@ def leader_of(processes: list[Process]) -> tuple[int, int] | None:
 
 def _is_working(processes: list[Process]) -> bool:
     rafts = [process.raft for process in processes]
-    return any(raft.leadership for raft in rafts) and all(raft.log.last_index for raft in rafts)
+    are_copying = all(raft.log.last_index or raft._incoming for raft in rafts)
+    return are_copying and any(raft.leadership for raft in rafts)
 
 
 class HistoryWatch:

@@ -22,9 +22,10 @@ After all faults, the servers have the same values, and any majority of them tak
 import asyncio
 import itertools
 import sys
+from collections import defaultdict
 from functools import partial
 
-from tests.lab06.sim_core.properties import Violation
+from tests.lab06.sim_core.properties import Properties, Violation
 from tests.lab06.sim_servers import invariants
 from tests.lab06.sim_servers.by_hand import SHORTEST_RESTART, run_by_hand, run_first_start
 from tests.lab06.sim_servers.cluster import Cluster
@@ -176,10 +177,19 @@ class ManyRestarts(Restarts):
 
 
 def run_with_minority(cluster: Cluster) -> None:
+    # A disturbed first start may begin several histories. Only the last may have committed writes.
+    by_history: dict[int, Properties] = defaultdict(Properties)
+
+    def check(raft, before) -> None:
+        by_history[cluster.processes[raft.node_id].history].check(raft, before)
+
+    cluster.properties.check = check
     cluster.begin(cluster.pick(2, 4, 6), FAULTY, swappers=2)
     MinorityRestarts(cluster)
     cluster.advance(FAULTY)
     settle(cluster)
+    (last_history,) = {process.history for process in cluster.processes.values()}
+    cluster.properties = by_history[last_history]
     cluster.check_answers()
 
 
@@ -230,8 +240,7 @@ def run(seed: int, size: int = 0) -> Cluster:
     """Run one seed; raise Violation if a promise is broken."""
     cluster = Cluster(seed, size, has_disks=False)
     kind = KINDS[seed % len(KINDS)]
-    if kind is not run_with_minority:
-        cluster.properties.check = lambda *ignored: None  # Figure 3 holds only within one history.
+    cluster.properties.check = lambda *ignored: None  # Figure 3 holds only if a minority restarts.
     with cluster.simulated():
         invariants.watch(cluster)
         kind(cluster)
