@@ -1,6 +1,7 @@
 """Lab 6 without --data-dir: the simulation notices when any one rule of the guard is removed."""
 
 import inspect
+import itertools
 import textwrap
 
 import pytest
@@ -73,13 +74,17 @@ RULES = {
     "deny no key after a restart": (Servicer._knows, "guard.has_caught_up or", "True or"),
 }
 
+# Few runs need some of the rules. These seeds and sizes do, until a change shifts what they draw.
+RARE_RUNS = (1069, 5), (1104, 5), (108, 5), (993, 3), (663, 3)
+
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A failed run stops midway.
 @pytest.mark.parametrize("rule", RULES)
 def test_the_seeds_notice_a_guard_that_lacks_a_rule(monkeypatch, rule):
     monkeypatch.setattr(*without(rule))
-    assert any(map(restarts.violation, range(3000)))
+    runs = itertools.chain(RARE_RUNS, itertools.product(range(1500), (3, 5)))
+    assert any(itertools.starmap(restarts.violation, runs))
 
 
 def without(rule):

@@ -165,8 +165,7 @@ def test_a_leader_whose_disk_hangs_makes_way_for_another(seed):
 
 
 def test_a_server_without_others_leads_on_though_its_disk_hangs():
-    cluster = Cluster(0)
-    cluster.addresses = {0: "server-0"}
+    cluster = Cluster(0, size=1)
     with cluster.simulated():
         cluster.begin(clients=1, until=0.0)
         cluster.wait(cluster.agreed, 3.0, "no leader")
