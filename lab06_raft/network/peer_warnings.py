@@ -6,6 +6,7 @@ from core.raft import Raft
 
 from .trust import LASTING, Message, StatusReply, Trust, Verdict
 
+_FAILED_CALLS = 3  # back to a caller, until a warning; a pause and a restart may each fail one
 _ONE_WAY = (
     "server {id} at {address} cannot call this server at {own_address}. Check that this server"
     " listens at that address, and that no firewall is in the way. As long as too few servers can"
@@ -41,7 +42,8 @@ class Warnings:
         self._trust = trust
         self._warn = warn
         self._told: set[tuple[str, int]] = set()  # each text, and the peer that it was about
-        self._unreached: dict[int, tuple[int, float]] = {}  # by id: a caller's process, since when
+        # By id: a caller's process, since when the calls back to it have failed, and how many.
+        self._unreached: dict[int, tuple[int, float, int]] = {}
 
     def about_peer(self, peer_id: int, address: str, status: StatusReply) -> None:
         """Warn of what a check has just found at a peer's address."""
@@ -65,10 +67,13 @@ class Warnings:
         if reached in (0, check.process):
             self._unreached.pop(peer_id, None)
             return
-        process, since = self._unreached.get(peer_id, (0, now))
+        process, since, failures = self._unreached.get(peer_id, (0, now, 0))
         if process != check.process:
-            self._unreached[peer_id] = check.process, now
-        elif now - since >= LASTING:
+            since = now
+            failures = 0
+        failures += 1
+        self._unreached[peer_id] = check.process, since, failures
+        if failures >= _FAILED_CALLS and now - since >= LASTING:
             self._once(_UNCALLABLE if reached is None else _IMPOSTOR, peer_id, address=address)
 
     def _once(self, text: str, peer_id: int, **fields: object) -> None:

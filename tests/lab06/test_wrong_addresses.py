@@ -159,8 +159,9 @@ def test_two_clusters_that_share_a_port_do_not_mix(apart, other, their_others):
     assert other.value(2, "city") == "theirs"
     # A server that starts a second before its partner first gives the warning of the next test.
     one_way = "(.* server 2 at .* cannot call this server .*\n)?"
+    of_leader = "(.* going on without server 2, .*\n)*"
     for server in ours:
-        assert re.fullmatch(f"{one_way}.* ignoring server 2 .*\n", server.err)
+        assert re.fullmatch(f"{one_way}{of_leader}.* ignoring server 2 .*\n{of_leader}", server.err)
 
 
 @next_stage
