@@ -92,7 +92,8 @@ def _is_working(processes: list[Process]) -> bool:
 class HistoryWatch:
     """A server drops clients' writes only for a history that has writes too, and it says so.
 
-    And it follows no leader of another history, whose entries would mix with its own.
+    It follows no leader of another history, whose entries would mix with its own. And if it has
+    heard of a write, it knows that this is no first start.
     """
 
     def __init__(self, cluster: Cluster):
@@ -105,7 +106,10 @@ class HistoryWatch:
         cluster.on_start_over.append(self._note_drop)
 
     def _look(self, process: Process) -> None:
-        name = process.history
+        report = process.report
+        has_write, name = report.history
+        if has_write and not report.knows_of_commit:
+            self._errors.append(f"server {process.member} could take a used history for a new one")
         self._names[process] = name
         self._check_leader(process, name)
         if name not in self._with_commands and process.keys:

@@ -101,6 +101,10 @@ class Process:
         return {*self.raft.values, *(entry.key for entry in self.raft.log.entries if entry.key)}
 
     @property
+    def report(self):
+        """What it tells its peers of its memory; only without a disk."""
+        return self.node.guard._memories.own_report()
+
+    @property
     def history(self) -> int:
-        """The name of its history, as it tells its peers; only without a disk."""
-        return int(self.node.guard.headers(None).memory.split()[3])
+        return self.report.history.name
