@@ -214,7 +214,7 @@ def settle(cluster: Cluster) -> None:
     """End the faults; raise Violation unless the cluster then serves as if there had been none."""
     cluster.end_faults()
     cluster.advance(LATE)
-    _end_large_calls(cluster)
+    end_large_calls(cluster)
     cluster.wait(
         cluster.agreed, RECOVERY, "no leader, or no agreement, after the faults have ended"
     )
@@ -231,7 +231,7 @@ def settle(cluster: Cluster) -> None:
         lasting.endure(cluster, cluster.pick(*lasting.FAULTS))
 
 
-def _end_large_calls(cluster: Cluster) -> None:
+def end_large_calls(cluster: Cluster) -> None:
     """Fail the large calls in flight.
 
     A lost one has a timeout for a slow link, which is longer than RECOVERY. On a real network TCP

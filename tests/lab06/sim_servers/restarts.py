@@ -29,7 +29,7 @@ from tests.lab06.sim_core.properties import Properties, Violation
 from tests.lab06.sim_servers import invariants
 from tests.lab06.sim_servers.by_hand import SHORTEST_RESTART, run_by_hand, run_first_start
 from tests.lab06.sim_servers.cluster import Cluster
-from tests.lab06.sim_servers.faults import Faults, settle
+from tests.lab06.sim_servers.faults import Faults, end_large_calls, settle
 from tests.lab06.sim_servers.network import Line
 from tests.support import seeds
 
@@ -200,6 +200,7 @@ def run_with_many(cluster: Cluster, keeper: int | None) -> None:
     cluster.advance(FAULTY - cluster.world.now)
     cluster.end_faults()
     cluster.advance(1.0)
+    end_large_calls(cluster)
     cluster.wait(cluster.agreed, 10.0, "the servers keep different values, or have no leader")
     if lost := faults.promised - cluster.processes[0].raft.values.keys():
         raise Violation(f"acknowledged writes are lost: {sorted(lost)}")
