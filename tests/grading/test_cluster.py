@@ -108,17 +108,20 @@ def test_no_fault_is_folded_away_like_polling(scene):
 SAVES = """
 import os, socket, sqlite3, sys
 os.fsync(sys.stdout)  # A real sync of a pipe is an error.
-database = sqlite3.connect(os.path.join(sys.argv[2], "db"), isolation_level=None)
+os.fsync(fd=1)
+database = sqlite3.connect(os.path.join(sys.argv[2], "db"), {options})
 database.executescript("PRAGMA synchronous = FULL; CREATE TABLE IF NOT EXISTS starts (n)")
 starts = database.execute("INSERT INTO starts VALUES (0)").lastrowid
+database.commit()
 print("start", starts, "sync", *database.execute("PRAGMA synchronous").fetchone())
 socket.create_server(("127.0.0.1", int(sys.argv[1])), backlog=9).detach()
 input()
 """
 
 
-def test_a_data_folder_outlives_a_kill_and_waits_for_no_sync(scene):
-    (scene.folder / "tcp.py").write_text(SAVES)
+@pytest.mark.parametrize("options", ["", "isolation_level=None", "autocommit=False"])
+def test_a_data_folder_outlives_a_kill_and_waits_for_no_sync(scene, options):
+    (scene.folder / "tcp.py").write_text(SAVES.format(options=options))
     scene.command_lines["tcp"] = "tcp.py PORT DATA"
     nodes = Cluster(scene, "tcp", 1, "tcp")
     nodes[0].kill()

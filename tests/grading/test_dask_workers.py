@@ -23,12 +23,11 @@ def spread():
     )
 
 
-def test_a_worker_hides_the_teacher_s_folders_and_tells_what_it_lacks(spread, monkeypatch):
+def test_a_worker_tells_what_its_sandbox_lacks(spread, monkeypatch):
     machine = ScriptedMachine()
     machine.warning = "no sandbox here"
     monkeypatch.setattr(spread, "_machine", lambda: machine)
-    [lab], warning = spread.task(pack(plain_folder(1)), Options([1], [], hidden=["/a"]), edition())
-    assert machine.jobs["gate"][0].hidden == ["/a"]
+    [lab], warning = spread.task(pack(plain_folder(1)), Options([1], []), edition())
     assert warning.endswith(": no sandbox here") and lab.notes == [warning]
 
 

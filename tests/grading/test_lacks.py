@@ -1,7 +1,6 @@
 """What a machine lacks costs no points: a long TMPDIR is avoided, and the rest is not judged."""
 
 import json
-import multiprocessing.util
 import os
 import tempfile
 
@@ -9,19 +8,14 @@ import pytest
 
 from labtools.catalog import plain_folder
 from labtools.common import temporary
-from labtools.grading.common.jobs import Outcome
+from labtools.grading import sandbox
+from labtools.grading.common.jobs import Job, Outcome
 from labtools.grading.runner.lacks import Lacks
 from tests.support.marks import next_stage
 from tests.tools.commands import python
 
 CHECK_LAB_2 = "check", 2, plain_folder(2), "--only", "client_prints_all_results"
-WITHOUT_TMP = """
-import sys
-from labtools import __main__
-from labtools.common import temporary
-temporary._SHORT_ROOTS = ()
-sys.exit(__main__.main())
-"""
+JOB = Job(2, "a_check", "", isolation=sandbox.NAMESPACES)
 NO_SEMAPHORE = "[Errno 2] No such file or directory"
 
 
@@ -65,19 +59,9 @@ def test_a_queue_passes_sockets_although_tmpdir_is_long(long_tmpdir):
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(
-    hasattr(multiprocessing.util, "_get_base_temp_dir"), reason="this Python avoids a long TMPDIR"
-)
-def test_without_a_short_folder_the_screen_names_the_machine_and_no_line(long_tmpdir):
-    done = python("-c", WITHOUT_TMP, *CHECK_LAB_2)
-    assert done.returncode and "set TMPDIR to a short" in " ".join(done.stdout.split())
-    assert "FAIL" not in done.stdout and "connections." not in done.stdout
-
-
 def test_the_machine_s_own_error_leaves_a_check_of_a_batch_unjudged(lacks):
     crashed = Outcome("failed", seen=f"it printed:\n    FileNotFoundError: {NO_SEMAPHORE}")
-    batch = lacks.acquit(Outcome("passed", batch={"a": crashed, "b": Outcome("passed")})).batch
+    batch = lacks.acquit(Outcome("passed", batch={"a": crashed, "b": Outcome("passed")}), JOB).batch
     assert [part.status for part in batch.values()] == ["unjudged", "passed"]
     assert "this machine has no semaphores" in batch["a"].seen and "printed" not in batch["a"].seen
 
@@ -91,12 +75,40 @@ def test_the_machine_s_own_error_leaves_a_check_of_a_batch_unjudged(lacks):
     ],
 )
 def test_any_other_error_and_any_violation_stay_the_program_s(lacks, status, seen):
-    assert lacks.acquit(Outcome(status, seen=seen)).status == status
+    assert lacks.acquit(Outcome(status, seen=seen), JOB).status == status
 
 
 def test_the_machine_is_tried_once_and_only_after_an_error(lacks):
-    lacks.acquit(Outcome("failed", seen="7 is not prime"))
+    lacks.acquit(Outcome("failed", seen="7 is not prime"), JOB)
     assert lacks.runs == 0
     for _ in range(2):
-        lacks.acquit(Outcome("failed", seen="KeyError: 7"))
+        lacks.acquit(Outcome("failed", seen="KeyError: 7"), JOB)
     assert lacks.runs == 1
+
+
+DENIED = "PermissionError: [Errno 13] Permission denied"
+NO_STREAM = "FileNotFoundError: [Errno 2] No such file or directory: '/dev/stderr'"
+
+
+@pytest.mark.parametrize(
+    "kind, source, seen, status",
+    [
+        (sandbox.LANDLOCK, "open('/tmp/log', 'w')", DENIED, "unjudged"),
+        (sandbox.LANDLOCK, "bind('ipc:///tmp/feed')", "ZMQError: Permission denied", "unjudged"),
+        (sandbox.LANDLOCK, "DB = '/var/tmp/db'", "unable to open database file", "unjudged"),
+        (sandbox.JAIL, "open('/tmp/log', 'w')", DENIED, "unjudged"),
+        (sandbox.JAIL, "open('/dev/stderr', 'w')", NO_STREAM, "unjudged"),
+        (sandbox.NAMESPACES, "open('/tmp/log', 'w')", DENIED, "failed"),
+        (sandbox.NONE, "open('/tmp/log', 'w')", DENIED, "failed"),
+        (sandbox.LANDLOCK, "# It once wrote to /tmp.", "KeyError: 7", "failed"),
+        (sandbox.LANDLOCK, "open('/var/log/server', 'w')", DENIED, "failed"),
+        (sandbox.LANDLOCK, "open('./tmp/log'), open(f'{top}/tmp')", DENIED, "failed"),
+    ],
+)
+def test_a_failure_that_namespaces_would_not_give_is_not_judged(
+    lacks, tmp_path, kind, source, seen, status
+):
+    (tmp_path / "server.py").write_text(source)
+    (tmp_path / "README.md").write_text("Unpack this in /tmp.")
+    job = Job(2, "a_check", str(tmp_path), isolation=kind)
+    assert lacks.acquit(Outcome("failed", seen=seen), job).status == status

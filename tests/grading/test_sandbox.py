@@ -164,13 +164,15 @@ homes = glob.glob(os.path.dirname(tempfile.gettempdir()) + "/*")
 exit(f"{{len(set(homes) - {{tempfile.gettempdir()}})}} other checks")
 """
 NEEDY = """
-import multiprocessing, os, socket, subprocess, tempfile
+import concurrent.futures, multiprocessing, os, socket, subprocess, tempfile
 queue = multiprocessing.Queue()
 listener = socket.create_server(("127.0.0.1", 0))
 queue.put(listener)
 queue.get().close()
 os.replace(tempfile.mkstemp()[1], "moved")
 subprocess.run("echo >/dev/null", shell=True, check=True)
+with concurrent.futures.InterpreterPoolExecutor(1) as interpreters:
+    interpreters.submit(abs, -1).result()
 exit("all is there")
 """
 REACHING = """
@@ -183,8 +185,12 @@ for reach in lambda: os.kill(os.getppid(), 0), lambda: socket.socket(socket.AF_U
         print("denied")
 exit()
 """
-# In the test's own mount namespace: the current folder is also /mnt, which no sandbox hides.
-AS_MNT = ["unshare", "-rm", "sh", "-c", 'mount --bind . /mnt && cd /mnt && exec "$@"', "-"]
+
+
+def also_at(*places):
+    """Return the words before a command that also finds its current folder at these places."""
+    mounts = "".join(f"mount --bind . {place} && " for place in places)
+    return ["unshare", "-rm", "sh", "-c", f'{mounts}cd {places[0]} && exec "$@"', "-"]
 
 
 def with_landlock_abi(abi, tmp_path):
@@ -195,16 +201,38 @@ def with_landlock_abi(abi, tmp_path):
 
 
 @pytest.mark.parametrize("before", ["namespaces", "landlock"], indirect=True)
-def test_no_way_leads_to_an_earlier_download_or_the_home_folder(site, before):
-    before = [*AS_MNT, "env", "HOME=/mnt/home", "TMPDIR=/mnt/temporary", *before]
-    lab1(site / "week1/ann", "exit()")
-    put(site, {"home/notes": "private", "temporary/unpacked-1/work": "private", "open": "public "})
-    first = "grade", "week1", *ARGUMENTS[2:]
-    assert python("labtools", *first, before=before, cwd=site).returncode == 0
-    names = "week1/ann/server.py", "home/notes", "temporary/unpacked-1/work", "open"
-    source = ROUNDABOUT.format(paths=[f"/mnt/{name}" for name in names])
-    [printed] = outcome_of(source, site, before)["remarks"]
-    assert set(printed.split()) == {"public", "0", "other", "checks"}
+def test_no_way_leads_to_a_file_that_programs_do_not_need(site, before):
+    usual = "/mnt", "/media", "/srv", "/usr/src", "/usr/local/src", "/var/lib", "/var/opt"
+    places = list(filter(os.path.isdir, usual))
+    before = [*also_at(*places), "env", "HOME=/mnt/home", "TMPDIR=/mnt/temporary", *before]
+    names = "last year's marks", "home/notes", "temporary/unpacked-1/work"
+    put(site, dict.fromkeys(names, "private"))
+    paths = [f"{place}/{name}" for place in places for name in names]
+    [printed] = outcome_of(ROUNDABOUT.format(paths=paths), site, before)["remarks"]
+    assert set(printed.split()) == {"0", "other", "checks"}
+
+
+@pytest.mark.parametrize("before", ["namespaces", "landlock"], indirect=True)
+def test_the_solutions_stay_hidden_in_a_folder_that_programs_need(site, before):
+    put(site, {"library": "public"})
+    paths = [str(site / "library"), str(site / "labtools/labs/lab01_udp/plain/server.py")]
+    before = ["env", f"LD_LIBRARY_PATH={site}", *before]
+    source = ROUNDABOUT.format(paths=paths)
+    [printed] = outcome_of(source, site, before, "--no-sandbox")["remarks"]
+    assert "public" in printed and "import" not in printed
+
+
+@pytest.mark.parametrize(
+    "before, folder",
+    [("namespaces", "/usr/include"), ("landlock", "/usr/include"), ("landlock", "/dev/shm")],
+    indirect=["before"],
+)
+def test_no_class_is_graded_in_a_folder_that_programs_can_read(site, before, folder):
+    lab1(site / "subs/eve", "exit()")
+    arguments = "grade", f"{folder}/subs", *ARGUMENTS[2:]
+    ran = python("labtools", *arguments, before=[*also_at("/mnt", folder), *before], cwd=site)
+    assert ran.returncode == 2 and f"cannot hide {folder}/subs" in ran.stderr
+    assert not (site / "out").exists()
 
 
 def test_programs_have_what_they_need_and_no_sandbox_changes_nothing(site, before):
@@ -212,14 +240,59 @@ def test_programs_have_what_they_need_and_no_sandbox_changes_nothing(site, befor
     assert outcome["remarks"][0].startswith("all is there")
 
 
-@pytest.mark.parametrize("before", ["namespaces", "landlock"], indirect=True)
-def test_a_saved_path_that_now_names_a_folder_of_the_system_hides_nothing(site, before):
-    outcome_of("exit()", site, before)
-    path = site / "out/settings.json"
-    settings = json.loads(path.read_text())
-    settings["lab_folders"] = {"one": "/usr", "two": "/lib", "three": sys.base_prefix}
-    path.write_text(json.dumps(settings))
-    assert outcome_of(NEEDY, site, before)["remarks"][0].startswith("all is there")
+@pytest.mark.parametrize("before", sorted(SETTINGS.keys() - {"plain container"}), indirect=True)
+def test_a_program_can_open_its_streams_by_name(site, before):
+    source = "open('/dev/stdout', 'w').write('out '); open('/dev/stderr', 'w').write('err')"
+    [printed] = outcome_of(source, site, before)["remarks"]
+    assert set(printed.split()) == {"out", "err"}
+
+
+LOCKS = """
+import multiprocessing, multiprocessing.shared_memory, time
+kept = multiprocessing.Queue(), multiprocessing.shared_memory.SharedMemory(create=True, size=1)
+print("locked")
+time.sleep(300)
+"""
+
+
+@under_landlock
+@pytest.mark.parametrize("options", [(), ("--deadline", "20")], ids=["stopped", "cut short"])
+def test_a_killed_program_leaves_nothing_in_shared_memory(site, before, options):
+    if not options:
+        checks = CHECKS.replace("server.ends(60)", "server.expect('locked', timeout=60)")
+        (site / "labtools/grading/checks/lab01/__init__.py").write_text(checks)
+    lab1(site / "subs/eve", LOCKS)
+    own_shm = 'mount -t tmpfs none /dev/shm && "$@" >&2; ls /dev/shm'
+    before = ["unshare", "-rm", "sh", "-c", own_shm, "-", *before]
+    ran = python("labtools", *ARGUMENTS, *options, before=before, cwd=site)
+    assert "1 of 1: eve" in ran.stderr
+    assert ran.stdout == ""
+
+
+@under_landlock
+def test_a_program_that_needs_tmp_is_not_judged_under_landlock(site, before):
+    checks = CHECKS.replace("server.ends(60)", "server.expect('ready')")
+    (site / "labtools/grading/checks/lab01/__init__.py").write_text(checks)
+    lab1(site / "subs/eve", f"open('/tmp/{uuid.uuid4()}', 'w'); print('ready')")
+    ran = python("labtools", *ARGUMENTS, before=before, cwd=site)
+    assert ran.returncode == 2 and "eve is not judged" in ran.stderr
+    assert "server.py uses /tmp" in (site / "out/eve/report.html").read_text()
+
+
+WITHOUT_EFFECT = """
+import landlockpy
+allow = landlockpy.Ruleset.allow_path
+landlockpy.Ruleset.allow_path = lambda *rule: str(rule[1]).endswith("/zmq") or allow(*rule)
+"""
+
+
+@under_landlock
+def test_a_sandbox_in_which_a_package_cannot_be_read_is_not_used(site, before, tmp_path):
+    put(tmp_path, {"kernel/sitecustomize.py": WITHOUT_EFFECT})
+    lab1(site / "subs/eve", "exit()")
+    before = ["env", f"PYTHONPATH={tmp_path / 'kernel'}", *before]
+    ran = python("labtools", *ARGUMENTS, before=before, cwd=site)
+    assert ran.returncode == 2 and "no sandbox works" in ran.stderr and "zmq" in ran.stderr
 
 
 @under_landlock
@@ -242,10 +315,13 @@ def test_the_teacher_s_own_threads_do_not_use_up_those_of_programs(site, before)
 
 
 @under_landlock
-def test_the_landlock_of_ubuntu_24_04_confines_and_its_gaps_are_named(site, before, tmp_path):
+def test_the_landlock_of_ubuntu_24_04_grades_only_a_trusted_class(site, before, tmp_path):
     lab1(site / "subs/eve", f"open({str(site / 'rubric.json')!r})")
     before = [*with_landlock_abi(4, tmp_path), *before]
-    ran = python("labtools", *ARGUMENTS, before=before, cwd=site)
+    refused = python("labtools", *ARGUMENTS, before=before, cwd=site)
+    assert refused.returncode == 2 and not (site / "out").exists()
+    assert "sudo sysctl" in refused.stderr and "--no-sandbox" in refused.stderr
+    ran = python("labtools", *ARGUMENTS, "--no-sandbox", before=before, cwd=site)
     assert "end your processes" in ran.stderr and "Unix socket" in ran.stderr
     assert "PermissionError" in (site / "out/eve/report.html").read_text()
 
@@ -259,16 +335,6 @@ def test_a_landlock_that_lets_files_be_emptied_counts_as_no_sandbox(site, before
     assert not (site / "out").exists()
     trusted = python("labtools", *ARGUMENTS, "--no-sandbox", before=before, cwd=site)
     assert trusted.returncode == 0 and "with your rights" in trusted.stderr
-
-
-@under_landlock
-def test_landlock_runs_no_program_that_could_read_a_download_in_shared_memory(site, before):
-    own_shm = 'mount --bind subs /dev/shm && exec "$@"'
-    lab1(site / "subs/eve", "exit()")
-    before = ["unshare", "-rm", "sh", "-c", own_shm, "-", *before]
-    ran = python("labtools", "grade", "/dev/shm", *ARGUMENTS[2:], before=before, cwd=site)
-    assert ran.returncode == 2
-    assert "cannot hide /dev/shm" in (site / "out/eve/report.html").read_text()
 
 
 def test_too_many_processes_are_ended_and_reported(site, before):

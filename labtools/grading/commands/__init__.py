@@ -6,7 +6,7 @@ attach         `labs check --attach`, for a server in a debugger
 lab_folders    lets `labs check` find a teacher's lab by the name that a report gives
 grade_class    `labs grade`; batch runs its checks, and dask_workers does so on several machines
 settings       joins what was typed after `labs grade` with what OUT remembers
-private_paths  the files of earlier runs, which the sandbox hides too
+safety         stops `labs grade` where the sandbox would not protect the teacher
 removing       asks before a run erases missing students
 undo           `labs grade --undo`
 regrading      the command lines that regrade a lab with today's checks

@@ -13,7 +13,7 @@ from tqdm import tqdm
 
 from labtools.catalog import LabId, label
 from labtools.grading import reports
-from labtools.grading.commands import cli
+from labtools.grading.commands import cli, safety
 from labtools.grading.commands.settings.due_labs import in_words
 from labtools.grading.commands.settings.resolver import Settings
 from labtools.grading.common import seen_rules
@@ -64,7 +64,7 @@ def _grade_all(
     with cli.installed(packages) as site, cli.this_machine(settings) as machine:
         # A sandbox that has worked at the start of the run may fail now.
         if not settings.no_sandbox:
-            cli.require_sandbox(machine)
+            safety.require_sandbox(machine)
         warn(machine.warning)
 
         def grade(name: str) -> Graded:
@@ -112,7 +112,8 @@ def require_sandbox(settings: Settings, term: Term, hand_ins: list[HandIn]) -> N
     may_search = any(_to_simulate(settings, part) for part in parts)
     if may_search or any(_outdated(settings, term, by_name, part) for part in parts):
         with cli.this_machine(settings) as machine:
-            cli.require_sandbox(machine)
+            safety.require_sandbox(machine)
+            safety.require_hidden(machine, settings.options.labs, [settings.subs, settings.out])
 
 
 def bring_up_to_date(
@@ -164,12 +165,10 @@ def _to_simulate(settings: Settings, part: _Part) -> list[LabId]:
 
 def _plan(by_name: dict[str, HandIn], options: Options) -> Work:
     """Return the path of each submission, and the options with the teacher's choices for it."""
-    paths = [hand_in.submission.path for hand_in in by_name.values()]
-    hidden = [*options.hidden, *(str(path.resolve()) for path in paths if path.is_symlink())]
     planned = {}
     for name, hand_in in by_name.items():
         commands = {work.lab: work.override.commands for _, work in hand_in.works}
-        own = replace(options, mapped=dict(hand_in.mapped), commands=commands, hidden=hidden)
+        own = replace(options, mapped=dict(hand_in.mapped), commands=commands)
         planned[name] = hand_in.submission.path, own
     return planned
 

@@ -20,7 +20,6 @@ from typing import Protocol
 from labtools.catalog import PACKAGE, LabId, label
 from labtools.common import system
 from labtools.common.words import typed
-from labtools.grading import sandbox
 from labtools.grading.commands import lab_folders
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.common.simulations import RUNS, SIMULATED_LABS
@@ -130,7 +129,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add_task_edition(parser)
 
 
-def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | None) -> Options:
+def read_options(args: argparse.Namespace, labs: list[LabId]) -> Options:
     """Return how to grade these labs. This is the only time that the rubric is read.
 
     The packages that a teacher's lab asks for are added to those of --with.
@@ -139,7 +138,7 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     rubric = load_rubric(args.rubric)
     if warning := ignored_fields(rubric):
         _print_to_stderr(warning)
-    options = options_of(labs, rubric, args.task_edition or "", hidden)
+    options = options_of(labs, rubric, args.task_edition or "")
     options.seed = args.seed
     options.hurried = bool(args.deadline)
     if not any(map(options.tests, labs)):
@@ -148,12 +147,9 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     return options
 
 
-def options_of(
-    labs: list[LabId], rubric: Rubric, edition: str, hidden: Iterable[Path | None]
-) -> Options:
-    """Return how to grade these labs by a rubric, which the programs do not see either."""
-    paths = [os.path.realpath(path) for path in (rubric.path, *hidden) if path]
-    options = Options(labs, rubric.tests, hidden=paths)
+def options_of(labs: list[LabId], rubric: Rubric, edition: str) -> Options:
+    """Return how to grade these labs by a rubric."""
+    options = Options(labs, rubric.tests)
     for lab in labs:
         lab_folders.remember(known.get(lab))
         options.tasks[lab] = tasks.of_class(lab, rubric, edition)
@@ -224,19 +220,6 @@ def this_machine(args: Limits) -> Iterator[Machine]:
             timer.start()
             machine.callback(timer.cancel)
         yield machine
-
-
-def require_sandbox(machine: Machine, where: str = "this machine") -> None:
-    """Raise Unusable if programs would run with the rights of the grader's user."""
-    if machine.isolation != sandbox.NONE:
-        return
-    reasons = [f"{kind}: {obstacle}" for kind, obstacle in machine.obstacles.items()]
-    why = "; ".join(reasons) or "only Linux has one"
-    raise Unusable(
-        f"no sandbox works on {where} ({why}), so a student's program could read and change your"
-        " files. Grade on a machine that has one: see docs/teachers/sandbox.md. If you trust all"
-        " of these programs, add --no-sandbox, which OUT then remembers"
-    )
 
 
 @functools.cache

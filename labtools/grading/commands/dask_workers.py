@@ -21,7 +21,8 @@ from pathlib import Path
 
 from distributed import Client, Future, Security
 
-from labtools.grading.commands.cli import LATE, installed, require_sandbox
+from labtools.grading.commands.cli import LATE, installed
+from labtools.grading.commands.safety import require_sandbox
 from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Grader, Method, unjudged
 from labtools.grading.engine.options import Options

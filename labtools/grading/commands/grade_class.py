@@ -197,7 +197,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     cli.add_simulate(parser)
     cli.add_options(parser)
     parser.set_defaults(rubric=None)  # Without the option, OUT decides.
-    trusted = "where no sandbox works, run the programs with your rights; only if you trust them"
+    trusted = "run the programs even where no sandbox protects you; only if you trust them"
     add("--no-sandbox", action="store_true", help=trusted)
     add("--scheduler", metavar="tls://HOST:PORT", help="grade on the machines of a Dask cluster")
     add("--lab", metavar="N=PATH", help="grade no class, but run `labs check N PATH -v`")

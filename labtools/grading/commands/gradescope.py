@@ -49,7 +49,7 @@ def grade(args: argparse.Namespace) -> int:
     results = ResultsFile(args.root / "results" / "results.json")
     results.explain("The autograder has ended before its first check. Please tell your teacher.")
     try:
-        options = cli.read_options(args, args.labs, args.root)
+        options = cli.read_options(args, args.labs)
         for lab in unjudged(options, "the autograder has ended before it came to this lab"):
             results.changed(lab)
         with cli.installed(args.packages) as site, cli.this_machine(args) as machine:

@@ -21,7 +21,7 @@ EXAMPLES = "the examples"  # in place of a check: see runner/examples.py
 NEEDS = "the needs of programs"  # in place of a check: see runner/lacks.py
 TEST_TIME = 240.0  # s for a try
 EARLY = b"+"  # begins a line with a failure, or the outcome of one check, while the job goes on
-PROBE = ""  # in place of a check: only see whether Python starts in the sandbox
+PROBE = ""  # in place of a check: only see whether Python and its packages work in the sandbox
 
 
 @dataclass
@@ -48,7 +48,6 @@ class Job:
     scripts: dict[str, str] = field(default_factory=dict)  # by role
     arguments: dict[str, list[str]] = field(default_factory=dict)  # by role: the teacher's form
     seed: int = 0
-    hidden: list[str] = field(default_factory=list)  # paths that programs must not read
     site: str = ""  # a folder with more packages
     rubric: list[str] = field(default_factory=list)  # the lab's checks, also those that do not run
     findings: Findings = field(default_factory=Findings)

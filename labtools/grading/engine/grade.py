@@ -210,9 +210,6 @@ class Grader:
         paid = {test.test for test in tests if test.points}
         job.dropped = [name for name in original.checks | loaded.checks if name not in paid]
         job.task = tasks.of_student(options.task(found.lab), found.folder)
-        # Programs see no teacher's lab, since each has a solution.
-        teachers_labs = [str(lab.folder) for lab in known.every() if lab.folder]
-        job.hidden = [*options.hidden, *teachers_labs]
         job.source = str(loaded.folder or "")
         job.ports = list(loaded.lab.ports)
         job.tools = loaded.recipe.tools(lines.values()) if loaded.recipe else []

@@ -20,7 +20,6 @@ class Options:
     rubric: list[Test]
     mapped: dict[LabId, str] = field(default_factory=dict)  # folders that the teacher has named
     commands: dict[LabId, dict[str, list[str]]] = field(default_factory=dict)  # by lab and role
-    hidden: list[str] = field(default_factory=list)  # paths that its programs do not see
     site: str = ""  # a folder with more packages
     seed: int | None = None  # default: a hash of the lab's programs
     hurried: bool = False  # a deadline is near: try every check once before any is repeated

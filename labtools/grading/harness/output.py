@@ -19,6 +19,7 @@ LAST_LINES = 15  # that a report shows
 TRACEBACK = "Traceback (most recent call last)"
 RPC_ERROR = "RPC that terminated with:"  # this exception goes on for some lines
 _THREAD_ENDS = "Exception in thread"
+_THREAD_HEADING = re.compile(rf"{_THREAD_ENDS} .*:")  # Python's, which a traceback follows
 _FATAL_PREFIXES = _THREAD_ENDS, "NotImplementedError"
 # Python prints one of these between two tracebacks that belong to one exception.
 _CHAIN_PREFIXES = (
@@ -74,6 +75,15 @@ class Output:
     @property
     def closed(self) -> bool:
         return not self._unfinished
+
+    @property
+    def is_amid_traceback(self) -> bool:
+        """Whether it has begun to print an exception, and has not come to the error's line."""
+        with self.changed:
+            if self._in_traceback:
+                # Each line of an exception group is indented, so its end cannot be seen.
+                return not self.traceback[0].startswith(" ")
+            return bool(_THREAD_HEADING.fullmatch(self._line_before))
 
     def catch_up(self, timeout: float = CATCH_UP_TIME) -> None:
         """Wait until all that the process has written so far is in the text."""

@@ -22,6 +22,7 @@ from labtools.grading.harness.output import Output
 from labtools.grading.harness.steps import OwnStep, Steps
 from labtools.grading.harness.tracebacks import OF_LOAD
 from labtools.grading.harness.verdicts import Failed
+from labtools.grading.sandbox.helpers import is_helper
 from labtools.grading.sandbox.plain import Sandbox, family
 from labtools.records.history import History
 from labtools.records.trace import Trace
@@ -153,8 +154,9 @@ class Program:
         return is_recent and self.scene.exceptions_are_final and self.has_own_error
 
     def processes(self) -> list[psutil.Process]:
-        """Return its process and all descendants."""
-        return family(self.pid) if self.running else []
+        """Return its process and all descendants, but not multiprocessing's own helpers."""
+        members = family(self.pid) if self.running else []
+        return [member for member in members if member.pid == self.pid or not is_helper(member)]
 
     def ports(self, kind: socket.SocketKind = socket.SOCK_STREAM) -> set[int]:
         """Return the ports on which it listens."""

@@ -14,6 +14,7 @@ import psutil
 from labtools.grading.harness import tested
 from labtools.grading.harness.program import GRACE_TIME, SEES_WORK, WINDOW, WORK, Program
 from labtools.grading.harness.verdicts import Failed
+from labtools.grading.sandbox.plain import family
 
 IDLE_TIME = 2.0  # s in which the programs do nothing, after which a fact will not come
 BUSY_TIME = 10.0  # s for programs that keep computing or polling
@@ -24,8 +25,10 @@ def processor_time(programs: Iterable[Program]) -> float:
     """Return the seconds that programs and their children have computed."""
     seconds = 0.0
     for program in programs:
+        # This counts the fork server of multiprocessing too, since a program waits for it.
+        processes = family(program.pid) if program.running else []
         with contextlib.suppress(psutil.Error):
-            seconds += sum(sum(process.cpu_times()[:2]) for process in program.processes())
+            seconds += sum(sum(process.cpu_times()[:2]) for process in processes)
     return seconds
 
 

@@ -111,7 +111,7 @@ def _try_tool(scene: Scene, tool: str) -> None:
     if path and status and (status in NOT_RUNNABLE or _works_outside(path)):
         raise Unobservable(
             f"the lab needs {tool}, but programs in the sandbox cannot run {path}:"
-            f" install it for all users, outside of your home folder\n{_excerpt(tried.out)}".strip()
+            f" install it in /usr/local or in /opt\n{_excerpt(tried.out)}".strip()
         )
 
 

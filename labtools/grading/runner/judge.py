@@ -57,6 +57,7 @@ from labtools.grading.runner import (
 from labtools.grading.runner.leads import Found, Leads, with_leads
 from labtools.grading.runner.source import breakpoints
 from labtools.grading.runner.stubs import compile_protos
+from labtools.grading.sandbox import python
 from labtools.grading.sandbox.plain import Sandbox
 from labtools.records.history import History, Record
 
@@ -119,9 +120,11 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
 
 
 def probe(box: Sandbox) -> Outcome:
-    """See whether Python starts in a sandbox."""
+    """See whether Python starts in a sandbox, and can import the labs' packages there."""
+    installed = [name for name in python.OFFERED if name.partition(".")[0] in python.packages()]
+    modules = ", ".join(["sitecustomize", *installed])
     box.seal()
-    process = box.start(["-c", "import sitecustomize; print('up')"], box.home)
+    process = box.start(["-c", f"import {modules}; print('up')"], box.home)
     out, err = process.communicate()
     status = "passed" if out.strip() == b"up" else "failed"
     return Outcome(status, seen=err.decode(errors="replace"))

@@ -11,8 +11,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.grading import sandbox
-from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.jobs import Job, Outcome
 from labtools.grading.common.results import UNOBSERVED
+from labtools.grading.runner import sandbox_gaps
 from labtools.grading.sandbox.plain import Sandbox
 
 _PROGRAM = Path(sandbox.__file__).with_name("needs.py")
@@ -41,10 +42,12 @@ class Lacks:
         self._lock = threading.Lock()
         self._by_error: dict[str, str] | None = None
 
-    def acquit(self, outcome: Outcome) -> Outcome:
-        """Return an outcome in which each failure that the machine has caused is not judged."""
-        outcome.batch = {name: self.acquit(part) for name, part in outcome.batch.items()}
-        reason = self._reason_for(outcome) if outcome.status == "failed" else ""
+    def acquit(self, outcome: Outcome, job: Job) -> Outcome:
+        """Return an outcome in which no failure is judged that comes from machine or sandbox."""
+        outcome.batch = {name: self.acquit(part, job) for name, part in outcome.batch.items()}
+        if outcome.status != "failed":
+            return outcome
+        reason = self._reason_for(outcome) or sandbox_gaps.reason_for(outcome, job)
         if not reason:
             return outcome
         seen = f"{UNOBSERVED}: {reason}"

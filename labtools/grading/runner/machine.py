@@ -24,9 +24,9 @@ from labtools.grading.harness.delays import is_load_ours
 from labtools.grading.runner import fixed_ports
 from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.runner.lacks import Lacks
+from labtools.grading.sandbox.helpers import let_trackers_clean_up
 from labtools.grading.sandbox.plain import family, kill_all
 
-SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catalog.LABS)
 _Tell = Callable[[Outcome], object]
 
 
@@ -116,6 +116,7 @@ class Supervisor:
         processes = family(self._process.pid) if self._process and sys.platform != "linux" else []
         with contextlib.suppress(OSError):
             self._requests.close()
+        let_trackers_clean_up(processes)
         kill_all(processes)
 
     def close(self) -> None:
@@ -204,13 +205,13 @@ class Machine(contextlib.ExitStack):
                 return Outcome("unjudged", seen=self.stopped, certain=True)
             supervisor = self._idle.pop() if self._idle else Supervisor(self._fork_server)
             self._busy.add(supervisor)
-        hidden = [*job.hidden, *map(str, SOLUTIONS), tempfile.gettempdir()]
         jail = str(self._top) if self.isolation == sandbox.JAIL else ""
+        job = replace(job, isolation=self.isolation, jail=jail)
         begun = time.monotonic()
 
         def with_circumstances(whole: Outcome) -> Outcome:
             if job.test not in (PROBE, NEEDS):
-                whole = self._lacks.acquit(whole)
+                whole = self._lacks.acquit(whole, job)
             is_busy = self.budget.other_load.is_high_since(begun)
             for part in whole, *whole.batch.values():
                 part.under_load = is_busy
@@ -221,7 +222,7 @@ class Machine(contextlib.ExitStack):
                 tell(with_circumstances(early))
 
         with _temporary("", self._top) as home:
-            here = replace(job, hidden=hidden, isolation=self.isolation, home=home, jail=jail)
+            here = replace(job, home=home)
             outcome = with_circumstances(supervisor.run(here, tell_with_circumstances))
             with self._lock:
                 self._busy.remove(supervisor)

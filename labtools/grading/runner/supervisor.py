@@ -22,6 +22,7 @@ from labtools.common.libc import libc
 from labtools.grading.common import jobs
 from labtools.grading.loader import known
 from labtools.grading.runner import judge
+from labtools.grading.sandbox.helpers import let_trackers_clean_up
 from labtools.grading.sandbox.plain import descendants, kill_all
 
 PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this process
@@ -60,6 +61,8 @@ def judge_in_a_child(job: jobs.Job, early: BinaryIO | None = None) -> bytes:
         answer = answers.readline() if reading in ready else b""
     if answer:
         os.waitpid(child, 0)
+    else:  # The judge has not stopped its programs.
+        let_trackers_clean_up(descendants())
     end_descendants()
     return answer
 

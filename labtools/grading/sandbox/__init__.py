@@ -4,10 +4,11 @@ The grader takes the first kind that works on its machine; docs/teachers/sandbox
 
 plain       what every sandbox has: a copy of the submission, and a way to start its programs
 limited     what the sandboxes of Linux share: programs have no privileges, and limits
-view        the paths that namespaces and landlock hide, and those that programs need
+view        the paths that programs need; namespaces and landlock hide all others
 namespaces  the full sandbox; mounts sets up its files and its loopback
 jail        the sandbox of root in a plain container
 landlock    the sandbox of any other user who may make no namespaces
+helpers     the processes that multiprocessing starts for its own use
 python      the Python that the programs get, with only the labs' packages
 needs       a program that tests whether the machine has what correct solutions need
 examples    a program that runs the doctests of a student's file
@@ -21,7 +22,7 @@ tracer      logs the student's statements in the second run of a failed check
 
 NAMESPACES = "namespaces"  # Linux: its own network, processes and view of the files
 JAIL = "jail"  # root in a plain container: another user, in a root folder that has only Python
-LANDLOCK = "landlock"  # Linux without namespaces: the same user, who is denied the hidden paths
+LANDLOCK = "landlock"  # Linux without namespaces: the same user, who is denied most paths
 NONE = "none"
 
 WARNINGS = {  # That of Landlock depends on the kernel: see landlock.py.

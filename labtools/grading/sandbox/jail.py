@@ -24,7 +24,6 @@ TOOLS = "setpriv", "prlimit", "env"
 SETTINGS = "/etc/hosts", "/etc/nsswitch.conf", "/etc/ld.so.cache"
 DEVICES = "/dev/null", "/dev/zero", "/dev/urandom"
 NOT_NEEDED = re.compile(r"(site|dist)-packages|tests?|idlelib|ensurepip|config-.*|.*\.opt-\d\.pyc")
-BESIDE_PACKAGES = "pyzmq*", "grpcio*", "protobuf*"  # bundled libraries and metadata
 
 
 class Jail(Limited):
@@ -65,9 +64,7 @@ def build(jail: Path) -> None:
     """Fill a root folder for the programs. Each file has the same path in it as outside."""
     programs = [python.executable(), *(Path(tool(name)) for name in TOOLS), Path("/bin/sh")]
     sources = {*programs, *map(Path, SETTINGS), Path(sysconfig.get_path("stdlib")).resolve()}
-    for name, folder in python.packages().items():
-        patterns = name, f"{name}.py", *BESIDE_PACKAGES
-        sources |= {path for pattern in patterns for path in folder.glob(pattern)}
+    sources |= python.package_files()
     copied = []
     for source in sources:
         copied += _copy(source, _inside(jail, source))

@@ -1,4 +1,4 @@
-"""The sandbox of a user who may make no namespaces: Linux's Landlock denies the hidden paths.
+"""The sandbox of a user who may make no namespaces: Linux's Landlock allows only the needed paths.
 
 Programs run as the grader's user, on its network. They may write only in their check's folder and
 in /dev/shm. Landlock also keeps them from tracing other processes, and from their files in /proc.
@@ -17,8 +17,9 @@ from landlockpy import AccessFS, AccessNet, Ruleset, Scope
 from labtools.common.libc import libc
 from labtools.common.ports import free_port
 from labtools.grading.common.jobs import Job
+from labtools.grading.sandbox import python
 from labtools.grading.sandbox.limited import LIMITS, Limited, within_limits
-from labtools.grading.sandbox.view import View, real
+from labtools.grading.sandbox.view import DEVICES, View, real
 
 # Versions of Landlock's interface. Before the first of these, a program could empty any file.
 OLDEST_ABI = 3
@@ -27,8 +28,6 @@ ABI_WITH_UNIX_SOCKETS = 9
 READ_FILE = AccessFS.READ_FILE | AccessFS.EXECUTE
 READ_FOLDER = READ_FILE | AccessFS.READ_DIR
 USE_FILE = AccessFS.READ_FILE | AccessFS.WRITE_FILE | AccessFS.TRUNCATE
-DEVICES = "/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"
-RESOLVER_FILES = "/etc/hosts", "/etc/resolv.conf"  # They may be links into /run.
 SHARED_MEMORY = Path("/dev/shm").resolve()  # multiprocessing has its semaphores there
 THREADS_PER_PROCESSOR = 2000  # of all checks that run at a time
 _CAPABILITY_VERSION = 0x20080522  # <linux/capability.h>
@@ -40,11 +39,11 @@ class Landlock(Limited):
     def __init__(self, job: Job) -> None:
         if landlockpy.abi_version() < OLDEST_ABI:
             raise OSError("Landlock needs Linux 6.2 or later, and must be switched on")
-        view = View.of(job)
-        _require_none_in_shared_memory(real(*job.hidden))
+        if Path(tempfile.gettempdir()).resolve().is_relative_to(SHARED_MEMORY):
+            raise OSError(f"Landlock cannot hide TMPDIR: use a folder outside of {SHARED_MEMORY}")
         super().__init__(job)
         self._limits = LIMITS | {"nproc": _most_threads()}
-        self._rules = _rules_of_programs(view, self.home)
+        self._rules = _rules_of_programs(View.of(job.tools, job.site), self.home)
         self._before_exec = self._confine
         self._restrict_judge()
 
@@ -67,23 +66,20 @@ class Landlock(Limited):
         return within_limits(self._limits, cwd)
 
 
+def leaves_sockets_open() -> bool:
+    """Tell whether a program can ask the user's D-Bus or tmux to start any command for it."""
+    return landlockpy.abi_version() < ABI_WITH_UNIX_SOCKETS
+
+
 def warning() -> str:
     """Return what this kernel's Landlock leaves open."""
-    abi = landlockpy.abi_version()
     abilities = ["use the network", "change the permissions and dates of your files"]
-    if abi < ABI_WITH_SIGNALS:
+    if landlockpy.abi_version() < ABI_WITH_SIGNALS:
         abilities.append("end your processes")
-    if abi < ABI_WITH_UNIX_SOCKETS:
+    if leaves_sockets_open():
         abilities.append("leave the sandbox through a Unix socket, such as that of your D-Bus")
     listed = f"{', '.join(abilities[:-1])}, and {abilities[-1]}"
     return f"no namespaces here: programs run under Landlock, but can {listed}"
-
-
-def _require_none_in_shared_memory(hidden: set[Path]) -> None:
-    """Raise OSError for a path that cannot be hidden: a rule holds for all below its folder."""
-    for path in hidden:
-        if path.is_relative_to(SHARED_MEMORY):
-            raise OSError(f"Landlock cannot hide {path}: use a folder outside of {SHARED_MEMORY}")
 
 
 def _most_threads() -> int:
@@ -107,14 +103,14 @@ def _rules_for_writing(home: Path, scope: Scope) -> Ruleset:
 
 def _rules_of_programs(view: View, home: Path) -> Ruleset:
     rules = _rules_for_writing(home, Scope.SIGNAL | Scope.ABSTRACT_UNIX_SOCKET)
-    hidden = view.hidden | {Path("/dev")}  # It has the teacher's terminals.
-    holders = {parent for path in hidden for parent in path.parents}
-    for top in {Path("/")} | view.shown | real(*RESOLVER_FILES):
-        for path in _parts_without(top, hidden, holders):
+    holders = {parent for path in view.hidden for parent in path.parents}
+    for top in view.shown | real("/proc"):
+        for path in _parts_without(top, view.hidden, holders):
             with contextlib.suppress(OSError):  # A dead mount, for example, stays closed.
                 rules.allow_path(path, READ_FOLDER if path.is_dir() else READ_FILE)
-    for folder in view.shown & holders:
-        rules.allow_path(folder, AccessFS.READ_DIR)  # Python lists a folder to import from it.
+    # Python lists a folder to import from it.
+    for folder in {*python.packages().values(), *(view.shown & holders)}:
+        rules.allow_path(folder, AccessFS.READ_DIR)
     return rules
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import psutil
 
+from labtools.grading.sandbox.helpers import let_trackers_clean_up
 from labtools.grading.sandbox.plain import Sandbox, descendants, kill_all
 
 MAX_PROCESSES = 300
@@ -75,6 +76,7 @@ class Limited(Sandbox):
             processes = descendants()
             self.overrun = self.overrun or _exceeded(processes)
             if self.overrun:
+                let_trackers_clean_up(processes)
                 kill_all(processes)
 
 

@@ -13,6 +13,7 @@ from labtools.common.libc import libc
 
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_REMOUNT, MS_BIND, MS_REC = 1, 2, 4, 32, 4096, 16384
 MS_PRIVATE = 1 << 18
+MNT_DETACH = 2
 KEPT_FLAGS = {"nosuid": 2, "nodev": 4, "noexec": 8, "noatime": 1024, "relatime": 1 << 21}
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 
@@ -33,6 +34,30 @@ def make_read_only(kept: Collection[str]) -> None:
         flags = sum(KEPT_FLAGS.get(option, 0) for option in fields[5].split(","))
         with contextlib.suppress(OSError) if place != "/" else contextlib.nullcontext():
             mount(None, place, None, MS_REMOUNT | MS_BIND | MS_RDONLY | flags)
+
+
+def mount_tmpfs(place: Path, options: str) -> None:
+    """Put an empty folder, which is kept in memory, at this place."""
+    place.mkdir(exist_ok=True)
+    mount("tmpfs", str(place), "tmpfs", MS_NOSUID | MS_NODEV, options)
+
+
+def bind(source: Path, place: Path) -> None:
+    """Show a file or a folder at a further place."""
+    if source.is_dir():
+        place.mkdir(exist_ok=True)
+    elif not place.exists():
+        place.touch()
+    mount(str(source), str(place), None, MS_BIND | MS_REC)
+
+
+def make_root(folder: Path) -> None:
+    """Make a mounted folder the read-only root of this mount namespace, and drop the old root."""
+    os.chdir(folder)
+    libc("pivot_root", b".", b".")  # The old root now lies on top of the new one.
+    libc("umount2", b".", MNT_DETACH)
+    os.chdir("/")
+    mount(None, "/", None, MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV)
 
 
 def mount(source, target: str, kind, flags: int, data: str | None = None) -> None:

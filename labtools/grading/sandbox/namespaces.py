@@ -1,12 +1,12 @@
 """The full sandbox: a check has its own network, process and mount namespaces.
 
 The network is only a loopback, so every port is free. The programs run in a further process and
-mount namespace. There they cannot see, signal or trace the judge, and the hidden paths are empty.
+mount namespace. There they cannot see, signal or trace the judge, and their root folder has only
+what they need.
 """
 
 import os
 import signal
-import stat
 import subprocess
 import sys
 import tempfile
@@ -16,8 +16,8 @@ from labtools.common.libc import libc
 from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import mounts
 from labtools.grading.sandbox.limited import Limited, spare_uid, tool
-from labtools.grading.sandbox.mounts import MS_BIND, MS_NODEV, MS_NOSUID, MS_REC, mount
-from labtools.grading.sandbox.view import TEMPORARY, View, real
+from labtools.grading.sandbox.mounts import MS_NODEV, MS_NOSUID, MS_REC, mount
+from labtools.grading.sandbox.view import DEVICES, View, real
 
 # <linux/sched.h>
 CLONE_NEWNS = 0x20000
@@ -25,6 +25,13 @@ CLONE_NEWIPC = 0x8000000
 CLONE_NEWUSER = 0x10000000
 CLONE_NEWPID = 0x20000000
 CLONE_NEWNET = 0x40000000
+TEMPORARY = Path("/tmp"), Path("/var/tmp"), Path("/dev/shm")  # Each check has its own.
+STREAMS = {  # the usual links in /dev
+    Path("/dev/fd"): Path("/proc/self/fd"),
+    Path("/dev/stdin"): Path("/proc/self/fd/0"),
+    Path("/dev/stdout"): Path("/proc/self/fd/1"),
+    Path("/dev/stderr"): Path("/proc/self/fd/2"),
+}
 
 
 class Namespaces(Limited):
@@ -36,10 +43,11 @@ class Namespaces(Limited):
         self.uid = spare_uid()
         _enter_namespaces()
         mounts.bring_loopback_up()
-        mount("tmpfs", job.home, "tmpfs", MS_NOSUID | MS_NODEV, "size=1g,mode=755")
+        mounts.mount_tmpfs(Path(job.home), "size=1g,mode=755")
         mounts.make_read_only([job.home])
         tempfile.tempdir = job.home
         super().__init__(job)
+        self._before_exec = self._give_streams
         self._outer = os.open("/proc/self/ns/pid", os.O_RDONLY)
         self._init = _start_init(job)
         self._inner = os.open(f"/proc/{self._init}/ns/pid", os.O_RDONLY)
@@ -55,6 +63,12 @@ class Namespaces(Limited):
             return super()._spawn(words, cwd)
         finally:
             libc("setns", self._outer, CLONE_NEWPID)  # or no thread could be started
+
+    def _give_streams(self) -> None:
+        """Let a new process of another user open its pipes by name, as in /dev/stderr."""
+        if self.uid is not None:
+            for descriptor in 0, 1, 2:
+                os.fchown(descriptor, self.uid, self.uid)
 
 
 def become_root() -> None:
@@ -87,9 +101,7 @@ def _start_init(job: Job) -> int:
     if init == 0:
         try:
             libc("unshare", CLONE_NEWNS)
-            mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV)
-            _arrange_view(job)
-            os.chdir("/")
+            _enter_new_root(job)
             os.write(writing, b"ready")
             signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # no orphan becomes a zombie
             while True:
@@ -105,24 +117,31 @@ def _start_init(job: Job) -> int:
     return init
 
 
-def _arrange_view(job: Job) -> None:
-    """Cover what is hidden, and show what programs need, from the outside in."""
-    view = View.of(job)
-    shown = view.shown
-    writable = real(*TEMPORARY)  # a private one each
-    parents = {parent for path in shown for parent in path.parents}
-    closed = {parent for parent in parents if not parent.stat().st_mode & stat.S_IXOTH}
-    covered = view.hidden | closed
-    handles = {path: _open_to_mount(path) for path in shown}
-    for path in sorted(shown | covered):
-        if path in shown:
-            path.mkdir(parents=True, exist_ok=True)
-            mount(f"/proc/self/fd/{handles[path]}", str(path), None, MS_BIND | MS_REC)
-        elif path.is_dir():
-            options = "size=1g,mode=1777" if path in writable else "size=4k,mode=755"
-            mount("tmpfs", str(path), "tmpfs", MS_NOSUID | MS_NODEV, options)
-        elif path.exists():
-            mount(os.devnull, str(path), None, MS_BIND)
+def _enter_new_root(job: Job) -> None:
+    """Replace the root folder by one in which only the needed paths exist."""
+    view = View.of(job.tools, job.site)
+    handles = {path: _open_to_mount(path) for path in view.shown | real(job.home, *DEVICES)}
+    root = Path(job.home).parent  # Any folder would do; this one is sure to exist.
+
+    def inside(path: Path) -> Path:
+        """Return the place of a path in the new root, whose folder now exists."""
+        place = root / path.relative_to("/")
+        place.parent.mkdir(parents=True, exist_ok=True)
+        return place
+
+    mounts.mount_tmpfs(root, "size=1m,mode=755")
+    for path in TEMPORARY:
+        mounts.mount_tmpfs(inside(path), "size=1g,mode=1777")
+    for link, target in (view.links | STREAMS).items():
+        if not os.path.lexists(inside(link)):
+            inside(link).symlink_to(target)
+    for path, handle in sorted(handles.items()):
+        mounts.bind(Path(f"/proc/self/fd/{handle}"), inside(path))
+    for path in view.hidden:
+        mounts.mount_tmpfs(inside(path), "size=4k,mode=755")
+    (root / "proc").mkdir()
+    mount("proc", str(root / "proc"), "proc", MS_NOSUID | MS_NODEV)
+    mounts.make_root(root)
 
 
 def _open_to_mount(path: Path) -> int:

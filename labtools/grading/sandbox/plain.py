@@ -15,6 +15,7 @@ from labtools.common import system
 from labtools.grading.common.files import is_library, lost_links, work_paths
 from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import python
+from labtools.grading.sandbox.helpers import let_trackers_clean_up
 
 MAX_COPY = 64 << 20  # bytes of a submission's folder
 
@@ -96,9 +97,11 @@ class Sandbox:
         """End a program with its children."""
         if sys.platform == "win32":
             kill_all(family(pid))
-        else:
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(pid, signal.SIGKILL)
+            return
+        if not self.isolated:  # Otherwise its shared memory ends with the sandbox.
+            let_trackers_clean_up(_group(pid))
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.killpg(pid, signal.SIGKILL)
 
 
 def family(pid: int) -> list[psutil.Process]:
@@ -108,6 +111,16 @@ def family(pid: int) -> list[psutil.Process]:
         return [process, *process.children(recursive=True)]
     except psutil.Error:
         return []
+
+
+def _group(leader: int) -> list[psutil.Process]:
+    """Return the processes of a process group."""
+    members = []
+    for pid in psutil.pids():
+        with contextlib.suppress(OSError, psutil.Error):
+            if os.getpgid(pid) == leader:
+                members.append(psutil.Process(pid))
+    return members
 
 
 def descendants() -> list[psutil.Process]:

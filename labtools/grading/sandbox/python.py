@@ -10,8 +10,9 @@ from typing import IO
 
 from labtools.slicing import usage
 
-# The modules of pyzmq, grpcio, grpcio-tools and protobuf, and what their versions import.
-OFFERED = "zmq", "grpc", "grpc_tools", "google.protobuf", "typing_extensions", "pkg_resources"
+# The modules of pyzmq, grpcio, grpcio-tools and protobuf, and what grpcio imports.
+OFFERED = "zmq", "grpc", "grpc_tools", "google.protobuf", "typing_extensions"
+_BESIDE_OFFERED = "pyzmq*", "grpcio*", "protobuf*"  # their bundled libraries and metadata
 # The only variables that programs inherit: they get no secrets and no proxy.
 INHERITED = "PATH", "LANG", "LC_ALL", "LD_LIBRARY_PATH", "SYSTEMROOT", "COMSPEC"
 
@@ -39,6 +40,16 @@ def packages() -> dict[str, Path]:
             if spec.submodule_search_locations:  # a package, whose origin is its __init__.py
                 depth += 1
             found[top] = Path(spec.origin).parents[depth].resolve()
+    return found
+
+
+@functools.cache
+def package_files() -> set[Path]:
+    """Return the files and folders of the offered packages, without what else is installed."""
+    found: set[Path] = set()
+    for name, folder in packages().items():
+        for pattern in name, f"{name}.py", *_BESIDE_OFFERED:
+            found.update(folder.glob(pattern))
     return found
 
 

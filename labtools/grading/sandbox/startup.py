@@ -86,9 +86,9 @@ def skip_syncs() -> None:
     """Let no sync wait for the grader's disk. What a program has written survives a kill anyway."""
     from typing import IO, Any
 
-    def sync(file: int | IO[bytes]) -> None:
+    def sync(fd: int | IO[bytes]) -> None:
         # A closed file is still an error.
-        os.fstat(file if isinstance(file, int) else file.fileno())
+        os.fstat(fd if isinstance(fd, int) else fd.fileno())
 
     vars(os).update({name: sync for name in ("fsync", "fdatasync") if hasattr(os, name)})
     try:
@@ -102,7 +102,14 @@ def skip_syncs() -> None:
 
     def connect(*arguments: Any, **options: Any) -> sqlite3.Connection:
         database: sqlite3.Connection = sqlite3.dbapi2.connect(*arguments, **options)
-        database.execute("PRAGMA synchronous = OFF")
+        autocommit = database.autocommit
+        database.autocommit = True  # SQLite refuses the switch inside a transaction.
+        try:
+            sqlite3.Connection.execute(database, "PRAGMA synchronous = OFF")
+        except sqlite3.Error:  # as for a damaged file, which the program's own statements will find
+            pass
+        finally:
+            database.autocommit = autocommit
         database.set_authorizer(keep_syncs_off)
         return database
 
@@ -144,7 +151,10 @@ def log_stacks_on_request(log: str, lane: str) -> None:
         if requests:
             keep_pausing()
 
-    signal.signal(signal.SIGURG, log_stacks)
+    try:
+        signal.signal(signal.SIGURG, log_stacks)
+    except ValueError:  # This is a further interpreter, as of InterpreterPoolExecutor.
+        return
     signal.pause = keep_pausing  # Python resumes other waits after a signal by itself.
 
 

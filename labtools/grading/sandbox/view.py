@@ -1,41 +1,60 @@
-"""Which paths a sandbox hides from programs, and which it shows since they need them."""
+"""The paths that programs need. Namespaces and Landlock show them these, and hide all others."""
 
 import os
 import shutil
+import site
 import sys
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.grading.common.jobs import Job
+from labtools.catalog import PACKAGE
 from labtools.grading.sandbox import python
 
-TEMPORARY = "/tmp", "/var/tmp", "/dev/shm"
-PRIVATE = "~", "/run"  # the teacher's own files, and the sockets of the machine's services
-# No program starts without these. A path that OUT has saved can name one after OUT was moved.
-SYSTEM = "/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sbin", "/usr"
-_TOOL_FOLDERS = "bin", "lib", "lib64", "libexec", "include", "conf"  # folders of its installation
+# Not all of /usr: a container often has its user's files in /usr/src/app.
+_USR_FOLDERS = "bin", "sbin", "lib", "lib32", "lib64", "libexec", "include", "share", "etc"
+SYSTEM = (
+    *("/bin", "/sbin", "/lib", "/lib32", "/lib64", "/etc", "/sys"),
+    *("/etc/hosts", "/etc/resolv.conf"),  # They may be links into /run.
+    *(f"{top}/{name}" for top in ("/usr", "/usr/local") for name in _USR_FOLDERS),
+    *("/nix/store", "/home/linuxbrew/.linuxbrew"),  # the libraries of Nix and of Homebrew
+)
+DEVICES = "/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"
+# What a program reads of an installation that may share its folder with the user's files.
+_INSTALLED = "bin", "lib", "lib64", "libexec", "include", "conf", "share/zoneinfo"
+_SOFTWARE_FOLDERS = Path("/opt"), Path("/usr/local")  # There each installation has its own folder.
 
 
 @dataclass(frozen=True)
 class View:
-    """The paths of one job. All that is in neither set can be read.
+    """What programs may read beside their own folder.
 
-    Either kind may lie in the other: a checkout has the packages, and site-packages has an
-    installed copy of the solutions. The innermost path decides, and `shown` wins a tie.
+    Args:
+        shown: files and folders, by their paths without links.
+        links: the symbolic links through which programs reach those, with their targets.
+        hidden: the installed copies of this project, with its solutions, that lie in shown folders.
     """
 
     shown: set[Path]
+    links: dict[Path, Path]
     hidden: set[Path]
 
     @classmethod
-    def of(cls, job: Job) -> View:
-        private = real(*job.hidden, *map(os.path.expanduser, PRIVATE), *TEMPORARY)
-        hidden = private - real(*SYSTEM)
+    def of(cls, tools: Iterable[str] = (), more_packages: str = "") -> View:
+        """Return the view of programs that may also start these tools, and use these packages."""
         libraries = os.environ.get("LD_LIBRARY_PATH", "").split(":")
-        needed = [job.home, job.site, sys.base_prefix, python.executable().parent, *libraries]
-        absolute = filter(os.path.isabs, map(str, needed))
-        shown = real(*absolute, *python.packages().values())
-        return cls(shown | _installations(job.tools, hidden), hidden)
+        needed = [*map(Path, (*SYSTEM, more_packages, *libraries)), *python.package_files()]
+        needed += [python.executable(), *(Path(sys.base_prefix, name) for name in _INSTALLED)]
+        for tool in filter(None, map(shutil.which, tools)):
+            needed += _installation(Path(tool))
+            needed += _installation(Path(tool).resolve())
+        present = [path for path in needed if path.is_absolute() and os.path.exists(path)]
+        shown = _outermost(real(*present))
+        links = {link: link.resolve() for path in present for link in _links_to(path)}
+        of_python = site.getsitepackages([sys.base_prefix])
+        copies = real(PACKAGE, *(Path(folder, PACKAGE.name) for folder in of_python))
+        hidden = {copy for copy in copies if not shown.isdisjoint(copy.parents)}
+        return cls(shown, links, hidden)
 
 
 def real(*paths: str | Path) -> set[Path]:
@@ -43,12 +62,26 @@ def real(*paths: str | Path) -> set[Path]:
     return {Path(path).resolve() for path in paths if os.path.exists(path)} - {Path("/")}
 
 
-def _installations(tools: list[str], hidden: set[Path]) -> set[Path]:
-    """Return the folders of those tools that are installed below a hidden one, as by nvm."""
-    found = [Path(path) for path in map(shutil.which, tools) if path]
-    folders = {path.parent.resolve() for path in found}
-    folders |= {path.resolve().parent.resolve() for path in found}  # A tool may be a link.
-    # A hidden folder's own bin/ and lib/, such as ~/lib, may hold anything.
-    tops = {folder.parent for folder in folders if folder.name == "bin"} - hidden
-    below = [top for top in tops if not hidden.isdisjoint(top.parents)]
-    return real(*(top / name for top in below for name in _TOOL_FOLDERS)) - hidden
+def _outermost(paths: set[Path]) -> set[Path]:
+    return {path for path in paths if paths.isdisjoint(path.parents)}
+
+
+def _installation(tool: Path) -> list[Path]:
+    """Return a tool's file, and the folders that belong to it."""
+    top = tool.parent.parent
+    is_in_home = top.resolve() == Path(os.path.expanduser("~")).resolve()
+    if tool.parent.name != "bin" or is_in_home:  # ~/bin and ~/lib may hold anything.
+        return [tool]
+    if top.parent in _SOFTWARE_FOLDERS:
+        return [tool, top]
+    return [tool, *(top / name for name in _INSTALLED)]
+
+
+def _links_to(path: Path) -> list[Path]:
+    """Return each symbolic link that the system follows on its way to an existing path."""
+    links = []
+    for part in path, *path.parents:
+        if part.is_symlink():
+            link = part.parent.resolve() / part.name
+            links += [link, *_links_to(link.parent / link.readlink())]
+    return links

@@ -6,7 +6,7 @@ import warnings
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
-from labtools.common.parsing import UNPARSABLE, tree_of
+from labtools.common.parsing import UNPARSABLE, parse, tree_of
 from labtools.grading.common.files import is_litter, work_files
 
 Sources = dict[str, str]  # by the name of the file
@@ -44,7 +44,7 @@ def lines_of(source: str) -> list[str]:
 def reformatted(source: str) -> str:
     """Return a source as Python itself would write it, or unchanged if it cannot be parsed."""
     try:
-        return ast.unparse(ast.parse(source))
+        return ast.unparse(parse(source))
     except UNPARSABLE:
         return source
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from labtools.author import sources
-from labtools.common.parsing import UNPARSABLE
+from labtools.common.parsing import UNPARSABLE, parse
 
 _Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
 _LOADERS = "import_module", "__import__", "run_module"  # They take a module's name as a string.
@@ -29,7 +29,7 @@ class _Module:
     def tree(self) -> ast.Module:
         """Its tree, whatever its size: points depend on it."""
         try:
-            return ast.parse(self.path.read_bytes())
+            return parse(self.path.read_bytes())
         except (*UNPARSABLE, OSError):
             return ast.Module([], [])
 

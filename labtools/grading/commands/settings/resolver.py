@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labtools.catalog import PACKAGE, REQUIRED, LabId, label
-from labtools.grading.commands import cli, private_paths
+from labtools.grading.commands import cli
 from labtools.grading.commands.settings import due_labs, rule
 from labtools.grading.commands.settings.lab_rubrics import LabRubrics
 from labtools.grading.commands.settings.request import Request
@@ -64,7 +64,6 @@ class Resolver:
     def resolve(self) -> Settings:
         """Return the settings; raise Unusable for a mistake."""
         request = self.request
-        private = private_paths.known_to(self._term, self.saved)
         given = dict(request.given)
         for name in "rubric", "roster", "map", "overrides":
             if given.get(name):
@@ -84,11 +83,10 @@ class Resolver:
             maps = self.tables.maps(by_lab)
         overrides, stand_ins = self.tables.overrides(given)
         self.saved.no_sandbox = bool(given.get("no_sandbox", self.saved.no_sandbox))
-        private += [request.subs, request.out, *overrides, *self.tables.opened.values()]
         return Settings(
             **vars(request),
             by_lab=by_lab,
-            options=self._engine_options(wanted, private),
+            options=self._engine_options(wanted),
             class_list=class_list,
             maps=maps,
             overrides=overrides,
@@ -138,14 +136,12 @@ class Resolver:
                 saved.rubrics.append(replace(rubric, date=date))
         journal.store(settings.out / saved_settings.FILE, saved.as_text(settings.out))
 
-    def _engine_options(self, wanted: list[LabId], private: list[Path]) -> Options:
-        hidden = [str(path.resolve()) for path in private]
-        options = Options(wanted, [], hidden=hidden, hurried=bool(self.request.deadline))
+    def _engine_options(self, wanted: list[LabId]) -> Options:
+        options = Options(wanted, [], hurried=bool(self.request.deadline))
         for lab, rubric in self.rubrics.by_lab.items():
-            own = cli.options_of([lab], rubric, self.choices[lab].options.task_edition, ())
+            own = cli.options_of([lab], rubric, self.choices[lab].options.task_edition)
             options.rubric += own.tests(lab)
             options.tasks |= own.tasks
-            options.hidden += [path for path in own.hidden if path not in options.hidden]
         return options
 
     def _require_options(self, lab: LabId) -> None:
