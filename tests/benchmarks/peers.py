@@ -50,14 +50,6 @@ def tftpy_client(port: str, blksize: str, path: str, name: str) -> None:
     print(f"in {time.perf_counter() - begun:.6f} s", flush=True)
 
 
-def py3tftp_server(port: str) -> None:
-    """Serve the working directory."""
-    from py3tftp.__main__ import main
-
-    sys.argv[1:] = ["--host", HOST, "--port", port]
-    main()
-
-
 def kademlia_node(port: str, *others: str) -> None:
     """Run a node, and take commands from stdin.
 
@@ -184,7 +176,6 @@ PROGRAMS = {
     "kademlia-node": kademlia_node,
     "tftpy-server": tftpy_server,
     "tftpy-client": tftpy_client,
-    "py3tftp-server": py3tftp_server,
 }
 
 if __name__ == "__main__":

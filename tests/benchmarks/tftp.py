@@ -35,13 +35,6 @@ def tftpy(stack: contextlib.ExitStack, place: Path, source: Path, blksize: int) 
     return measured
 
 
-def py3tftp(stack: contextlib.ExitStack, place: Path) -> int:
-    """Start the server and return its port."""
-    port = free_port(socket.SOCK_DGRAM)
-    server = running(library("py3tftp"), "py3tftp-server", port, cwd=place)
-    return await_port(stack.enter_context(server), port)
-
-
 def tftpd_hpa(stack: contextlib.ExitStack, place: Path) -> int:
     """Start the server and return its port."""
     port = free_port(socket.SOCK_DGRAM)
@@ -121,7 +114,6 @@ def pair(client: Callable, server: Callable) -> Callable[..., Contestant]:
 
 TFTP = {
     "tftpy": tftpy,
-    "curl to py3tftp": pair(curl, py3tftp),
     "curl to tftpd-hpa": pair(curl, tftpd_hpa),
     "atftp to tftpd-hpa": pair(atftp, tftpd_hpa),
     "atftp to atftpd": pair(atftp, atftpd),
