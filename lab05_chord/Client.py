@@ -15,7 +15,7 @@ from functools import partial
 
 import cli
 import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
-from chord_client.window import back_off  # before the stubs: it checks the version of protobuf
+from chord_client.window import back_off
 from cli import pipeline, shell
 from network import rpc
 

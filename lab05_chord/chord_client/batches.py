@@ -26,17 +26,9 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from typing import Any, NoReturn
 
-import google.protobuf
 import grpc
 from google.protobuf import message_factory
 from google.protobuf.descriptor import FileDescriptor, MethodDescriptor
-
-if not hasattr(message_factory, "GetMessageClass"):
-    raise ImportError(
-        f"needs protobuf 7.37 or later, not {google.protobuf.__version__}; in a virtual "
-        "environment, run `python3 -m pip install --upgrade grpcio-tools`",  # It brings protobuf.
-        name="protobuf",
-    )
 
 type Message = Any  # of a .proto, whose classes exist only at run time
 type Timeout = float | Callable[[], float]  # s; a function is asked again when they are over

@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import google.protobuf
-import grpc_tools  # an empty package; the compiler is grpc_tools.protoc
+import grpc_tools.grpc_version  # without the compiler, which is grpc_tools.protoc
 
 _FOLDER = Path(__file__).resolve().parent.parent  # the lab's
 _ENDINGS = "_pb2.py", "_pb2_grpc.py", "_pb2.pyi"
@@ -28,7 +28,6 @@ _OUTPUTS = "--python_out", "--grpc_python_out", "--pyi_out"
 _IMPORT = re.compile(rb"""\bimport[\w\s]*["'](.+?)["']""")
 _STRING_OR_COMMENT = re.compile(rb"""(?s)((["'])(?:\\.|[^\\])*?\2)|//[^\n]*|/\*.*?\*/""")
 _ROOM = 200_000  # bytes; three times what the stubs of any lab need
-_FIRST_WITH_PYI = [1, 49]  # of grpcio-tools; an older one cannot work at all
 _LOCK = threading.RLock()  # The working directory and sys.path belong to all threads.
 _UPGRADE = "in a virtual environment, run `python3 -m pip install --upgrade grpcio-tools`"
 
@@ -60,19 +59,16 @@ def up_to_date(filename: str) -> Iterator[None]:
 
 def _folder_with_stubs(filename: str, cleanup: contextlib.ExitStack) -> Path:
     sources = _sources(filename)
-    version = _compiler_version()
-    if [int(number) for number in version.split(".")[:2]] < _FIRST_WITH_PYI:
-        raise ValueError(f"needs grpcio-tools 1.86 or later, not {version}; {_UPGRADE}")
     source = b"".join(sources.values())
     names = [name.removesuffix(".proto") + ending for name in sources for ending in _ENDINGS]
-    if all(_is_fresh(_FOLDER / name, source, version) for name in names):
+    if all(_is_fresh(_FOLDER / name, source) for name in names):
         return _FOLDER
     temporary = _temporary_folder(cleanup)
     _compile(list(sources), temporary)
     try:
         for name in names:
             code = (temporary / name).read_bytes()
-            _replace(_FOLDER / name, code + _stamp(code, source, version))
+            _replace(_FOLDER / name, code + _stamp(code, source))
     except OSError:
         return temporary
     return _FOLDER
@@ -91,30 +87,21 @@ def _sources(filename: str) -> dict[str, bytes]:
     return sources
 
 
-def _compiler_version() -> str:
-    try:
-        from grpc_tools.grpc_version import VERSION
-    except ImportError:  # Old releases lack it. To ask pip's records takes much longer.
-        from importlib.metadata import version
-
-        return version("grpcio-tools")
-    return VERSION
-
-
-def _stamp(code: bytes, source: bytes, version: str) -> bytes:
+def _stamp(code: bytes, source: bytes) -> bytes:
     """Return the last line for a stub with this code, which the compiler has made of `source`."""
     checksum = hashlib.sha256(source + code).hexdigest()[:16]
+    version = grpc_tools.grpc_version.VERSION
     tools = f"grpcio-tools {version}, protobuf {google.protobuf.__version__}"
     return f"# Checksum {checksum}, by {tools}\n".encode()
 
 
-def _is_fresh(stub: Path, source: bytes, version: str) -> bool:
+def _is_fresh(stub: Path, source: bytes) -> bool:
     try:
         lines = stub.read_bytes().splitlines(keepends=True)
     except OSError:
         return False
     code = b"".join(lines[:-1])
-    return lines[-1:] == [_stamp(code, source, version)]
+    return lines[-1:] == [_stamp(code, source)]
 
 
 def _temporary_folder(cleanup: contextlib.ExitStack) -> Path:

@@ -176,11 +176,8 @@ def bind_address(server: grpc.Server | grpc.aio.Server, address: tuple, port: in
     ip, _, *ipv6_fields = address
     if any(ipv6_fields[1:]):  # the interface of a link-local address
         ip = f"{ip}%{ipv6_fields[1]}"
-    bound = 0  # which older releases of grpcio return instead of raising
     with contextlib.suppress(RuntimeError):
-        bound = server.add_insecure_port(join_address(ip, port))
-    if bound:
-        return bound
+        return server.add_insecure_port(join_address(ip, port))
     with socket.socket(socket.AF_INET6 if ipv6_fields else socket.AF_INET) as probe:
         # It raises what the system says, which gRPC keeps to itself.
         probe.bind((ip, port, *ipv6_fields))

@@ -46,9 +46,7 @@ def explain(
             "`. .venv/bin/activate`, or in a virtual environment "
             "`python3 -m pip install pyzmq grpcio-tools`"  # grpcio and protobuf come with it
         )
-    elif isinstance(error, ImportError) and (
-        error.name == "protobuf" or str(error.path).endswith(".proto")
-    ):
+    elif isinstance(error, ImportError) and str(error.path).endswith(".proto"):
         complain(str(error))
     else:
         _usual_excepthook(kind, error, traceback)

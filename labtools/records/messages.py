@@ -50,10 +50,8 @@ def _fitting(field: FieldDescriptor, value: Any) -> object:
     return 0 if field.cpp_type in UNSIGNED and value < 0 else int(value)
 
 
-def is_repeated(field: Any) -> bool:
-    if hasattr(field, "is_repeated"):  # protobuf before version 6 has the label only
-        return field.is_repeated
-    return field.label == FieldDescriptor.LABEL_REPEATED
+def is_repeated(field: FieldDescriptor) -> bool:
+    return field.is_repeated
 
 
 def unfold(message: Any) -> list[object]:

@@ -15,7 +15,6 @@ from tests.support.marks import next_stage, one_now
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
 WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
-WITH_A_LIBRARY_FIRST = "lab05_chord/Client.py", "lab05_chord/Node.py", "lab06_raft/client.py"
 NO_COMPILER = "import sys; sys.modules['grpc_tools.protoc'] = None"
 FIELDS = "import server; print(*server.messages.SplitReply.DESCRIPTOR.fields_by_name)"
 
@@ -263,21 +262,6 @@ def test_a_missing_proto_is_one_line(folder):
     assert done.returncode == 1 and done.stderr.count("\n") == 1 and "No such file" in done.stderr
 
 
-@pytest.mark.parametrize("script", one_now(*WITH_GRPC))
-def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
-    spawn, patched, script
-):
-    code = "import grpc_tools.grpc_version as tools, google.protobuf.message_factory as factory\n"
-    code += "tools.VERSION = '1.14.1'; del factory.GetMessageClass"
-    process = spawn(script, "--help", env=patched(code))
-    assert process.wait() == 1 and process.err.count("\n") == 1
-    if script in WITH_A_LIBRARY_FIRST:
-        assert "needs protobuf 7.37 or later" in process.err
-    else:
-        assert "needs grpcio-tools 1.86 or later, not 1.14.1" in process.err
-    assert "grpcio-tools>=1.86," in (ROOT / "labtools/requirements.txt").read_text()
-
-
 @pytest.mark.parametrize(
     "command",
     one_now(
@@ -286,15 +270,13 @@ def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
         "lab06_raft/client.py",
     ),
 )
-def test_a_protobuf_that_is_too_old_is_one_line_with_the_needed_version(patched, tmp_path, command):
-    for lab in "lab05_chord", "lab06_raft":  # Another version would renew the checkout's stubs.
+def test_a_protobuf_that_is_older_than_the_compiler_is_one_line(patched, tmp_path, command):
+    for lab in "lab05_chord", "lab06_raft":
         copy_to_edit(ROOT / lab, tmp_path / lab)
-    code = "import google.protobuf, google.protobuf.message_factory as factory\n"
-    code += "google.protobuf.__version__ = '4.21.10'; del factory.GetMessageClass"
+    code = "from google.protobuf import runtime_version; runtime_version.MAJOR = 6"
     done = python(tmp_path, *command.split(), **patched(code))
     assert done.returncode and done.stderr.count("\n") == 1
-    assert "needs protobuf 7.37 or later, not 4.21.10" in done.stderr
-    assert "protobuf>=7.37," in (ROOT / "labtools/requirements.txt").read_text()
+    assert "pip install --upgrade grpcio-tools" in done.stderr
 
 
 @next_stage
