@@ -44,10 +44,14 @@ _GROUPS = {
     "for teachers": _FOR_TEACHERS,
 }
 COMMANDS = _FOR_STUDENTS | _FOR_SOLUTIONS | _FOR_TEACHERS
+# These import the checks for their names and points, but run none. So they need little of what the
+# checks import, and treat every import as lazy.
+_LISTING_CHECKS = "new", "rubric"
 
 
 def main(argv: list[str] | None = None) -> int:
     system.use_utf8()
+    owns_the_process = argv is None
     if argv is None:
         argv = sys.argv[1:]
     name, *arguments = argv or ["--help"]
@@ -63,6 +67,9 @@ def main(argv: list[str] | None = None) -> int:
         return 0
     if name not in commands:
         return refuse(f"there is no command {name!r}, only {', '.join(commands)}")
+    if owns_the_process and name in _LISTING_CHECKS:
+        sys.set_lazy_imports_filter(_may_be_lazy)
+        sys.set_lazy_imports("all")
     module, _ = commands[name]
     return _run(module, name, arguments)
 
@@ -79,15 +86,22 @@ def _print_help(available: Container[str]) -> None:
 
 
 def _run(module: str, name: str, arguments: list[str]) -> int:
+    if module == LAUNCHER:  # It has several commands, so it needs the name too.
+        arguments = [name, *arguments]
+    # The tools have lazy imports, so a package can turn out to be missing while they work.
     try:
         tool = importlib.import_module(module)
+        return tool.main(arguments)
     except ModuleNotFoundError as error:
         return refuse(f"{error}: run `python3 -m pip install -r requirements.txt`")
-    except KeyboardInterrupt:  # The tool cannot handle Ctrl-C yet.
+    except KeyboardInterrupt:  # The tool has not begun to handle Ctrl-C.
         return 130
-    if module == LAUNCHER:  # It has several commands, so it needs the name too.
-        return tool.main([name, *arguments])
-    return tool.main(arguments)
+
+
+def _may_be_lazy(importer: str | None, _imported: str, _names: object) -> bool:
+    """Exempt a teacher's lab and its packages, which may import a module only for its effects."""
+    package, _, _ = (importer or "").partition(".")
+    return package == "labtools" or package in sys.stdlib_module_names
 
 
 def refuse(reason: str) -> int:

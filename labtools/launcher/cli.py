@@ -24,6 +24,10 @@ from labtools.common import system
 from labtools.common.arguments import Parser
 from labtools.launcher.children import Child, Command, StudentChild, Work, show
 from labtools.watching.ports import PAGES
+lazy from labtools import lab_folder
+lazy from labtools.grading.sandbox.plain import copy_work
+lazy from labtools.launcher import rehearsal
+lazy from labtools.launcher.live import chord, raft, session
 
 SIGNAL_INTERVAL = 0.1  # s between two chances for a signal handler to run
 DEFAULT_M = 5  # bits of an id in the ring
@@ -148,9 +152,6 @@ def commands(args: argparse.Namespace, folder: Path) -> list[Command]:
 
 def _run_folder(args: argparse.Namespace, spare: Path) -> int:
     """Run a student's scripts, or watch any; `spare` takes the copies of their folder."""
-    from labtools import lab_folder  # Only a folder needs the grader.
-    from labtools.launcher import rehearsal
-
     port = args.port or DEFAULT_PORTS[args.what]
     try:
         if args.watch:
@@ -166,10 +167,6 @@ def _run_folder(args: argparse.Namespace, spare: Path) -> int:
 
 
 def _watch(args: argparse.Namespace, spare: Path, port: int) -> int:
-    from labtools.grading.sandbox.plain import copy_work
-    from labtools.launcher import rehearsal
-    from labtools.launcher.live import chord, raft, session
-
     full = "lab05_chord" if args.what == "ring" else "lab06_raft"
     folder = args.folder or spare / full
     if not args.folder:

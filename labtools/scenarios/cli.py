@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from labtools.common.arguments import Parser
-from labtools.simulation.commands.for_tests import driving
-from labtools.simulation.commands.options import LABS
-from labtools.simulation.judging.findings import CHECK_FIRST
+lazy from labtools.simulation.commands.for_tests import driving
+lazy from labtools.simulation.commands.options import LABS
+lazy from labtools.simulation.judging.findings import CHECK_FIRST
 
 _HERE = Path(__file__).parent
 

@@ -79,7 +79,7 @@ def test_a_mistake_is_one_line_and_changes_no_file(tmp_path, monkeypatch, capsys
 
 
 def test_the_tools_import_nothing_from_the_tests():
-    pattern = re.compile(r"^\s*(from|import) tests\b", re.M)
+    pattern = re.compile(r"^\s*(lazy )?(from|import) tests\b", re.M)
     assert not [path for path in PACKAGE.rglob("*.py") if pattern.search(path.read_text())]
 
 

@@ -15,21 +15,22 @@ from textwrap import indent
 from labtools.catalog import HAS_SOLUTIONS, label
 from labtools.common.arguments import Parser
 from labtools.common.words import typed
-from labtools.grading import reports, submissions
-from labtools.grading.commands import cli, lab_folders, last_failures, milestones
-from labtools.grading.commands.attach import attach
-from labtools.grading.commands.progress import STOPPED, Lines
-from labtools.grading.commands.suspects import suspects
+from labtools.grading.commands import cli, lab_folders
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.results import LOST, LabResult, Test
 from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.engine import second_run
-from labtools.grading.engine.grade import Grader
 from labtools.grading.loader import known
-from labtools.grading.reports import console, words
-from labtools.grading.reports import examples as example_texts
 from labtools.grading.submissions import Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
+lazy from labtools.grading import reports, submissions
+lazy from labtools.grading.commands import last_failures, milestones
+lazy from labtools.grading.commands.attach import attach
+lazy from labtools.grading.commands.progress import STOPPED, Lines
+lazy from labtools.grading.commands.suspects import suspects
+lazy from labtools.grading.engine.grade import Grader
+lazy from labtools.grading.reports import console, words
+lazy from labtools.grading.reports import examples as example_texts
 
 EXPLAINED = 1  # failures of a plain run; the others get a row each
 _EARLY_TIME = 15.0  # s for a traced run while the checks still run

@@ -25,10 +25,10 @@ from labtools.grading.common.editions import parse_edition
 from labtools.grading.common.simulations import RUNS, SIMULATED_LABS
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
-from labtools.grading.reports.console import wrap
-from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, tasks
 from labtools.grading.submissions.rubrics import Rubric, ignored_fields, load_rubric
+lazy from labtools.grading.reports.console import wrap
+lazy from labtools.grading.runner.machine import Machine
 
 LATE = "the deadline of the run has passed"
 NOTHING_TO_SIMULATE = "--simulate has no effect: it is only for labs 6, 6b and 6c"

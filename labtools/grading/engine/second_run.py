@@ -14,7 +14,7 @@ from difflib import SequenceMatcher
 
 from labtools.grading.common.jobs import Job, Outcome, outline
 from labtools.grading.common.results import LOST, Result, Test
-from labtools.grading.runner.machine import Machine
+lazy from labtools.grading.runner.machine import Machine
 
 MOST = 3  # failures of a lab that get one
 TIME = 8.0  # s for each, as they run side by side

@@ -11,24 +11,25 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from concurrent.futures import Executor, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+lazy from concurrent.futures import Executor, ThreadPoolExecutor
 
 from labtools.common.ports import free_port
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import GATE, Job
-from labtools.grading.harness import commands, ports, tested
-from labtools.grading.harness.grpc_server import GrpcServer
-from labtools.grading.harness.network import Network
-from labtools.grading.harness.program import HOST, Program
-from labtools.grading.harness.protos import Services
+from labtools.grading.harness import commands, tested
 from labtools.grading.harness.steps import OwnStep, Steps
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, require
-from labtools.grading.harness.waits import wait
-from labtools.grading.sandbox.plain import Sandbox, copy_work
 from labtools.records.history import History, Record
 from labtools.records.trace import GRADER, Trace
+lazy from labtools.grading.harness import ports
+lazy from labtools.grading.harness.grpc_server import GrpcServer
+lazy from labtools.grading.harness.network import Network
+lazy from labtools.grading.harness.program import HOST, Program
+lazy from labtools.grading.harness.protos import Services
+lazy from labtools.grading.harness.waits import wait
+lazy from labtools.grading.sandbox.plain import Sandbox, copy_work
 
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine

@@ -4,7 +4,8 @@ import functools
 import io
 import re
 import time
-from typing import TYPE_CHECKING
+
+lazy import jinja2
 
 from labtools.catalog import label
 from labtools.common.words import plain
@@ -12,9 +13,6 @@ from labtools.grading.common.results import BUSY, LOST
 from labtools.grading.reports import own_lines, simulations, words
 from labtools.grading.reports.diagram import Diagram
 from labtools.grading.reports.pictures import layout
-
-if TYPE_CHECKING:
-    import jinja2
 
 
 def render(template: str, **values: object) -> str:
@@ -44,8 +42,6 @@ def local_time(seconds: float) -> str:
 
 @functools.cache
 def environment() -> jinja2.Environment:
-    import jinja2  # here, since a check on the terminal needs no template
-
     jinja = jinja2.Environment(
         loader=jinja2.PackageLoader("labtools.grading.reports"),
         autoescape=jinja2.select_autoescape(["html"]),

@@ -15,13 +15,13 @@ tables       reads the teacher's files as Excel and Notepad save them
 
 from labtools.grading.common.files import Unusable, digest
 from labtools.grading.harness import commands
-from labtools.grading.submissions.archives import Unpacked, pack, unpack
-from labtools.grading.submissions.exports import Student
-from labtools.grading.submissions.finding import describe, find, find_lab
-from labtools.grading.submissions.folders import LABS, Found
-from labtools.grading.submissions.overrides import Overrides, read_map
-from labtools.grading.submissions.roster import Roster, Submission, collect
-from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
+lazy from labtools.grading.submissions.archives import Unpacked, pack, unpack
+lazy from labtools.grading.submissions.exports import Student
+lazy from labtools.grading.submissions.finding import describe, find, find_lab
+lazy from labtools.grading.submissions.folders import LABS, Found
+lazy from labtools.grading.submissions.overrides import Overrides, read_map
+lazy from labtools.grading.submissions.roster import Roster, Submission, collect
+lazy from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
 __all__ = [
     "DEFAULT_RUBRIC",

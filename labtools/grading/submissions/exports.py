@@ -17,6 +17,8 @@ from collections.abc import Container
 from dataclasses import dataclass
 from pathlib import Path
 
+lazy import yaml
+
 from labtools.grading.common.files import Unusable, readable
 from labtools.grading.submissions.archives import is_archive
 
@@ -172,8 +174,6 @@ def _canvas_upload(hit: re.Match[str]) -> Upload:
 
 
 def _gradescope(path: Path) -> dict[str, Upload]:
-    import yaml  # here, since the process of every check imports this package
-
     # Some exports have document markers between submissions.
     text = re.sub(r"(?m)^(---|\.\.\.) *$", "", path.read_text("utf-8-sig", errors="replace"))
     # The base loader makes only strings: it ignores Ruby's tags, and keeps the zeros of an id.

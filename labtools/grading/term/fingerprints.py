@@ -8,6 +8,8 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 from numpy.typing import NDArray
+lazy from copydetect import utils  # It takes a second to import.
+lazy from pygments.lexers import find_lexer_class_for_filename  # type: ignore[import-untyped]
 
 from labtools.grading.term.basis import hashed
 from labtools.grading.term.comparable import bare_code, lines_of
@@ -91,9 +93,6 @@ def _hashes(reduced: Reduced) -> Iterator[int]:
 
 def _reduce(name: str, source: str) -> Reduced:
     """Return a source's tokens without names, strings and comments."""
-    from copydetect import utils  # It takes a second to import.
-    from pygments.lexers import find_lexer_class_for_filename  # type: ignore[import-untyped]
-
     code = bare_code(source) if name.endswith(".py") else "\n".join(lines_of(source))
     lexer = find_lexer_class_for_filename(name)
     # C's tokens are near enough for a language that Pygments does not know.

@@ -18,6 +18,7 @@ from labtools.grading.term.basis import hashed
 from labtools.grading.term.comparable import Sources, source_files
 from labtools.grading.term.downloads import source_of
 from labtools.grading.term.record import Term, Work
+lazy from labtools.grading.term.pairing import Comparison, Pair  # needs the extra `similarity`
 
 FOLDER = "similarity"
 OUTDATED = "outdated"  # the key of a comparison from which a student was removed
@@ -81,8 +82,6 @@ def _compare_anew(
     term: Term, lab: LabId, works: dict[str, Work], ours: dict[str, Sources], starter: Sources
 ) -> tuple[list[Match], bytes]:
     """Return the matches in a lab, and the page that shows them."""
-    from labtools.grading.term.pairing import Comparison, Pair  # only this needs the extra
-
     cache_name = f"tokens-{catalog.slug(lab)}"
     comparison = Comparison(starter, cache.load(term, cache_name))
     texts = []
