@@ -50,6 +50,31 @@ def test_a_traceback_is_awaited(scene, job, monkeypatch, call, is_table):
     assert "ZeroDivisionError" in seen_by_a_check(scene, job, SERVER + call, is_table)
 
 
+# It sleeps in the middle of the traceback, as a thread does that waits for the disk or for the GIL.
+SLOW_TRACEBACK = """import sys, time
+input()
+print("Exception in thread Thread-1 (serve):", file=sys.stderr)
+print("closed")
+time.sleep(0.5)
+print("Traceback (most recent call last):", file=sys.stderr)
+time.sleep(0.5)
+print("ZeroDivisionError: division by zero", file=sys.stderr)
+input()
+"""
+
+
+@pytest.mark.linux
+def test_a_traceback_that_has_begun_is_awaited(scene, job, monkeypatch):
+    monkeypatch.setattr(late_tracebacks, "_LIMIT", NEVER)
+    assert "ZeroDivisionError" in seen_by_a_check(scene, job, SLOW_TRACEBACK)
+
+
+def test_an_exception_group_does_not_hold_up_a_failure(scene, job, monkeypatch):
+    monkeypatch.setattr(late_tracebacks, "_LIMIT", NEVER)
+    source = SERVER.replace("1 / 0", "raise ExceptionGroup('both', [KeyError(), OSError()])")
+    assert seen_by_a_check(scene, job, source + IN_A_THREAD).startswith("none")
+
+
 def test_an_endless_loop_does_not_hold_up_a_failure(scene, job):
     assert seen_by_a_check(scene, job, "input()\nprint('closed')\nwhile True: pass") == "none"
 

@@ -218,3 +218,20 @@ def test_the_steps_of_a_check_that_polls_do_not_bury_the_others(scene):
 def test_a_report_shortens_the_paths_in_each_copy_of_the_submission(scene):
     for folder in scene.folder, scene.copy_folder(), scene.copy_folder():
         assert judge.without_folders(scene, f'File "{folder / "node.py"}"') == 'File "node.py"'
+
+
+WITH_A_CHILD = """import multiprocessing, time
+if __name__ == "__main__":
+    context = multiprocessing.get_context("forkserver")
+    queue = context.Queue()
+    child = context.Process(target=time.sleep, args=[3600])
+    child.start()
+    print("child", child.pid)
+    input()
+"""
+
+
+def test_the_helpers_of_multiprocessing_are_no_processes_of_a_program(scene):
+    server = start(scene, "server", WITH_A_CHILD)
+    child = int(server.expect(r"child (\d+)\n", timeout=NEVER)[1])
+    assert {process.pid for process in server.processes()} == {server.pid, child}

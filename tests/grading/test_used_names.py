@@ -1,5 +1,8 @@
 """Lab 2's R7 counts only the code that the server uses."""
 
+import subprocess
+import sys
+
 import pytest
 
 from labtools.grading.checks.lab02.used_names import (
@@ -71,3 +74,10 @@ def test_the_threads_of_the_client_are_not_those_of_the_server(tmp_path):
     starts = "import threading\nthreading.Thread().start()"
     assert not uses_thread(names(tmp_path, "", {"client.py": starts}))
     assert uses_thread(names(tmp_path, starts, {}))
+
+
+def test_our_parsing_prints_no_warning_about_a_source():
+    parsing = "from labtools.common.parsing import tree_of; assert tree_of(input()).body"
+    command = [sys.executable, "-c", parsing]
+    ran = subprocess.run(command, input=r'DIGITS = "\d+"', capture_output=True, text=True)
+    assert (ran.returncode, ran.stderr) == (0, "")

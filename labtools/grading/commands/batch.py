@@ -26,6 +26,7 @@ from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import STARTER, Term
 from labtools.grading.term.student_reports import StudentReports
+lazy from labtools.grading.commands.dask_workers import over_a_cluster  # It needs Dask.
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
@@ -55,8 +56,6 @@ def _grade_all(
     if not work:
         return
     if settings.scheduler:
-        from labtools.grading.commands.dask_workers import over_a_cluster  # only this needs Dask
-
         yield from over_a_cluster(
             work, settings.scheduler, settings.deadline, method, settings.no_sandbox
         )

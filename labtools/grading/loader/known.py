@@ -33,6 +33,7 @@ from labtools.grading.loader import recipes, variations
 
 HELP = "1 to 6, 6b, 6c, or the folder of a new lab that a teacher has written"
 BUNDLED = "grading/bundled"  # in a kit's copy of the package: the teacher's labs, by name
+_OUR_PACKAGES = "google", "google.protobuf", "grpc", "psutil", "zmq"
 _loaded: dict[LabId, KnownLab] = {}
 _lock = threading.RLock()
 
@@ -210,6 +211,8 @@ def read(folder: Path) -> KnownLab:
         found = _collect_lab(_import_folder(folder), folder)
         _ = found.recipe  # A mistake in it shows now, and not while a submission is read.
     except Exception as error:
+        if isinstance(error, ModuleNotFoundError) and error.name in _OUR_PACKAGES:
+            raise  # It is no mistake of the lab, and `labs` says how to install the package.
         raise Unusable(f"{folder / 'checks.py'}: {explain(error, folder)}") from error
     return found
 
