@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 import zipfile
 from pathlib import Path
 
@@ -217,6 +218,15 @@ def test_the_zip_for_gradescope_shows_a_finding_that_costs_nothing(tmp_path, sim
     results = autograde(tmp_path)
     assert results["score"] == 10
     assert results["tests"][-1]["output"].startswith("FAIL  ")
+
+
+def test_other_machines_are_given_the_python_that_the_project_requires():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    required = project["requires-python"].removeprefix(">=")
+    templates = ROOT / "labtools/course/templates"
+    files = [templates / f"{name}.j2" for name in ("README.md", "check.yml", "setup.sh")]
+    for file in *files, *ROOT.glob(".github/workflows/*.yml"):
+        assert set(re.findall(r"(?<![\d.])3\.\d+", file.read_text())) == {required}, file
 
 
 def test_the_written_rubric_is_the_default_one(tmp_path):
