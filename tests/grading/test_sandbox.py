@@ -242,7 +242,7 @@ def test_programs_have_what_they_need_and_no_sandbox_changes_nothing(site, befor
 
 @pytest.mark.parametrize("before", sorted(SETTINGS.keys() - {"plain container"}), indirect=True)
 def test_a_program_can_open_its_streams_by_name(site, before):
-    source = "print('out', file=open('/dev/stdout', 'w')); print('err', file=open('/dev/stderr', 'w')); exit()"
+    source = "for name in 'out', 'err':\n    print(name, file=open(f'/dev/std{name}', 'w'))\nexit()"
     [printed] = outcome_of(source, site, before)["remarks"]
     assert set(printed.split()) == {"out", "err"}
 

@@ -126,6 +126,15 @@ def test_a_package_that_is_missed_late_is_one_line(patched, arguments):
     assert "grpc" in said and "pip install -r requirements.txt" in said
 
 
+def test_a_package_that_a_teachers_lab_misses_is_one_line_too(patched, tmp_path):
+    python("-m", "labtools", "author", "new", tmp_path / "counter")
+    (tmp_path / "counter/checks.py").write_text("import grpc\n")
+    without_grpc = patched("import sys; sys.modules['grpc'] = None")
+    done = python("-m", "labtools", "check", tmp_path / "counter", tmp_path, **without_grpc)
+    (said,) = done.stderr.splitlines()
+    assert "grpc" in said and "pip install -r requirements.txt" in said
+
+
 @pytest.mark.parametrize("arguments", LATE_IMPORTERS, ids=lambda arguments: arguments[0])
 def test_ctrl_c_in_a_late_import_shows_no_stack_trace(patched, arguments):
     done = python("-m", "labtools", *arguments, **patched(CTRL_C_IN_AN_IMPORT))
