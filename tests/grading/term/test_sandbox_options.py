@@ -50,7 +50,9 @@ def test_settings_of_an_older_format_allow_no_run_without_a_sandbox(teacher):
 
 
 def test_a_sandbox_that_fails_after_the_start_lets_no_program_run(teacher, monkeypatch):
-    kinds = iter([sandbox.NAMESPACES, sandbox.NONE])
-    monkeypatch.setattr(type(teacher.machine), "isolation", property(lambda _: next(kinds)))
+    def isolation(machine):
+        return sandbox.NONE if teacher.out.exists() else sandbox.NAMESPACES
+
+    monkeypatch.setattr(type(teacher.machine), "isolation", property(isolation))
     assert "add --no-sandbox" in teacher.run(WEEK1, status=2)
     assert not teacher.graded
