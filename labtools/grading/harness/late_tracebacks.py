@@ -22,19 +22,25 @@ _PAUSE = 0.1  # s, on systems that do not tell the states of threads
 def await_tracebacks(programs: Iterable[Program]) -> None:
     """Wait until these programs rest and have no traceback half printed, and read their output."""
     in_use = [program for program in programs if not program.stopped]
-    work_before = {program: _work(program) for program in in_use if program.running}
+    if sys.platform != "linux" and any(program.running for program in in_use):
+        time.sleep(_PAUSE)
+    deadline = time.monotonic() + _LIMIT
+    for program in in_use:
+        _await_traceback(program, deadline)
 
-    def is_done(program: Program) -> bool:
-        has_had_its_time = _work(program) - work_before[program] > _MOST_WORK
-        if runnable_threads(program.pid) and not has_had_its_time:
-            return False
+
+def _await_traceback(program: Program, deadline: float) -> None:
+    most_work = _work(program) + _MOST_WORK
+
+    def rests() -> bool:
+        return not program.running or not runnable_threads(program.pid)
+
+    def is_whole() -> bool:
+        program.out_stream.catch_up()  # One that has just ended may have unread output too.
         return not (program.running and program.out_stream.is_amid_traceback)
 
-    if work_before and sys.platform != "linux":
-        time.sleep(_PAUSE)
-    wait(lambda: all(map(is_done, work_before)), timeout=_LIMIT)
-    for program in in_use:  # One that has just ended may have unread output too.
-        program.out_stream.catch_up()
+    wait(lambda: rests() or _work(program) > most_work, timeout=deadline - time.monotonic())
+    wait(is_whole, timeout=deadline - time.monotonic())
 
 
 def _work(program: Program) -> float:

@@ -11,7 +11,7 @@ examples    runs the doctests of a student's files for `labs check`, in place of
 imports     finds the files that the programs use
 simulating  runs the search of `labs grade --simulate` in a sandbox, in place of a check
 attached    runs a check with a server that the student has started
-lacks       tells whether the machine, and not the student's program, has caused a failure
-sandbox_gaps tells the same of the kind of sandbox
+lacks       tells whether the machine, and not the student's program, has caused a failure;
+            sandbox_gaps tells the same of the kind of sandbox
 crashes     explains why a program in another language has ended
 """

@@ -5,6 +5,7 @@ mount namespace. There they cannot see, signal or trace the judge, and their roo
 what they need.
 """
 
+import functools
 import os
 import signal
 import subprocess
@@ -47,7 +48,8 @@ class Namespaces(Limited):
         mounts.make_read_only([job.home])
         tempfile.tempdir = job.home
         super().__init__(job)
-        self._before_exec = self._give_streams
+        if self.uid is not None:
+            self._before_exec = functools.partial(_give_streams, self.uid)
         self._outer = os.open("/proc/self/ns/pid", os.O_RDONLY)
         self._init = _start_init(job)
         self._inner = os.open(f"/proc/{self._init}/ns/pid", os.O_RDONLY)
@@ -64,11 +66,11 @@ class Namespaces(Limited):
         finally:
             libc("setns", self._outer, CLONE_NEWPID)  # or no thread could be started
 
-    def _give_streams(self) -> None:
-        """Let a new process of another user open its pipes by name, as in /dev/stderr."""
-        if self.uid is not None:
-            for descriptor in 0, 1, 2:
-                os.fchown(descriptor, self.uid, self.uid)
+
+def _give_streams(uid: int) -> None:
+    """Let a new process of this user open its pipes by name, as in /dev/stderr."""
+    for descriptor in 0, 1, 2:
+        os.fchown(descriptor, uid, uid)
 
 
 def become_root() -> None:
