@@ -250,6 +250,8 @@ def test_a_program_can_open_its_streams_by_name(site, before):
 LOCKS = """
 import multiprocessing, multiprocessing.shared_memory, time
 kept = multiprocessing.Queue(), multiprocessing.shared_memory.SharedMemory(create=True, size=1)
+multiprocessing.resource_tracker.register = lambda *_: None  # as if it were killed before that call
+unknown_to_the_tracker = multiprocessing.Lock()
 print("locked")
 time.sleep(300)
 """

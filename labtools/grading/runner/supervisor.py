@@ -16,13 +16,14 @@ import signal
 import socket
 import sys
 import time
+from pathlib import Path
 from typing import BinaryIO
 
 from labtools.common.libc import libc
 from labtools.grading.common import jobs
 from labtools.grading.loader import known
 from labtools.grading.runner import judge
-from labtools.grading.sandbox.helpers import let_trackers_clean_up
+from labtools.grading.sandbox.helpers import let_trackers_clean_up, remove_semaphores
 from labtools.grading.sandbox.plain import descendants, kill_all
 
 PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this process
@@ -64,6 +65,7 @@ def judge_in_a_child(job: jobs.Job, early: BinaryIO | None = None) -> bytes:
     else:  # The judge has not stopped its programs.
         let_trackers_clean_up(descendants())
     end_descendants()
+    remove_semaphores(Path(job.home))
     return answer
 
 

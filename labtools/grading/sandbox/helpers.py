@@ -6,6 +6,7 @@ The fork server starts the program's further processes.
 
 import contextlib
 import time
+from pathlib import Path
 
 import psutil
 
@@ -40,6 +41,18 @@ def let_trackers_clean_up(processes: list[psutil.Process]) -> None:
     for tracker in trackers:
         while _runs(tracker, "resource_tracker") and time.monotonic() < deadline:
             time.sleep(0.005)
+
+
+def semaphore_prefix(home: Path) -> str:
+    """Return how the names of semaphores begin, for the programs that have this folder."""
+    return f"/mp-{home.parent.name}-{home.name}"
+
+
+def remove_semaphores(home: Path) -> None:
+    """Remove what no tracker has heard of: a program makes a semaphore before it starts one."""
+    for semaphore in Path("/dev/shm").glob(f"sem.{semaphore_prefix(home)[1:]}-*"):
+        with contextlib.suppress(OSError):
+            semaphore.unlink()
 
 
 def _runs(process: psutil.Process, module: str) -> bool:

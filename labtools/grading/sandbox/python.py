@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import IO
 
+from labtools.grading.sandbox.helpers import semaphore_prefix
 from labtools.slicing import usage
 
 # The modules of pyzmq, grpcio, grpcio-tools and protobuf, and what grpcio imports.
@@ -63,6 +64,7 @@ def environment(home: Path, site: str) -> dict[str, str]:
         "PATH": os.pathsep.join([str(executable().parent), variables.get("PATH", os.defpath)]),
         **dict.fromkeys(("HOME", "USERPROFILE", "TMPDIR"), str(home)),
         "LABS_PACKAGES": "\n".join(f"{name}={folder}" for name, folder in packages().items()),
+        "LABS_SEMAPHORES": semaphore_prefix(home),
         "PYTHONPATH": os.pathsep.join(filter(None, [str(startup), site])),
         "PYTHONUNBUFFERED": "1",  # the assignment asks for no flush
         "PYTHONUTF8": "1",

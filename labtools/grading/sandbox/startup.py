@@ -24,6 +24,8 @@ class LabPackages:
     ) -> ModuleSpec | None:
         if name == "grpc":
             show_errors_of_handlers()
+        if name == "multiprocessing.synchronize" and sys.platform == "linux":
+            mark_semaphores()
         if name not in self.folders:
             return None
         spec = PathFinder.find_spec(name, [*sys.path, self.folders[name]])
@@ -49,6 +51,12 @@ def show_errors_of_handlers() -> None:
     handler.addFilter(lambda record: bool(record.exc_info) and not logging.root.handlers)
     handler.setFormatter(logging.Formatter("%(message).0s"))  # the traceback alone
     logging.getLogger("grpc").handlers = [handler]
+
+
+def mark_semaphores() -> None:
+    """Name semaphores after their check, so that helpers.py can remove those that are left."""
+    settings = vars(sys.modules["multiprocessing"].current_process())["_config"]
+    settings["semprefix"] = os.environ.get("LABS_SEMAPHORES", settings["semprefix"])
 
 
 def keep_tracebacks_whole() -> None:
