@@ -96,6 +96,7 @@ NO_STREAM = "FileNotFoundError: [Errno 2] No such file or directory: '/dev/stder
         (sandbox.LANDLOCK, "open('/tmp/log', 'w')", DENIED, "unjudged"),
         (sandbox.LANDLOCK, "bind('ipc:///tmp/feed')", "ZMQError: Permission denied", "unjudged"),
         (sandbox.LANDLOCK, "DB = '/var/tmp/db'", "unable to open database file", "unjudged"),
+        (sandbox.LANDLOCK, "File.createTempFile(a)", "IOException: Permission denied", "unjudged"),
         (sandbox.JAIL, "open('/tmp/log', 'w')", DENIED, "unjudged"),
         (sandbox.JAIL, "open('/dev/stderr', 'w')", NO_STREAM, "unjudged"),
         (sandbox.NAMESPACES, "open('/tmp/log', 'w')", DENIED, "failed"),

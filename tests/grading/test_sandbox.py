@@ -164,7 +164,8 @@ homes = glob.glob(os.path.dirname(tempfile.gettempdir()) + "/*")
 exit(f"{{len(set(homes) - {{tempfile.gettempdir()}})}} other checks")
 """
 NEEDY = """
-import concurrent.futures, multiprocessing, os, socket, subprocess, tempfile
+import concurrent.futures, getpass, multiprocessing, os, socket, subprocess, tempfile
+getpass.getuser()
 queue = multiprocessing.Queue()
 listener = socket.create_server(("127.0.0.1", 0))
 queue.put(listener)

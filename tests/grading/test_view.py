@@ -13,6 +13,7 @@ import sys
 import pytest
 
 from labtools.grading import sandbox
+from labtools.grading.sandbox.view import View
 from tests.grading.samples import put
 from tests.grading.test_sandbox import LANDLOCK, NAMESPACES
 
@@ -68,3 +69,13 @@ def test_each_tool_works_and_nothing_beside_it_can_be_read(tmp_path, kind, trial
     command = [sys.executable, "-c", IN_A_SANDBOX]
     ran = subprocess.run(command, input=request, capture_output=True, text=True, check=True)
     assert ran.stdout.split() == list(map(str, range(TOOLS)))
+
+
+@pytest.mark.parametrize(
+    "folder, is_shown", [("go", True), ("go1.26", True), ("course", False), ("good-work", False)]
+)
+def test_only_a_folder_that_is_named_after_its_tool_is_shown_whole(tmp_path, folder, is_shown):
+    put(tmp_path / folder, {"bin/go": ""})
+    tool = tmp_path / folder / "bin/go"
+    tool.chmod(0o755)
+    assert (tmp_path.resolve() / folder in View.of([str(tool)]).shown) == is_shown

@@ -104,15 +104,16 @@ def _count_off(lines: Iterable[str], total: int) -> None:
 
 def require_sandbox(settings: Settings, term: Term, hand_ins: list[HandIn]) -> None:
     """Raise Unusable if this run would start programs here without a sandbox, unless it may."""
-    if settings.no_sandbox or settings.scheduler:  # Each worker answers for its own machine.
+    if settings.scheduler:  # Each worker answers for its own machine.
         return
     by_name = _by_name(hand_ins)
     parts = _parts(settings, by_name)
     may_search = any(_to_simulate(settings, part) for part in parts)
     if may_search or any(_outdated(settings, term, by_name, part) for part in parts):
-        with cli.this_machine(settings) as machine:
-            safety.require_sandbox(machine)
-            safety.require_hidden(machine, settings.options.labs, [settings.subs, settings.out])
+        with cli.this_machine(settings) as machine:  # It warns now, before any progress bar.
+            if not settings.no_sandbox:
+                safety.require_sandbox(machine)
+                safety.require_hidden(machine, settings.options.labs, [settings.subs, settings.out])
 
 
 def bring_up_to_date(

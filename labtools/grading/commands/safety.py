@@ -54,6 +54,6 @@ def require_hidden(machine: Machine, labs: list[LabId], private: list[Path]) -> 
         folders = places & readable
         if folders and places.isdisjoint(view.hidden):
             raise Unusable(
-                f"programs need {min(folders)}, so the sandbox cannot hide {path} from them:"
+                f"the sandbox cannot hide {path}, since programs may read all in {min(folders)}:"
                 " move it elsewhere, such as into your home folder"
             )

@@ -111,7 +111,7 @@ def _try_tool(scene: Scene, tool: str) -> None:
     if path and status and (status in NOT_RUNNABLE or _works_outside(path)):
         raise Unobservable(
             f"the lab needs {tool}, but programs in the sandbox cannot run {path}:"
-            f" install it in /usr/local or in /opt\n{_excerpt(tried.out)}".strip()
+            f" install it in /usr/local\n{_excerpt(tried.out)}".strip()
         )
 
 
@@ -129,7 +129,10 @@ def _judge(program: Program) -> None:
     is_not_found = status == 127 or "] Error 127" in said
     lacking = _NO_TOOL.search(said)
     if lacking and is_not_found:
-        raise Unobservable(f"the build needs {lacking[1]}, which programs cannot run here")
+        raise Unobservable(
+            f"the build needs {lacking[1]}, which programs cannot run here. If it is installed,"
+            f" begin the lab's build with `{lacking[1]} --version &&`, so that the sandbox shows it"
+        )
     seen = _excerpt(said) or f"it printed nothing, and ended with status {status}"
     raise Failed("a build without errors", seen, certain=True)
 

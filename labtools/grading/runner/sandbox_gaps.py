@@ -32,6 +32,13 @@ _GAPS = (
         re.compile(r"(?i)permission denied|not permitted|(unable to open|readonly) database"),
         "write to the current folder, or to the one that TMPDIR names",
     ),
+    # These functions of Java and C ignore TMPDIR.
+    _Gap(
+        (sandbox.LANDLOCK,),
+        re.compile(rb"\b(createTemp(?:File|Directory)|tmpfile)\("),
+        re.compile(r"(?i)permission denied|AccessDeniedException"),
+        "make temporary files in the current folder",
+    ),
     _Gap(
         (sandbox.JAIL,),
         re.compile(rb"(/dev/std(?:in|out|err)|/dev/fd|/proc|/var/tmp)\b"),

@@ -63,6 +63,7 @@ def environment(home: Path, site: str) -> dict[str, str]:
     return variables | {
         "PATH": os.pathsep.join([str(executable().parent), variables.get("PATH", os.defpath)]),
         **dict.fromkeys(("HOME", "USERPROFILE", "TMPDIR"), str(home)),
+        **dict.fromkeys(("USER", "LOGNAME"), "student"),  # Their user id may have no account.
         "LABS_PACKAGES": "\n".join(f"{name}={folder}" for name, folder in packages().items()),
         "LABS_SEMAPHORES": semaphore_prefix(home),
         "PYTHONPATH": os.pathsep.join(filter(None, [str(startup), site])),

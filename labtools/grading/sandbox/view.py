@@ -1,6 +1,7 @@
 """The paths that programs need. Namespaces and Landlock show them these, and hide all others."""
 
 import os
+import re
 import shutil
 import site
 import sys
@@ -21,8 +22,8 @@ SYSTEM = (
 )
 DEVICES = "/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"
 # What a program reads of an installation that may share its folder with the user's files.
-_INSTALLED = "bin", "lib", "lib64", "libexec", "include", "conf", "share/zoneinfo"
-_SOFTWARE_FOLDERS = Path("/opt"), Path("/usr/local")  # There each installation has its own folder.
+_INSTALLED = "bin", "lib", "lib64", "libexec", "include", "conf", "share/zoneinfo", "ssl/cert.pem"
+_RELEASE = r"([-_]?v?\d.*)?"  # after a tool's name, as in go1.26 or node-v26.1.0-linux-x64
 
 
 @dataclass(frozen=True)
@@ -72,7 +73,7 @@ def _installation(tool: Path) -> list[Path]:
     is_in_home = top.resolve() == Path(os.path.expanduser("~")).resolve()
     if tool.parent.name != "bin" or is_in_home:  # ~/bin and ~/lib may hold anything.
         return [tool]
-    if top.parent in _SOFTWARE_FOLDERS:
+    if re.fullmatch(re.escape(tool.name) + _RELEASE, top.name):  # It has this folder to itself.
         return [tool, top]
     return [tool, *(top / name for name in _INSTALLED)]
 
