@@ -43,7 +43,7 @@ def started(script, folder, seed=0):
     (folder / "data").mkdir()
     terminal = Terminal()
     world = World(
-        Program(folder, sorted(folder.glob("*.py")), copy.name, script.parent),
+        Program(folder, sorted(folder.rglob("*.py")), copy.name, script.parent),
         folder,
         Router(),
         terminal,

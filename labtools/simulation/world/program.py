@@ -5,6 +5,7 @@ import contextlib
 import importlib.util
 import re
 import traceback
+import warnings
 from collections import deque
 from collections.abc import Iterable
 from pathlib import Path
@@ -67,10 +68,11 @@ class Program:
         self._own[at_home] = file
         if len(data) > MAX_PARSED and file != self.script:
             return
-        tree = ast.parse(data, at_home)
         statements = self.statements.copy()  # A file that fails must add none.
-        add_hooks(tree, self._lines[file], file, statements)
-        self._code[file] = compile(tree, at_home, "exec", dont_inherit=True)
+        with warnings.catch_warnings(action="ignore"):  # Each worker would repeat them.
+            tree = ast.parse(data, at_home)
+            add_hooks(tree, self._lines[file], file, statements)
+            self._code[file] = compile(tree, at_home, "exec", dont_inherit=True)
         self.statements = statements
 
     def has(self, file: str) -> bool:
@@ -80,7 +82,8 @@ class Program:
         """Return a file's code. One that has got no hooks is compiled now, as Python would."""
         if file not in self._code:
             at_home = str(self.home / file)
-            self._code[file] = compile(self._data[file], at_home, "exec", dont_inherit=True)
+            with warnings.catch_warnings(action="ignore"):
+                self._code[file] = compile(self._data[file], at_home, "exec", dont_inherit=True)
         return self._code[file]
 
     def text(self, place: Place | Statement) -> str:

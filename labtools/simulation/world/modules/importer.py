@@ -2,14 +2,16 @@
 
 import builtins
 import concurrent
+import contextlib
 import importlib
 import importlib.util
 import math
 import os
 import sys
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 from typing import Any, NoReturn
 
 import grpc
@@ -28,6 +30,7 @@ from labtools.simulation.world.modules import (
 from labtools.simulation.world.modules.aio import package as aio
 from labtools.simulation.world.modules.aio.sockets import streams_module
 from labtools.simulation.world.modules.grpc_server import Server
+from labtools.simulation.world.modules.lazy_imports import LazyName, has_alias
 from labtools.simulation.world.modules.overlays import changed, guarded, identity, picked
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.scheduler import Task, Waiters, running
@@ -86,6 +89,7 @@ class Importer:
         self._folder = process.around.folder
         own = {
             "__import__": self._import,
+            "__lazy_import__": self._lazy_import,
             "__build_class__": libraries.build_class,
             "id": identity,
             "input": system.wait_for_ever,
@@ -96,6 +100,7 @@ class Importer:
         self._sys = system.sys_module(process)
         self._loaded = {"builtins": changed(builtins, own), "sys": self._sys}
         self._imports: dict[str, _Import] = {}  # that have begun and not ended
+        self._lazy_submodules: dict[str, set[str]] = {}  # by package, as `lazy import a.b` names it
         process.import_module = self.load
         self._builtins = vars(self._loaded["builtins"])
         self._builtins |= process.hooks()
@@ -143,8 +148,7 @@ class Importer:
         fromlist: Sequence[str] | None = (),
         level: int = 0,
     ) -> ModuleType:
-        if level:
-            name = importlib.util.resolve_name("." * level + name, (globals or {})["__package__"])
+        name = _absolute(name, globals, level)
         module = self.load(name)
         if not fromlist:
             return self.load(name.partition(".")[0])
@@ -197,6 +201,65 @@ class Importer:
         is_harmless = (is_known and top not in _REFUSED) or name in aio.HARMLESS
         return real if is_harmless else guarded(real, {})
 
+    # Lazy imports
+
+    def _lazy_import(
+        self,
+        name: str,
+        globals: dict[str, Any] | None = None,
+        locals: object = None,
+        fromlist: Sequence[str] | None = (),
+        level: int = 0,
+    ) -> object:
+        """Return a placeholder, or an object from which the statement takes its placeholders."""
+        caller = sys._getframe(1)
+        name = _absolute(name, globals, level)
+        namespace = caller.f_globals
+        if fromlist:
+            members = SimpleNamespace()
+            for item in fromlist:
+                load_member = partial(self._member, name, item, namespace)
+                setattr(members, item, LazyName(namespace, load_member).placeholder)
+            return members
+        top, *parts = name.split(".")
+        if parts:
+            self._declare_submodule(name)
+        if parts and has_alias(caller):
+            target = LazyName(namespace, partial(self.load, name)).placeholder
+            for part in reversed(parts):
+                target = SimpleNamespace({part: target})
+            return target
+        return LazyName(namespace, partial(self.load, top)).placeholder
+
+    def _member(self, name: str, item: str, importing: dict[str, Any]) -> object:
+        """Return what `from name import item` gives to the module with these globals."""
+        submodule = f"{name}.{item}"
+        module = self.load(name)
+        if vars(module) is importing and self._own_file(submodule, module):
+            return self.load(submodule)  # The package's attribute is the placeholder itself.
+        imported: dict[str, object] = {}
+        exec(f"from {name} import {item}", {"__builtins__": self._builtins}, imported)
+        return imported[item]
+
+    def _declare_submodule(self, name: str) -> None:
+        """Make it an attribute of its package, whichever statement binds the package's name."""
+        top = name.partition(".")[0]
+        if top not in self._process.own_modules and not self._own_file(top, None):
+            # A library's package may be the real one, which must keep no placeholder of a process.
+            with contextlib.suppress(ImportError):
+                self.load(name)
+        while "." in name:
+            name, _, last = name.rpartition(".")
+            self._lazy_submodules.setdefault(name, set()).add(last)
+            if name in self._process.own_modules:
+                self._bind_lazy_submodules(name)
+
+    def _bind_lazy_submodules(self, package: str) -> None:
+        namespace = vars(self._process.own_modules[package])
+        for last in sorted(self._lazy_submodules.pop(package, ())):
+            submodule = LazyName(namespace, partial(self.load, f"{package}.{last}"))
+            namespace.setdefault(last, submodule.placeholder)
+
     # The program's own modules
 
     def _own_file(self, name: str, parent: ModuleType | None) -> str | None:
@@ -222,6 +285,7 @@ class Importer:
         self._loaded[name] = module
         self._process.own_modules[name] = module
         sys.modules[name] = module
+        self._bind_lazy_submodules(name)
         if self._program.has(file) and file not in self._program.messages:
             exec(self._program.code(file), vars(module))
         if file.endswith("_pb2.py"):
@@ -273,8 +337,14 @@ class Importer:
         return guarded(self._real("pdb"), {"set_trace": breakpoint})
 
 
+def _absolute(name: str, globals: dict[str, Any] | None, level: int) -> str:
+    if not level:
+        return name
+    return importlib.util.resolve_name("." * level + name, (globals or {})["__package__"])
+
+
 def _has(package: ModuleType, name: str) -> bool:
-    """From Python 3.15 on, `hasattr` alone could load the real submodule of a lazy import."""
+    """`hasattr` alone could load the real submodule of a lazy import."""
     names = vars(package)
     return name in names or ("__getattr__" in names and hasattr(package, name))
 

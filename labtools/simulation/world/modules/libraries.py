@@ -25,7 +25,12 @@ def code_of(name: str) -> CodeType:
 @functools.cache
 def shared(name: str) -> ModuleType:
     module = ModuleType(name)
-    own = {"__import__": _import, "__build_class__": build_class, "id": identity}
+    own = {
+        "__import__": _import,
+        "__lazy_import__": _import,
+        "__build_class__": build_class,
+        "id": identity,
+    }
     vars(module)["__builtins__"] = vars(builtins) | own
     exec(code_of(name), vars(module))
     return module
