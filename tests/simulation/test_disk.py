@@ -131,6 +131,9 @@ def test_a_torn_write_keeps_the_start_of_what_was_only_appended(script, statemen
         ("with db: db.executemany(ADD, [(), ()])", 1, 1),
         ("db.isolation_level = None; db.execute(ADD); db.execute(ADD)", 2, 2),
         ("db.execute('begin'); db.execute(ADD); db.execute('commit')", 1, 1),
+        ("db.autocommit = True; db.execute(ADD); db.execute(ADD)", 2, 2),
+        ("db.autocommit = False; db.execute(ADD); db.execute(ADD); db.commit()", 1, 1),
+        ("db.autocommit = False; db.execute(ADD); db.rollback(); db.execute(ADD)", 2, 0),
     ],
 )
 def test_each_transaction_of_sqlite_is_one_save(script, statements, saves, changes):

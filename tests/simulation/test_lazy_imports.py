@@ -30,6 +30,7 @@ PACKAGE = {
         lazy from ..log import FIRST
         GREETING = f"hello {FIRST}"
     """,
+    "raft/net/slow.py": "from slow import VALUE",
     "slow.py": "import time; print('loads slow'); time.sleep(0.05); VALUE = 1",
     "broken.py": "print('loads broken'); {}[0]",
 }
@@ -83,6 +84,8 @@ PROGRAMS = {
                 print(type(error).__name__)
     """,
     "module in threads": IN_THREADS.format("lazy import slow", "slow.VALUE"),
+    "alias in threads": IN_THREADS.format("lazy import raft.net.slow as part", "part.VALUE"),
+    "part in threads": IN_THREADS.format("lazy import raft.net.slow", "raft.net.slow.VALUE"),
     "name in threads": IN_THREADS.format("lazy from slow import VALUE as ONE", "ONE"),
 }
 

@@ -26,6 +26,7 @@ SHUFFLED = """
     print(order)
     print([peer.number for peer in {Peer(number) for number in range(50)}])
     print(random.random(), random.SystemRandom().random(), uuid.uuid4(), id(order))
+    print(uuid.uuid1(), uuid.uuid6(), uuid.uuid7(), uuid.uuid8())
     print(tempfile.mktemp()[-8:])
 """
 
@@ -115,6 +116,13 @@ def test_a_loop_without_end_lets_other_threads_run(output):
         ("zmq.Context.instance()", "uses zmq.Context.instance"),
         ("concurrent.futures.ThreadPoolExecutor()._work_queue", "uses ThreadPoolExecutor._work_q"),
         ("threading.Lock().acquire_lock()", "uses lock.acquire_lock"),
+        ("threading.serialize_iterator([])", "uses threading.serialize_iterator"),
+        ("asyncio.print_call_graph()", "uses asyncio.graph.print_call_graph"),
+        ("concurrent.futures.InterpreterPoolExecutor()", "uses concurrent.futures.Interpreter"),
+        ("concurrent.futures.process.ProcessPoolExecutor()", "uses concurrent.futures.process."),
+        ("sys.set_lazy_imports('all')", "uses sys.set_lazy_imports"),
+        ("sys.monitoring.use_tool_id(3, 'a')", "uses sys.monitoring.use_tool_id"),
+        ("os.reload_environ()", "uses os.reload_environ"),
         ("os.system('true')", "starts another program"),
         ("socketserver.TCPServer(('127.0.0.1', 0), None)", "opens a socket"),
         ("open('../outside', 'w')", "changes "),
@@ -128,7 +136,7 @@ def test_a_loop_without_end_lets_other_threads_run(output):
 def test_what_would_escape_is_refused_with_its_place_even_if_it_is_caught(output, line, action):
     [refusal] = output(f"""
         import asyncio, concurrent.futures, grpc, multiprocessing, os, signal, socket
-        import socketserver, subprocess, threading, zmq
+        import socketserver, subprocess, sys, threading, zmq
         try:
             {line}
         except BaseException:
@@ -263,6 +271,13 @@ def test_large_and_deep_modules_run_and_an_unused_one_may_be_broken(tmp_path):
     script = tmp_path / "main.py"
     script.write_text("import deep, table\nprint(deep.X, len(table.X))")
     assert simulate(script, folder) == [f"1501 {MAX_PARSED}"]
+
+
+def test_to_compile_a_program_prints_no_warning(script, recwarn):
+    large = 'PATTERN = "\\d"\n' + "#" * MAX_PARSED
+    main, folder = script('import large\nprint("\\d" is not 1, large.PATTERN)', large=large)
+    assert simulate(main, folder) == ["True \\d"]
+    assert not recwarn.list
 
 
 def test_a_run_keeps_only_the_start_of_a_huge_error():

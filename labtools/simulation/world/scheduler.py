@@ -310,7 +310,7 @@ class Waiters:
     def wait(self, timeout: float | None = None, obstacle: Obstacle | None = None) -> bool:
         """Let the running thread wait until it is woken; return False if it has timed out."""
         if timeout is not None:
-            timeout += 0.0  # A timeout that is no number must fail before the thread is listed.
+            timeout = float(+timeout)  # What is no number must fail before the thread is listed.
         task = running()
         self._tasks.append(task)
         is_woken = task.wait(timeout, obstacle)

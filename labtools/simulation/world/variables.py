@@ -196,7 +196,7 @@ class Variables:
             return str(value._name_)
         if issubclass(kind, Message):
             return self._message(value, depth)
-        if issubclass(kind, dict):
+        if issubclass(kind, dict | frozendict):
             return self._mapping(value, depth)
         for container in _CONTAINERS:
             if issubclass(kind, container):
@@ -221,10 +221,10 @@ class Variables:
         parts = (f"{name}={text}" for name, text in texts.items() if text)
         return f"({' '.join(parts)})"
 
-    def _mapping(self, mapping: dict, depth: int) -> str:
+    def _mapping(self, mapping: dict | frozendict, depth: int) -> str:
         if not depth:
             return "{...}"
-        pairs = dict.items(mapping)
+        pairs = dict.items(mapping) if isinstance(mapping, dict) else frozendict.items(mapping)
         parts = (f"{self._item(key, depth)}: {self._item(value, depth)}" for key, value in pairs)
         return f"{{{', '.join(parts)}}}"
 

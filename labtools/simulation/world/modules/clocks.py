@@ -35,7 +35,7 @@ _monotonic = _clock(UPTIME)
 def _sleep(seconds: float) -> None:
     if not seconds >= 0:
         raise ValueError("sleep length must be non-negative")
-    running().wait(seconds)
+    running().wait(float(seconds))
 
 
 def _clock_gettime(clock: int) -> float:

@@ -11,16 +11,14 @@ from labtools.simulation.world.scheduler import running_or_none
 
 _BEGINS_A_WRITE = re.compile(r"\s*(BEGIN|DELETE|INSERT|REPLACE|UPDATE)\b", re.IGNORECASE)
 _EXECUTIONS = "execute", "executemany", "executescript"
-_FACTORY_PLACE = 4  # among the arguments of `connect` that follow the database
 
 
 def sqlite_module(real: ModuleType) -> ModuleType:
     connection_class = _connection_class(real)
 
-    def connect(database: object, *arguments: Any, **options: Any) -> Any:
-        if len(arguments) <= _FACTORY_PLACE:
-            options.setdefault("factory", connection_class)
-        return real.connect(database, *arguments, **options)
+    def connect(database: object, **options: Any) -> Any:
+        options.setdefault("factory", connection_class)
+        return real.connect(database, **options)
 
     return changed(real, {"connect": connect, "Connection": connection_class})
 
@@ -35,6 +33,10 @@ def _connection_class(real: ModuleType) -> type:
 
         def cursor(self, factory: type = Cursor) -> Any:
             return super().cursor(factory)
+
+        def rollback(self) -> None:
+            super().rollback()
+            self.counted_changes = self.total_changes
 
         def commit(self) -> None:
             super().commit()
@@ -64,22 +66,29 @@ def _observed(real_execute: Callable[..., Any]) -> Callable[..., Any]:
     def execute(cursor: Any, sql: str, *parameters: Any) -> Any:
         connection = cursor.connection
         task = running_or_none()
-        # Inside a transaction nothing may hold the thread up: another connection would wait for the
-        # database's lock in real time.
+        # After a transaction's first write nothing may hold the thread up: another connection would
+        # wait for the database's lock in real time.
         is_write = isinstance(sql, str) and _BEGINS_A_WRITE.match(sql)
-        if task and is_write and not connection.in_transaction:
+        if task and is_write and _is_between_writes(connection):
             task.process.begin_save(task)
         result = real_execute(cursor, sql, *parameters)
-        _count_write(connection)
+        if not connection.in_transaction:
+            _count_write(connection)
         return result
 
     return execute
 
 
+def _is_between_writes(connection: Any) -> bool:
+    if connection.autocommit is False:  # Then each transaction begins as the last one ends.
+        return connection.total_changes == connection.counted_changes
+    return not connection.in_transaction
+
+
 def _count_write(connection: Any) -> None:
     """Tell the disk of a transaction that has just ended, if that has changed any row."""
     task = running_or_none()
-    if connection.in_transaction or connection.total_changes == connection.counted_changes:
+    if connection.total_changes == connection.counted_changes:
         return
     connection.counted_changes = connection.total_changes
     if task and task.process.disk:

@@ -39,6 +39,7 @@ from labtools.simulation.world.scheduler import Task, Waiters, running
 _RUN_AGAIN = {"logging", "logging.config", "logging.handlers", "secrets", "tempfile", "timeit"}
 # Whatever else a program calls in these would wait in real time, or reach outside.
 _REFUSED = {
+    *("_interpchannels", "_interpqueues", "_interpreters", "_remote_debugging"),
     *("asyncio", "concurrent", "ctypes", "mmap", "msvcrt"),
     *("multiprocessing", "nt", "posix", "runpy", "select", "selectors", "subprocess"),
 }
@@ -94,8 +95,8 @@ class Importer:
             "id": identity,
             "input": system.wait_for_ever,
             "open": system.open_file,
-            "exit": sys.exit,  # The usual two close the real stdin.
-            "quit": sys.exit,
+            "exit": system.leave,
+            "quit": system.leave,
         }
         self._sys = system.sys_module(process)
         self._loaded = {"builtins": changed(builtins, own), "sys": self._sys}
@@ -112,7 +113,7 @@ class Importer:
             "concurrent": lambda: guarded(concurrent, {"futures": self._futures()}),
             "concurrent.futures": self._futures,
             "concurrent.futures._base": lambda: self._shared("concurrent.futures._base"),
-            "concurrent.futures.thread": self._futures,
+            "concurrent.futures.thread": self._thread_pools,
             "datetime": clocks.datetime_module,
             "faulthandler": system.faulthandler_module,
             "fcntl": lambda: file_locks.fcntl_module(self._real("fcntl")),
@@ -134,7 +135,7 @@ class Importer:
             "sqlite3": lambda: databases.sqlite_module(self._real("sqlite3")),
             "threading": threads.threading_module,
             "time": clocks.time_module,
-            "uuid": randomness.uuid_module,
+            "uuid": lambda: randomness.uuid_module(self._builtins),
         }
 
     def run_script(self) -> None:
@@ -327,11 +328,15 @@ class Importer:
         with self._process.around.unguarded():
             return libraries.futures_module()
 
+    def _thread_pools(self) -> ModuleType:
+        pools = picked(self._futures(), "ThreadPoolExecutor")
+        return guarded(self._real("concurrent.futures.thread"), pools)
+
     def _importlib_module(self) -> ModuleType:
         def import_module(name: str, package: str | None = None) -> ModuleType:
             return self.load(importlib.util.resolve_name(name, package))
 
-        return changed(importlib, {"import_module": import_module})
+        return changed(importlib, {"import_module": import_module, "__import__": self._import})
 
     def _pdb_module(self) -> ModuleType:
         return guarded(self._real("pdb"), {"set_trace": breakpoint})

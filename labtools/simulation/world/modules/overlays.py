@@ -64,6 +64,11 @@ def refused(name: str) -> type:
     return _Refused(name, (), {})
 
 
+def refusals(real: ModuleType, names: str) -> dict[str, object]:
+    """Return the replacements with which `changed` refuses these names."""
+    return {name: refused(f"{real.__name__}.{name}") for name in names.split()}
+
+
 def stands_for[Class: type](*reals: type) -> Callable[[Class], Class]:
     """Let a class end the run at the use of an attribute that only these real ones have.
 

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
-from labtools.simulation.world.modules.overlays import stands_for
+from labtools.simulation.world.modules.overlays import refused, stands_for
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.scheduler import Activity, Killed, Task, Waiters, running
 
@@ -115,6 +115,7 @@ class _Executor:
     """Goes before the library's class `Executor`."""
 
     future_class: type
+    prepare_context = refused("ThreadPoolExecutor.prepare_context")
 
     def __init__(
         self,
@@ -122,7 +123,12 @@ class _Executor:
         thread_name_prefix: str = "",
         initializer: Callable[..., object] | None = None,
         initargs: tuple = (),
+        **ctxkwargs: object,
     ) -> None:
+        if self.prepare_context is not _Executor.prepare_context:  # A subclass has its own.
+            _Executor.prepare_context()
+        if ctxkwargs:
+            raise TypeError(f"got an unexpected keyword argument {next(iter(ctxkwargs))!r}")
         self._max_workers = _DEFAULT_WORKERS if max_workers is None else max_workers
         if self._max_workers <= 0:
             raise ValueError("max_workers must be greater than 0")

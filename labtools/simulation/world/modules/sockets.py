@@ -31,8 +31,14 @@ class _Socket(Identified):
     """It sees the ports of gRPC's servers. It takes no port itself, and carries no data."""
 
     def __init__(
-        self, family: int = socket.AF_INET, type: int = socket.SOCK_STREAM, proto: int = 0
+        self,
+        family: int = socket.AF_INET,
+        type: int = socket.SOCK_STREAM,
+        proto: int = 0,
+        fileno: int | None = None,
     ) -> None:
+        if fileno is not None:
+            running().process.refuse("makes a socket from a descriptor")
         if family not in (socket.AF_INET, socket.AF_INET6):
             running().process.refuse("opens a socket that is not of the Internet")
         self.family = family
@@ -72,10 +78,17 @@ class _Socket(Identified):
     shutdown = ignore
 
 
-def create_connection(address: Any, *arguments: object, **options: object) -> _Socket:
+def create_connection(
+    address: Any, timeout: object = None, source_address: object = None, *, all_errors: bool = False
+) -> _Socket:
     host, port = address
     connection = _Socket()
-    connection.connect((host, int(port)))
+    try:
+        connection.connect((host, int(port)))
+    except OSError as error:
+        if all_errors:
+            raise ExceptionGroup("create_connection failed", [error]) from None
+        raise
     return connection
 
 

@@ -14,18 +14,34 @@ from typing import Any, NoReturn
 
 from labtools.simulation.world import streams
 from labtools.simulation.world.modules import locks
-from labtools.simulation.world.modules.overlays import changed, guarded, ignore, picked, refused
+from labtools.simulation.world.modules.overlays import changed, guarded, ignore, picked, refusals
 from labtools.simulation.world.modules.randomness import urandom
 from labtools.simulation.world.process import Process
 from labtools.simulation.world.scheduler import Killed, running
 
 _SYNC_TIME = 0.0003  # s
 _CORES = 8
+# These would act on the real process, and so on all simulated ones and on later runs.
+_REFUSED_IN_SYS = """
+    activate_stack_trampoline deactivate_stack_trampoline remote_exec set_lazy_imports
+    set_lazy_imports_filter
+"""
+# So would these, or they would read a real clock, or wait in real time.
+_REFUSED_IN_OS = """
+    dup2 eventfd eventfd_read eventfd_write forkpty grantpt login_tty mkfifo openpty pidfd_open pipe
+    pipe2 posix_openpt ptsname reload_environ setns timerfd_create timerfd_gettime
+    timerfd_gettime_ns timerfd_settime timerfd_settime_ns times unlockpt unshare
+"""
 
 
 def wait_for_ever(*arguments: object) -> Any:
     """Wait for a key or a signal, of which none comes."""
     running().wait(None)
+
+
+def leave(code: Any = None) -> NoReturn:
+    """The built-in `exit` and `quit`. The usual two close the real stdin."""
+    sys.exit(code)
 
 
 def sys_module(process: Process) -> ModuleType:
@@ -35,11 +51,12 @@ def sys_module(process: Process) -> ModuleType:
         "get_asyncgen_hooks": lambda: (None, None),  # The real ones may be another process's.
         "set_coroutine_origin_tracking_depth": ignore,
         "setswitchinterval": ignore,
+        "monitoring": guarded(sys.monitoring, {}),
         "setrecursionlimit": _set_recursion_limit,
     }
     for name, terminal in zip(streams.NAMES, process.terminals, strict=True):
         own |= dict.fromkeys((name, f"__{name}__"), terminal.as_text())
-    return changed(sys, own)
+    return changed(sys, own | refusals(sys, _REFUSED_IN_SYS))
 
 
 def _set_recursion_limit(limit: int) -> None:
@@ -72,21 +89,22 @@ def os_module(process: Process) -> ModuleType:
         "getenv": lambda key, default=None: environment.get(key, default),
         "getpid": lambda: pid,
         "cpu_count": lambda: _CORES,
+        "process_cpu_count": lambda: _CORES,
         "urandom": urandom,
+        "getrandom": lambda size, flags=0: urandom(size),
         "register_at_fork": ignore,
         "_exit": _exit,
         "abort": _exit,
         "open": _open,
-        "fdopen": open_file,
+        "fdopen": lambda fd, *arguments, **options: open_file(fd, *arguments, **options),
         "read": _read,
+        "readinto": _readinto,
         "write": _write,
-        "dup2": refused("os.dup2"),
         "fsync": fsync,
         "fdatasync": fsync,
         "sync": _sync_all,
-        "pipe": refused("os.pipe"),
     }
-    return changed(os, replacements)
+    return changed(os, replacements | refusals(os, _REFUSED_IN_OS))
 
 
 def _exit(status: int = 1) -> NoReturn:
@@ -106,13 +124,18 @@ def _read(descriptor: int, size: int) -> bytes:
     return terminal.read(size) if terminal else os.read(descriptor, size)
 
 
+def _readinto(descriptor: int, buffer: Any) -> int:
+    terminal = _terminal_at(descriptor)
+    return terminal.readinto(buffer) if terminal else os.readinto(descriptor, buffer)
+
+
 def _write(descriptor: int, data: bytes) -> int:
     terminal = _terminal_at(descriptor)
     return terminal.write(data) if terminal else os.write(descriptor, data)
 
 
-def fsync(file: Any) -> None:
-    descriptor = file if isinstance(file, int) else file.fileno()
+def fsync(fd: Any) -> None:
+    descriptor = fd if isinstance(fd, int) else fd.fileno()
     task = running()
     task.process.begin_save(task, _SYNC_TIME)
     if task.process.disk:
@@ -126,8 +149,8 @@ def _sync_all() -> None:
 
 def signal_module() -> ModuleType:
     harmless = picked(signal, "Signals Handlers getsignal strsignal default_int_handler")
-    waits = dict.fromkeys(("pause", "sigwait"), wait_for_ever)
-    handlers = {"signal": lambda number, handler: signal.SIG_DFL}
+    waits = {"pause": wait_for_ever, "sigwait": lambda sigset: wait_for_ever()}
+    handlers = {"signal": lambda signalnum, handler: signal.SIG_DFL}
     return guarded(signal, harmless | waits | handlers)
 
 
@@ -148,10 +171,13 @@ def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:
     class Queue(queue.Queue):  # type: ignore[name-defined]
         is_closed = False
 
-        def put(self, item: object, block: bool = True, timeout: float | None = None) -> None:
+        def put(self, obj: object, block: bool = True, timeout: float | None = None) -> None:
             if self.is_closed:
                 raise ValueError("Queue is closed")
-            super().put(pickle.loads(pickle.dumps(item)), block, timeout)
+            super().put(pickle.loads(pickle.dumps(obj)), block, timeout)
+
+        def put_nowait(self, obj: object) -> None:
+            self.put(obj, False)
 
         def close(self) -> None:
             self.is_closed = True
@@ -162,15 +188,19 @@ def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:
     queues = dict.fromkeys(("Queue", "SimpleQueue", "JoinableQueue"), Queue)
     others = picked(locks, "Condition Event Barrier") | {"cpu_count": lambda: _CORES}
     kinds = locks.Lock, locks.RLock, locks.Semaphore, locks.BoundedSemaphore
-    return guarded(multiprocessing, queues | others | dict(map(_with_block_argument, kinds)))
+    return guarded(multiprocessing, queues | others | dict(map(_as_in_multiprocessing, kinds)))
 
 
-def _with_block_argument(kind: Any) -> tuple[str, type]:
-    """Return a lock's name, and a class whose `acquire` has the arguments of `multiprocessing`."""
+def _as_in_multiprocessing(kind: Any) -> tuple[str, type]:
+    """Return a lock's name, and a class with the methods that it has in `multiprocessing`."""
 
     def acquire(lock: Any, block: bool = True, timeout: float | None = None) -> bool:
         if block and timeout is not None:
             return kind.acquire(lock, timeout=max(timeout, 0))
         return kind.acquire(lock, block)
 
-    return kind.__name__, type(kind.__name__, (kind,), {"acquire": acquire})
+    methods: dict[str, object] = {"acquire": acquire}
+    if issubclass(kind, locks.Semaphore):
+        methods["get_value"] = lambda semaphore: semaphore._value
+        methods["locked"] = lambda semaphore: semaphore._value == 0
+    return kind.__name__, type(kind.__name__, (kind,), methods)

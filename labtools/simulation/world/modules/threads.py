@@ -1,9 +1,12 @@
 """The module `threading`."""
 
 import _thread
+import contextvars
 import math
+import sys
 import threading
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from types import ModuleType
 from typing import Any
 
@@ -41,6 +44,7 @@ class Thread(Identified):
         kwargs: Mapping[str, object] | None = None,
         *,
         daemon: bool | None = None,
+        context: contextvars.Context | None = None,
     ) -> None:
         if not name:
             name = f"Thread-{running().process.next_number('Thread')}"
@@ -51,6 +55,7 @@ class Thread(Identified):
         self._args = args
         self._kwargs = kwargs or {}
         self.__is_daemon = running().is_daemon if daemon is None else daemon
+        self.__context = context
         self.__task: Task | None = None
         self.__ident: int | None = None
 
@@ -73,7 +78,10 @@ class Thread(Identified):
             raise RuntimeError("threads can only be started once")
         starter = running()
         starter.process.check_for_flood()
-        self.__attach(starter.process.spawn(self.name, self.run))
+        if self.__context is None and sys.flags.thread_inherit_context:
+            self.__context = contextvars.copy_context()
+        work = self.run if self.__context is None else partial(self.__context.run, self.run)
+        self.__attach(starter.process.spawn(self.name, work))
         starter.hold(0)  # Either of the two may go on first.
 
     def run(self) -> None:
@@ -112,8 +120,8 @@ class Thread(Identified):
     def isDaemon(self) -> bool:
         return self.daemon
 
-    def setDaemon(self, is_daemon: bool) -> None:
-        self.daemon = is_daemon
+    def setDaemon(self, daemonic: bool) -> None:
+        self.daemon = daemonic
 
     def getName(self) -> str:
         return self.name

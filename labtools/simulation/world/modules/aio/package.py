@@ -12,6 +12,7 @@ from labtools.simulation.world.modules.aio.loop import loop_class
 from labtools.simulation.world.modules.aio.tasks import HeldLock
 from labtools.simulation.world.modules.overlays import guarded, ignore, picked
 from labtools.simulation.world.modules.pools import WatchedFuture
+from labtools.simulation.world.scheduler import running_or_none
 
 
 def _modules(names: str) -> set[str]:
@@ -32,13 +33,29 @@ _PLAIN_GRPC = "Call Metadata RpcContext ServerInterceptor ServicerContext UnaryU
 
 
 def complete(module: ModuleType) -> None:
-    """Add to one of `RUN_AGAIN` what the findings need, before any other module has seen it."""
+    """Add to a module whose source has run again what it lacks, before any other has seen it."""
     names = vars(module)
     if module.__name__ == "asyncio.futures":
         future = type("Future", (WatchedFuture, module.Future), {})
         names.update(Future=future, _PyFuture=future)  # The second is the base of `Task`.
     elif module.__name__ == "asyncio.locks":
         names["Lock"] = type("Lock", (HeldLock, module.Lock), {})
+    elif module.__name__ == "logging":
+        _name_tasks_in_records(module)
+
+
+def _name_tasks_in_records(logging: ModuleType) -> None:
+    """`logging` takes asyncio from `sys.modules`, and the real one knows no task of a process."""
+    initialize = logging.LogRecord.__init__
+
+    def initialize_with_task(record: Any, *arguments: Any, **options: Any) -> None:
+        initialize(record, *arguments, **options)
+        thread = running_or_none()
+        if thread and thread.loop and logging.logAsyncioTasks:
+            task = thread.process.import_module("asyncio").current_task(thread.loop)
+            record.taskName = task.get_name() if task else None
+
+    logging.LogRecord.__init__ = initialize_with_task
 
 
 def platform_module(real: ModuleType, load: Callable[[str], Any]) -> ModuleType:

@@ -23,8 +23,10 @@ class _Unused:
     __aexit__ = wait_closed
 
 
-async def _open_connection(host: Any = None, port: Any = None, **options: object) -> tuple:
-    create_connection((host, port))
+async def _open_connection(
+    host: Any = None, port: Any = None, *, all_errors: bool = False, **options: object
+) -> tuple:
+    create_connection((host, port), all_errors=all_errors)
     return _Unused(), _Unused()
 
 
