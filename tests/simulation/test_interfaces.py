@@ -122,8 +122,7 @@ def refuse(action):
 
 
 def is_refused(thing):
-    is_guarded_module = isinstance(thing, ModuleType) and "__getattr__" in vars(thing)
-    return is_guarded_module or isinstance(thing, overlays._Refused)
+    return isinstance(thing, overlays._Guarded | overlays._Refused)
 
 
 def instances_have_or_refuse(kind, name):

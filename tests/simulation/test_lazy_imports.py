@@ -6,6 +6,7 @@ import textwrap
 
 import pytest
 
+from labtools.catalog import ROOT
 from labtools.simulation.world.modules.clocks import EPOCH
 from tests.simulation.simulated import simulate, started
 
@@ -140,6 +141,24 @@ def test_a_process_takes_no_name_from_another_one(script):
         world.start(world.add("second", "1", []))
         world.scheduler.run(2)
     assert terminal.lines == ["[1]", "[1]"]
+
+
+def test_a_lazy_import_of_real_code_gives_a_program_no_real_submodule(script):
+    main, folder = script("""
+        import multiprocessing
+        from logging import handlers
+        print(round(handlers.time.time()))
+        multiprocessing.pool.ThreadPool()
+    """)
+    host = f"""
+        lazy import logging.handlers, multiprocessing.pool
+        from pathlib import Path
+        from tests.simulation.simulated import simulate
+        print(*simulate(Path({str(main)!r}), Path({str(folder)!r})))
+    """
+    command = [sys.executable, "-c", textwrap.dedent(host)]
+    printed = subprocess.check_output(command, cwd=ROOT, text=True)
+    assert printed.startswith(f"{round(EPOCH)} main.py:4 uses multiprocessing.pool.ThreadPool")
 
 
 def test_what_is_refused_is_also_refused_if_it_is_lazy(output):

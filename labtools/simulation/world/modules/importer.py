@@ -349,9 +349,15 @@ def _absolute(name: str, globals: dict[str, Any] | None, level: int) -> str:
 
 
 def _has(package: ModuleType, name: str) -> bool:
-    """`hasattr` alone could load the real submodule of a lazy import."""
+    """`hasattr` would load a real submodule that any real code has imported lazily."""
     names = vars(package)
-    return name in names or ("__getattr__" in names and hasattr(package, name))
+    if name in names or "__getattr__" not in names:
+        return name in names
+    try:
+        names["__getattr__"](name)
+    except AttributeError:
+        return False
+    return True
 
 
 def _without_accelerator() -> NoReturn:

@@ -24,6 +24,15 @@ def _like(real: object, new: Any) -> object:
     return staticmethod(new) if is_built_in and isinstance(new, FunctionType) else new
 
 
+class _Guarded(ModuleType):
+    """A plain module would hand out a real submodule that any real code has imported lazily."""
+
+    __getattribute__ = object.__getattribute__
+
+    def __getattr__(self, name: str) -> Any:
+        return vars(self)["__getattr__"](name)
+
+
 def guarded(real: ModuleType, allowed: Mapping[str, object]) -> ModuleType:
     """Return a module in which only these names may be called. To import the others is harmless."""
 
@@ -39,7 +48,7 @@ def guarded(real: ModuleType, allowed: Mapping[str, object]) -> ModuleType:
             return value
         return refused(f"{real.__name__}.{name}")
 
-    module = ModuleType(real.__name__)
+    module = _Guarded(real.__name__)
     vars(module).update(allowed, __getattr__=look_up)
     return module
 
