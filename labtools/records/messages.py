@@ -37,7 +37,7 @@ def fill(descriptor: Any, values: Iterable[object]) -> Any:
 
 def _fitting(field: FieldDescriptor, value: Any) -> object:
     """Return the value as the field takes it, or None if it does not fit."""
-    if is_repeated(field):
+    if field.is_repeated:
         return None
     if field.type == field.TYPE_STRING:
         return str(value)
@@ -50,10 +50,6 @@ def _fitting(field: FieldDescriptor, value: Any) -> object:
     return 0 if field.cpp_type in UNSIGNED and value < 0 else int(value)
 
 
-def is_repeated(field: FieldDescriptor) -> bool:
-    return field.is_repeated
-
-
 def unfold(message: Any) -> list[object]:
     """Return a message's values in the order of its fields, and inner messages as lists."""
     found: list[object] = []
@@ -62,7 +58,7 @@ def unfold(message: Any) -> list[object]:
         if field.message_type and field.message_type.GetOptions().map_entry:
             inner = field.message_type.fields_by_name["value"]
             found.append([[key, _readable(inner, value[key])] for key in sorted(value)])
-        elif is_repeated(field):
+        elif field.is_repeated:
             found.append([_readable(field, item) for item in value])
         else:
             found.append(_readable(field, value))

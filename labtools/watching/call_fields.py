@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 
 from labtools.author import Call, unfold
 from labtools.common.words import cut
-from labtools.records.messages import fields_in_order, is_repeated
+from labtools.records.messages import fields_in_order
 from labtools.rules.replies import unknown_fields, with_meaning
 from labtools.watching.views import LONGEST_TEXT
 
@@ -59,7 +59,7 @@ def _values(message: Any, unknown: Collection[str]) -> dict[str, str]:
         value = getattr(message, field.name)
         if not field.message_type or field.message_type.GetOptions().map_entry:
             values[field.name] = repr(unfolded)
-        elif is_repeated(field):
+        elif field.is_repeated:
             items = (f"({_in_line(item)})" for item in value)
             values[field.name] = f"[{', '.join(items)}]"
         else:

@@ -7,7 +7,7 @@ import re
 
 from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
 
-from labtools.records.messages import fields_in_order, is_repeated
+from labtools.records.messages import fields_in_order
 from labtools.records.methods import plain_name
 
 _KEY = re.compile("key|^k$|^name$")
@@ -66,5 +66,5 @@ def _are_texts(fields: list[FieldDescriptor], *names: re.Pattern[str]) -> bool:
 
 
 def _is_text(field: FieldDescriptor, name: re.Pattern[str]) -> bool:
-    is_text = field.type in (field.TYPE_STRING, field.TYPE_BYTES) and not is_repeated(field)
+    is_text = field.type in (field.TYPE_STRING, field.TYPE_BYTES) and not field.is_repeated
     return is_text and bool(name.search(plain_name(field.name)))

@@ -12,7 +12,7 @@ from google.protobuf import message_factory
 from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
 from grpc import StatusCode
 
-from labtools.records.messages import NUMBERS, is_repeated
+from labtools.records.messages import NUMBERS
 from labtools.rules.messages import agrees
 from labtools.rules.requests import number_of
 from labtools.simulation.cluster.calls import brief
@@ -136,7 +136,7 @@ def _by_field(method: MethodDescriptor, values: tuple) -> dict[str, object]:
 
 
 def _can_take(target: FieldDescriptor, value: object) -> bool:
-    if is_repeated(target):
+    if target.is_repeated:
         return False
     if target.cpp_type == target.CPPTYPE_STRING or value is None:
         return True
