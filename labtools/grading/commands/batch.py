@@ -12,6 +12,7 @@ from pathlib import Path
 from tqdm import tqdm
 
 from labtools.catalog import LabId, label
+from labtools.common import bars
 from labtools.grading import reports
 from labtools.grading.commands import cli, safety
 from labtools.grading.commands.settings.due_labs import in_words
@@ -94,7 +95,7 @@ def _show_progress(sheets: Iterable[Sheet], total: int) -> None:
 def _count_off(lines: Iterable[str], total: int) -> None:
     """Print each line with its number; on a terminal, above a bar with the time left."""
     form = "{n} of {total} |{bar}| {remaining} left"
-    tqdm.monitor_interval = 0  # its thread would outlive the bar
+    bars.leave_nothing_running()
     disable = None if total else True  # With None, only a terminal gets the bar.
     with tqdm(total=total, disable=disable, leave=False, smoothing=0, bar_format=form) as bar:
         for done, line in enumerate(lines, 1):

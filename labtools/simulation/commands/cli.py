@@ -15,7 +15,7 @@ from pathlib import Path
 from tqdm import tqdm
 
 from labtools.catalog import plain_folder
-from labtools.common import system, temporary
+from labtools.common import bars, system, temporary
 from labtools.common.processors import cores
 from labtools.common.words import counted, listed, plain, typed
 from labtools.lab_folder import NotRunnable
@@ -45,6 +45,9 @@ from labtools.simulation.search.shrinking import GIVEN_UP, Simplified, simplify
 from labtools.simulation.search.stopwatch import Stopwatch
 from labtools.simulation.search.workers import JobFailed, WorkerEnded, Workers
 from labtools.simulation.world.debugger import QUIT
+lazy from labtools.simulation.page import session
+lazy from labtools.simulation.page.history import History
+lazy from labtools.simulation.scripting.player import Player
 
 _TRIAL_DELAY = 5.0  # s at most; most searches that find something have ended by then
 _INTERRUPTED = 130  # as a shell reports SIGINT
@@ -166,10 +169,6 @@ def _plan_of_size(search: Search, size: int) -> Plan:
 
 
 def _watch(search: Search, workers: Workers, args: argparse.Namespace, spare: Path) -> int:
-    # These are imported here, since a search needs no page.
-    from labtools.simulation.page import session
-    from labtools.simulation.page.history import History
-
     until = 0.0
     if args.seed:
         plan = _plan_to_repeat(search, args).plan
@@ -274,11 +273,7 @@ def _print_failure(failure: Failure, args: argparse.Namespace) -> None:
 
 
 def _worker_class(args: argparse.Namespace) -> type[Runner]:
-    if not args.watch:
-        return Runner
-    from labtools.simulation.scripting.player import Player  # See `_watch`.
-
-    return Player
+    return Player if args.watch else Runner
 
 
 def _simulate(args: argparse.Namespace, spare: Path) -> int:
@@ -298,7 +293,7 @@ def _simulate(args: argparse.Namespace, spare: Path) -> int:
 
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
-    tqdm.monitor_interval = 0  # Its thread would outlive the bars.
+    bars.leave_nothing_running()
     system.on_stop(signal.default_int_handler)  # Each stop signal must end the workers.
     try:
         root = temporary.root_for_programs()
