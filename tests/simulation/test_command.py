@@ -93,6 +93,23 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, name):
     assert story(again.stdout) == story(found.stdout)
 
 
+WITHOUT_SHRINKING = """
+import functools, sys
+from labtools.simulation.commands import cli
+cli.simplify = functools.partial(cli.simplify, seconds=0)
+sys.exit(cli.main(sys.argv[1:]))
+"""
+
+
+@pytest.mark.slow
+def test_a_race_among_too_many_faults_to_name_is_explained_alike_in_its_repeat(tmp_path):
+    folder = planted(tmp_path, CASES["l6b-store-without-lock"])
+    found = python("-c", WITHOUT_SHRINKING, folder, *UNTIL_FOUND)
+    assert GIVEN_UP in found.stdout and "This is a race" in found.stdout
+    again = simulate(folder, *options_in(found.stdout))
+    assert story(again.stdout) == story(found.stdout) and "This is a race" in again.stdout
+
+
 @pytest.mark.slow
 def test_a_seed_alone_is_shrunk_to_a_command_with_its_faults(tmp_path):
     folder = edited(tmp_path, 6, TWO_LOCKS)

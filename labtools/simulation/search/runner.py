@@ -151,6 +151,9 @@ class Runner:
             first = self._play_aloud(plan) if is_verbose else self.play(plan)
         if not first.rule or first.refusal:
             return first
+        if isinstance(plan.allowed, int):
+            # An experiment draws the faults in another order, in which a mask would pick others.
+            first.plan = replace(plan, allowed=list(first.faults))
         known = self.raft_variables(plan)
         locksets = self._surveyed_locks(plan)
 
