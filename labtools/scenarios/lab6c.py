@@ -4,6 +4,8 @@ from pathlib import Path
 
 from labtools.testing import Cluster
 
+MESSAGES = 10  # that a candidate may exchange with a voter before it asks for the vote
+
 
 def test_a_server_that_restarts_after_its_vote_does_not_vote_again(folder: Path) -> None:
     with Cluster(folder, servers=3) as cluster:
@@ -11,9 +13,7 @@ def test_a_server_that_restarts_after_its_vote_does_not_vote_again(folder: Path)
         cluster.cut(0, 1)
         for candidate in 0, 1:
             cluster.time_out(candidate)
-            if ("PreVote", candidate, 2) in cluster.messages:  # Some ask for that first.
-                cluster.deliver("PreVote", candidate, 2)
-                cluster.deliver("PreVote reply", 2, candidate)
+            deliver_until_it_asks(cluster, candidate, voter=2)
 
         cluster.deliver("RequestVote", 0, 2)
         cluster.kill(2)
@@ -25,3 +25,16 @@ def test_a_server_that_restarts_after_its_vote_does_not_vote_again(folder: Path)
         assert cluster.servers[1].role != "leader", (
             "expected server 1 to lose, since server 2 has voted for server 0 before its restart"
         )
+
+
+def deliver_until_it_asks(cluster: Cluster, candidate: int, voter: int) -> None:
+    """Deliver what some designs send before RequestVote, such as a pre-vote or a greeting."""
+    for _ in range(MESSAGES):
+        between_them = [
+            message
+            for message in cluster.messages
+            if {message.sender, message.receiver} == {candidate, voter}
+        ]
+        if not between_them or ("RequestVote", candidate, voter) in between_them:
+            return
+        cluster.deliver(*between_them[0])

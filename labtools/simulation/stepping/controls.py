@@ -106,6 +106,9 @@ class Controls:
         while not has_acted and self._run.fast_forward(process, end - process.now):
             has_acted = any(map(_shows_a_timeout, events[seen:]))
             has_acted |= self._run.states.role_of(lane) not in (role, "candidate")
+            if any(isinstance(event, story.Passage) for event in events[seen:]):
+                # A new candidate may make a call of its own, and ask for votes after the reply.
+                has_acted |= self._run.states.view(lane).term != before.term
             seen = len(events)
         jump = f"{(process.now - began) * 1000:,.0f} ms"
         if not has_acted:
