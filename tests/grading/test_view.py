@@ -78,4 +78,4 @@ def test_only_a_folder_that_is_named_after_its_tool_is_shown_whole(tmp_path, fol
     put(tmp_path / folder, {"bin/go": ""})
     tool = tmp_path / folder / "bin/go"
     tool.chmod(0o755)
-    assert (tmp_path.resolve() / folder in View.of([str(tool)]).shown) == is_shown
+    assert (tmp_path.resolve() / folder in View.of((str(tool),)).shown) == is_shown

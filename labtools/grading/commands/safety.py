@@ -45,7 +45,7 @@ def require_hidden(machine: Machine, labs: list[LabId], private: list[Path]) -> 
         return
     loaded = [known.get(lab) for lab in labs]
     tools = [tool for lab in loaded if lab.recipe for tool in lab.recipe.tools()]
-    view = View.of(tools)
+    view = View.of(tuple(tools))
     readable = set(view.shown)
     if machine.isolation == sandbox.LANDLOCK:
         readable.add(landlock.SHARED_MEMORY)

@@ -25,6 +25,7 @@ from labtools.grading.loader import known
 from labtools.grading.runner import judge
 from labtools.grading.sandbox.helpers import let_trackers_clean_up, remove_semaphores
 from labtools.grading.sandbox.plain import descendants, kill_all
+from labtools.grading.sandbox.view import View
 
 PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this process
 
@@ -45,6 +46,8 @@ def judge_in_a_child(job: jobs.Job, early: BinaryIO | None = None) -> bytes:
         early: gets the outcome of each check of a batch as it ends.
     """
     with contextlib.suppress(Exception):  # the judge meets the same error, and reports it
+        # All later judges inherit what these two have cached.
+        View.of(tuple(job.tools), job.site)
         judge.lab_of(job)
     gc.freeze()  # or a collection in the child would copy all pages
     reading, writing = os.pipe()

@@ -43,7 +43,8 @@ class Landlock(Limited):
             raise OSError(f"Landlock cannot hide TMPDIR: use a folder outside of {SHARED_MEMORY}")
         super().__init__(job)
         self._limits = LIMITS | {"nproc": _most_threads()}
-        self._rules = _rules_of_programs(View.of(job.tools, job.site), self.home)
+        view = View.of(tuple(job.tools), job.site)
+        self._rules = _rules_of_programs(view, self.home)
         self._before_exec = self._confine
         self._restrict_judge()
 

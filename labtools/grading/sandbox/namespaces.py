@@ -121,7 +121,7 @@ def _start_init(job: Job) -> int:
 
 def _enter_new_root(job: Job) -> None:
     """Replace the root folder by one in which only the needed paths exist."""
-    view = View.of(job.tools, job.site)
+    view = View.of(tuple(job.tools), job.site)
     handles = {path: _open_to_mount(path) for path in view.shown | real(job.home, *DEVICES)}
     root = Path(job.home).parent  # Any folder would do; this one is sure to exist.
 

@@ -1,11 +1,11 @@
 """The paths that programs need. Namespaces and Landlock show them these, and hide all others."""
 
+import functools
 import os
 import re
 import shutil
 import site
 import sys
-from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -41,7 +41,8 @@ class View:
     hidden: set[Path]
 
     @classmethod
-    def of(cls, tools: Iterable[str] = (), more_packages: str = "") -> View:
+    @functools.cache
+    def of(cls, tools: tuple[str, ...], more_packages: str = "") -> View:
         """Return the view of programs that may also start these tools, and use these packages."""
         libraries = os.environ.get("LD_LIBRARY_PATH", "").split(":")
         needed = [*map(Path, (*SYSTEM, more_packages, *libraries)), *python.package_files()]
