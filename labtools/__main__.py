@@ -45,7 +45,7 @@ _GROUPS = {
 }
 COMMANDS = _FOR_STUDENTS | _FOR_SOLUTIONS | _FOR_TEACHERS
 # These import the checks for their names and points, but run none. So they need little of what the
-# checks import, and treat every import as lazy.
+# checks import, and treat every import of this package as lazy.
 _LISTING_CHECKS = "new", "rubric"
 
 
@@ -99,9 +99,9 @@ def _run(module: str, name: str, arguments: list[str]) -> int:
 
 
 def _may_be_lazy(importer: str | None, _imported: str, _names: object) -> bool:
-    """Exempt a teacher's lab and its packages, which may import a module only for its effects."""
+    """Allow only our own imports: other code may import a module for its effects, or in a cycle."""
     package, _, _ = (importer or "").partition(".")
-    return package == "labtools" or package in sys.stdlib_module_names
+    return package == "labtools"
 
 
 def refuse(reason: str) -> int:
