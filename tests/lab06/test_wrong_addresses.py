@@ -71,8 +71,13 @@ def test_two_of_five_are_no_majority_although_one_gets_the_calls_for_three(start
         receiver = heir if caller == leader else leader
         for other in others:
             cluster.relays[caller, other].server = cluster.address(receiver)
-    cluster.servers[leader].expect_err(f"but server {heir} answers there")
-    assert not cluster.setval(leader, "key", "value")
+
+    def has_warned(caller, receiver):
+        return f"but server {receiver} answers there" in cluster.servers[caller].err
+
+    # Only a leader calls the others, and on a busy machine the heir may have become that by now.
+    wait_until(lambda: has_warned(leader, heir) or has_warned(heir, leader), "a warning")
+    assert not cluster.setval(leader if has_warned(leader, heir) else heir, "key", "value")
 
 
 @next_stage
