@@ -8,11 +8,10 @@ import sys
 import time
 from collections.abc import Iterable
 
-import psutil
-
 from labtools.grading.harness.delays import runnable_threads
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.waits import wait
+from labtools.grading.sandbox.plain import processor_time_of
 
 _MOST_WORK = 0.25  # s of processor time; a program with an endless loop never comes to rest
 _LIMIT = 5.0  # s, for a busy machine
@@ -30,23 +29,17 @@ def await_tracebacks(programs: Iterable[Program]) -> None:
 
 
 def _await_traceback(program: Program, deadline: float) -> None:
-    most_work = _work(program) + _MOST_WORK
+    most_work = processor_time_of(program.pid) + _MOST_WORK
 
     def rests() -> bool:
         return not program.running or not runnable_threads(program.pid)
+
+    def has_had_its_time() -> bool:
+        return processor_time_of(program.pid) > most_work
 
     def is_whole() -> bool:
         program.out_stream.catch_up()  # One that has just ended may have unread output too.
         return not (program.running and program.out_stream.is_amid_traceback)
 
-    wait(lambda: rests() or _work(program) > most_work, timeout=deadline - time.monotonic())
+    wait(lambda: rests() or has_had_its_time(), timeout=deadline - time.monotonic())
     wait(is_whole, timeout=deadline - time.monotonic())
-
-
-def _work(program: Program) -> float:
-    """Return the seconds that a program's own process has computed."""
-    try:
-        times = psutil.Process(program.pid).cpu_times()
-    except psutil.Error:
-        return 0.0
-    return times.user + times.system

@@ -24,8 +24,7 @@ from labtools.grading.harness.delays import is_load_ours
 from labtools.grading.runner import fixed_ports
 from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.runner.lacks import Lacks
-from labtools.grading.sandbox.helpers import let_trackers_clean_up
-from labtools.grading.sandbox.plain import family, kill_all
+from labtools.grading.sandbox.plain import family, kill_all, let_trackers_clean_up
 
 _Tell = Callable[[Outcome], object]
 

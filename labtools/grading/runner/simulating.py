@@ -15,13 +15,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO
 
-import psutil
-
 from labtools.catalog import PACKAGE, label
 from labtools.grading.common.jobs import Job
 from labtools.grading.common.simulations import Simulation
 from labtools.grading.loader.known import BUNDLED
-from labtools.grading.sandbox.plain import Sandbox, family
+from labtools.grading.sandbox.plain import Sandbox, family, processor_time_of
 
 _PROGRAM = "labtools.simulation.commands.for_grader"
 # The folders of labtools that it imports from. None has a solution.
@@ -96,12 +94,7 @@ def _ends_in_time(process: subprocess.Popen[bytes]) -> bool:
 
 def _processor_time(pid: int) -> float:
     """Return the seconds that a process and its descendants have computed."""
-    seconds = 0.0
-    for process in family(pid):
-        with contextlib.suppress(psutil.Error):
-            times = process.cpu_times()
-            seconds += times.user + times.system
-    return seconds
+    return sum(processor_time_of(process.pid) for process in family(pid))
 
 
 def _parse(printed: str, most_runs: int) -> Simulation | None:

@@ -23,8 +23,8 @@ from labtools.common.libc import libc
 from labtools.grading.common import jobs
 from labtools.grading.loader import known
 from labtools.grading.runner import judge
-from labtools.grading.sandbox.helpers import let_trackers_clean_up, remove_semaphores
-from labtools.grading.sandbox.plain import descendants, kill_all
+from labtools.grading.sandbox.helpers import remove_semaphores
+from labtools.grading.sandbox.plain import descendants, kill_all, let_trackers_clean_up
 from labtools.grading.sandbox.view import View
 
 PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this process

@@ -5,16 +5,17 @@ The fork server starts the program's further processes.
 """
 
 import contextlib
-import time
 from pathlib import Path
 
 import psutil
 
-_CLEAN_UP_TIME = 2.0  # s; a tracker that has only just been started needs some of it
+
+def is_tracker(process: psutil.Process) -> bool:
+    return _runs(process, "resource_tracker")
 
 
 def is_helper(process: psutil.Process) -> bool:
-    if _runs(process, "resource_tracker"):
+    if is_tracker(process):
         return True
     if not _runs(process, "forkserver"):
         return False
@@ -23,24 +24,6 @@ def is_helper(process: psutil.Process) -> bool:
         parent = process.parent()
         return not (parent and _runs(parent, "forkserver"))
     return False
-
-
-def let_trackers_clean_up(processes: list[psutil.Process]) -> None:
-    """Kill all processes but the resource trackers among them, and wait for those to end.
-
-    A tracker that is killed with its program leaves the program's semaphores until the next boot.
-    """
-    trackers = [process for process in processes if _runs(process, "resource_tracker")]
-    if not trackers:
-        return
-    for process in processes:
-        with contextlib.suppress(psutil.Error):
-            if process not in trackers:
-                process.kill()
-    deadline = time.monotonic() + _CLEAN_UP_TIME
-    for tracker in trackers:
-        while _runs(tracker, "resource_tracker") and time.monotonic() < deadline:
-            time.sleep(0.005)
 
 
 def semaphore_prefix(home: Path) -> str:

@@ -10,8 +10,7 @@ from pathlib import Path
 
 import psutil
 
-from labtools.grading.sandbox.helpers import let_trackers_clean_up
-from labtools.grading.sandbox.plain import Sandbox, descendants, kill_all
+from labtools.grading.sandbox.plain import Sandbox, descendants, kill_all, let_trackers_clean_up
 
 MAX_PROCESSES = 300
 MAX_MEMORY = 2 << 30  # bytes, of all processes together

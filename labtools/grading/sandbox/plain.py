@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,9 +16,10 @@ from labtools.common import system
 from labtools.grading.common.files import is_library, lost_links, work_paths
 from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import python
-from labtools.grading.sandbox.helpers import let_trackers_clean_up
+from labtools.grading.sandbox.helpers import is_tracker
 
 MAX_COPY = 64 << 20  # bytes of a submission's folder
+_CLEAN_UP_TIME = 2.0  # s; a tracker that has only just been started needs some of it
 
 
 class Sandbox:
@@ -128,10 +130,33 @@ def descendants() -> list[psutil.Process]:
     return family(os.getpid())[1:]
 
 
+def processor_time_of(pid: int) -> float:
+    """Return the seconds that one process has computed; 0 if it is gone."""
+    try:
+        times = psutil.Process(pid).cpu_times()
+    except psutil.Error:
+        return 0.0
+    return times.user + times.system
+
+
 def kill_all(processes: list[psutil.Process]) -> None:
     for process in processes:
         with contextlib.suppress(psutil.Error):
             process.kill()
+
+
+def let_trackers_clean_up(processes: list[psutil.Process]) -> None:
+    """Kill all processes but the resource trackers among them, and wait for those to end.
+
+    A tracker that is killed with its program leaves the program's semaphores until the next boot.
+    """
+    trackers = list(filter(is_tracker, processes))
+    if not trackers:
+        return
+    kill_all([process for process in processes if process not in trackers])
+    deadline = time.monotonic() + _CLEAN_UP_TIME
+    while any(map(is_tracker, trackers)) and time.monotonic() < deadline:
+        time.sleep(0.005)
 
 
 def copy_work(
