@@ -121,6 +121,6 @@ def write_reports(out, graded, overrides="", known=()):
         decided = read_overrides(put(out, {"overrides.csv": overrides}) / "overrides.csv", rubric)
     for name, labs in graded.items():
         sheet = Sheet.of(roster.submissions[name], labs, decided)
-        reports.write_sheet(out, sheet, "print", reports.write)
+        reports.write_sheet(out, sheet, reports.write)
     reports.write_class(out, roster, graded, decided, Overview(), reports.write)
     return {file.relative_to(out).as_posix(): file.read_text("utf-8") for file in out.rglob("*.*")}

@@ -114,7 +114,7 @@ def test_what_a_hidden_check_has_seen_is_in_no_report(graded):
     assert reports.markdown("ann", [lab]).count("secret") == 2
     hidden = replace(own, test=replace(own.test, test="other", visibility="hidden"))
     lab.results = [replace(own, status="unsafe", witness="other"), hidden]
-    tests = reports.gradescope([lab], "")["tests"]
+    tests = reports.gradescope([lab])["tests"]
     shown = [test for test in tests if test["visibility"] == "visible"]
     assert "secret" not in f"{shown}{reports.markdown('ann', [lab])}{reports.html('ann', [lab])}"
 
@@ -162,5 +162,5 @@ def test_the_polls_of_a_wait_are_no_steps_of_their_own():
 
 def test_gradescope_gets_the_lines_in_spite_of_its_deadline(graded):
     lab, _ = graded(failed(stacks=["a frame"]), traced(), hurried=True, is_only_one=True)
-    (entry,) = reports.gradescope([lab], "")["tests"]
+    (entry,) = reports.gradescope([lab])["tests"]
     assert "a frame" in entry["output"] and "1  secret" in entry["output"]

@@ -71,7 +71,7 @@ def test_the_grader_looks_for_the_file(tmp_path):
     gate = Outcome("failed", seen="No module named 'disk'", certain=True)
     [graded] = Grader(ScriptedMachine(gate=[gate]), Options([1], [])).grade(tmp_path)
     assert own_modules.noted(graded) == {"disk": "disk.py"}
-    assert "Missing file: disk.py" in gradescope([graded], "")["output"]
+    assert "Missing file: disk.py" in gradescope([graded])["output"]
 
 
 def test_a_missing_proto_is_named(tmp_path):

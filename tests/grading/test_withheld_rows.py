@@ -21,7 +21,7 @@ def secret(status, visibility="after_due_date", **fields):
 
 def shown(*rows, **fields):
     graded = lab(*without_unsafe_parts(list(rows)), **fields)
-    data = reports.gradescope([graded], "")
+    data = reports.gradescope([graded])
     assert data["score"] == sum(test["score"] for test in data["tests"]) == graded.score
     return data["output"], [test for test in data["tests"] if test["visibility"] == "visible"]
 
@@ -65,6 +65,6 @@ def test_the_points_of_withheld_rows_are_in_no_visible_total():
 @pytest.mark.parametrize("later", ["after_due_date", "after_published", "hidden"])
 def test_the_cap_is_shown_with_the_last_of_the_withheld_rows(later):
     rows = row("acks", "passed"), secret("unsafe"), row("saves", "passed", later)
-    last = reports.gradescope([lab(*rows)], "")["tests"][-1]
+    last = reports.gradescope([lab(*rows)])["tests"][-1]
     assert (last["visibility"], last["score"]) == (later, -17)
     assert "a corrupt file" in last["output"] and "3 of 30 points, 20 before" in last["output"]

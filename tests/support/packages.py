@@ -4,7 +4,7 @@ from importlib.util import find_spec
 
 import pytest
 
-TOOLS = {"greenlet", "jinja2", "psutil", "tqdm", "yaml"}  # of the `labs` command
+TOOLS = {"greenlet", "jinja2", "msgspec", "psutil", "tqdm", "yaml"}  # of the `labs` command
 # By module: the labs' own packages, without which only labs 1 and 2 run.
 OF_LABS = {"zmq": "pyzmq", "grpc": "grpcio", "grpc_tools": "grpcio-tools"}
 # `pip uninstall` may leave a folder of compiled files, which is found but has no origin.

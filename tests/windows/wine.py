@@ -18,7 +18,7 @@ PYTHON = HOME / "python"
 SITE_PACKAGES = PYTHON / "Lib" / "site-packages"
 PACKAGES = (
     *("pyzmq", "grpcio", "grpcio-tools", "protobuf"),
-    *("jinja2", "pyyaml", "tqdm", "psutil", "greenlet"),
+    *("jinja2", "msgspec", "pyyaml", "tqdm", "psutil", "greenlet"),
     *("pytest", "pytest-timeout", "pytest-xdist", "hypothesis"),
 )
 # pip evaluates `sys_platform == "win32"` for the system that it runs on, also with --platform.

@@ -40,7 +40,7 @@ class ResultsFile(Listener):
     def changed(self, lab: LabResult) -> None:
         with self._lock:
             self._labs[lab.lab] = lab
-            content = reports.gradescope(list(self._labs.values()), "")
+            content = reports.gradescope(list(self._labs.values()))
             del content["extra_data"]  # only `labs grade` reads it
             reports.write(self._path, json.dumps(content))
 

@@ -4,7 +4,6 @@ import itertools
 import re
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any
 
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # a starter prints it; see loader/gaps.py
 NO_STEP = -1  # as `Failure.wrong_step`: none of the steps is known to be the wrong one
@@ -64,12 +63,6 @@ class Failure:
         """Return it with the gaps that a program's output names, and with a kind."""
         kind = Kind.GAP if GAP.search(output) else self.kind or Kind.WRONG
         return replace(self, kind=kind, gap=min(gaps_due(output, 0), default=0))
-
-    @classmethod
-    def from_json(cls, fields: dict[str, Any]) -> Failure:
-        failure = cls(**fields)
-        failure.code = [Excerpt(**excerpt) for excerpt in fields["code"]]
-        return failure
 
 
 def gaps_due(seen: str, milestone: int) -> list[int]:

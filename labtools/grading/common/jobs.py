@@ -2,8 +2,10 @@
 
 import json
 import re
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any
+
+import msgspec
 
 from labtools.catalog import LabId
 from labtools.grading.common.editions import Task
@@ -128,32 +130,9 @@ def outline(text: str) -> str:
 
 
 def encode(message: Job | Outcome) -> bytes:
-    return json.dumps(asdict(message)).encode() + b"\n"
+    # msgspec's own JSON refuses the surrogates that stand for bytes which are no UTF-8.
+    return json.dumps(msgspec.to_builtins(message)).encode() + b"\n"
 
 
-def decode_job(line: bytes) -> Job:
-    fields = json.loads(line)
-    nested = {"findings": Findings(**fields["findings"]), "task": Task(**fields["task"])}
-    return Job(**fields | nested)
-
-
-def decode_outcome(line: bytes) -> Outcome:
-    return _outcome(json.loads(line))
-
-
-def _outcome(fields: dict[str, Any]) -> Outcome:
-    nested: dict[str, Any] = {
-        "findings": Findings(**fields["findings"]),
-        "failure": Failure.from_json(fields["failure"]),
-        "trace": [Event(**event) for event in fields["trace"]],
-        "violations": _outcomes_by_check(fields["violations"]),
-        "others": list(map(_outcome, fields["others"])),
-        "batch": _outcomes_by_check(fields["batch"]),
-        "simulation": fields["simulation"] and Simulation(**fields["simulation"]),
-        "examples": [FailedExample(**example) for example in fields["examples"]],
-    }
-    return Outcome(**fields | nested)
-
-
-def _outcomes_by_check(encoded: dict[str, dict[str, Any]]) -> dict[str, Outcome]:
-    return {check: _outcome(fields) for check, fields in encoded.items()}
+def decode[Message: (Job, Outcome)](line: bytes, kind: type[Message]) -> Message:
+    return msgspec.convert(json.loads(line), kind, strict=False)

@@ -1,7 +1,9 @@
 """What grading yields: a result for each row of the rubric, and their form in results.json."""
 
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any
+
+import msgspec
 
 from labtools import __version__
 from labtools.catalog import LabId
@@ -9,7 +11,8 @@ from labtools.grading.common.failures import Failure
 from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 
-VERSION = 14  # the format of OUT
+VERSION = 15  # the format of OUT
+Points = int | float  # As a float, a stored 7 would come back as 7.0, which has another hash.
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
 BUSY = "The machine was busy, which may have cost points: check again when it is idle."
@@ -25,7 +28,7 @@ class Test:
 
     lab: LabId
     test: str
-    points: float
+    points: Points
     name: str
     sentence: str
     part: str = ""  # when a check sees safety violated, all checks of its part fail
@@ -34,7 +37,7 @@ class Test:
     milestone: int = 0  # of the task; 0 for none
     reference: bool = False  # it runs this project's solutions
     outcome: str = ""  # the harm that a violation of safety in this check does
-    cap: float | None = None  # % of the lab's points that it then keeps at most
+    cap: Points | None = None  # % of the lab's points that it then keeps at most
     # See editions.py. Records identify a rubric by the repr of its rows, which must stay as it is.
     task_edition: str = field(default="", repr=False, compare=False)
 
@@ -57,7 +60,7 @@ class Result:
     """
 
     test: Test
-    score: float
+    score: Points
     status: str
     expected: str = ""
     seen: str = ""
@@ -156,30 +159,9 @@ def _rounded(points: float) -> float:
 
 def as_json(results: list[LabResult]) -> dict[str, Any]:
     """Return the results of a submission as plain data."""
-    return {"labs": [asdict(result) for result in results]}
+    return {"labs": msgspec.to_builtins(results)}
 
 
 def from_json(data: dict[str, Any]) -> list[LabResult]:
     """Return the results that `as_json` has turned into plain data."""
-    return list(map(_lab_result, data["labs"]))
-
-
-def _lab_result(stored: dict[str, Any]) -> LabResult:
-    lab = LabResult(**_with_events(stored))
-    lab.results = list(map(_result, stored["results"]))
-    lab.finding = _result(stored["finding"]) if lab.finding else None
-    lab.gate = _result(stored["gate"]) if lab.gate else None
-    lab.simulation = Simulation(**stored["simulation"]) if lab.simulation else None
-    lab.unrepeated = list(map(_result, stored["unrepeated"]))
-    return lab
-
-
-def _result(stored: dict[str, Any]) -> Result:
-    fields = _with_events(stored)
-    fields["test"] = Test(**stored["test"])
-    fields["failure"] = Failure.from_json(stored["failure"])
-    return Result(**fields)
-
-
-def _with_events(stored: dict[str, Any]) -> dict[str, Any]:
-    return stored | {"trace": [Event(**event) for event in stored["trace"]]}
+    return msgspec.convert(data["labs"], list[LabResult], strict=False)

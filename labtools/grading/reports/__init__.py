@@ -64,9 +64,9 @@ def markdown(name: str, results: list[LabResult]) -> str:
     return render("report.md", sheet=Sheet.of(Submission(name, Path()), results))
 
 
-def gradescope(results: list[LabResult], fingerprint: str) -> dict[str, Any]:
+def gradescope(results: list[LabResult]) -> dict[str, Any]:
     """Return the content of results.json, in Gradescope's format."""
-    return formats.gradescope(Sheet.of(Submission("", Path()), results), fingerprint)
+    return formats.gradescope(Sheet.of(Submission("", Path()), results))
 
 
 def write(path: Path, text: str | bytes, durable: bool = False) -> None:
@@ -100,11 +100,11 @@ def has_content(path: Path, data: bytes) -> bool:
     return path.is_file() and path.stat().st_size == len(data) and path.read_bytes() == data
 
 
-def write_sheet(out: Path, sheet: Sheet, fingerprint: str, writer: _Writer) -> None:
+def write_sheet(out: Path, sheet: Sheet, writer: _Writer) -> None:
     folder = out / sheet.submission.name
     # The teacher may hand out the whole folder, so no file in it tells of a hidden check.
     marks = {lab: mark.without_secrets() for lab, mark in sheet.marks.items()}
-    content = json.dumps(formats.gradescope(replace(sheet, marks=marks), fingerprint), indent=1)
+    content = json.dumps(formats.gradescope(replace(sheet, marks=marks)), indent=1)
     writer(folder / "results.json", content + "\n")
     for name in ("report.md", "report.html"):
         writer(folder / name, render(name, sheet=sheet))

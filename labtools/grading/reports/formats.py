@@ -21,7 +21,7 @@ JUNIT_TAGS = {"unjudged": "error", "teacher": "skipped", "excused": "skipped"}
 _BY_TIME = "visible", "after_due_date", "after_published", "hidden"  # at which Gradescope shows it
 
 
-def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
+def gradescope(sheet: Sheet) -> dict[str, Any]:
     """Return the content of results.json. Its extra_data has the results without overrides.
 
     `score` is the real mark. By its manual, Gradescope hides that while any test is hidden.
@@ -39,7 +39,7 @@ def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
         "test_output_format": "text",
         "tests": tests,
         "visibility": "visible",
-        "extra_data": {"fingerprint": fingerprint, **as_json([mark.graded for mark in marks])},
+        "extra_data": as_json([mark.graded for mark in marks]),
     }
 
 

@@ -6,7 +6,7 @@ from itertools import chain
 
 from labtools.catalog import LabId, label, order
 from labtools.common.words import counted
-from labtools.grading.common.results import IN_CHECK, LabResult, Result, Test, capping
+from labtools.grading.common.results import IN_CHECK, LabResult, Points, Result, Test, capping
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import number, submissions
@@ -160,11 +160,11 @@ class Entry:
 
     lab: LabId
     work: int  # 1 for the student's first submission on this lab
-    points: float
-    most: float
+    points: Points
+    most: Points
     date: float
     basis: dict[str, str]  # a hash for each cause that a mark can have
-    before: float | None = None  # the mark that it replaces
+    before: Points | None = None  # the mark that it replaces
     reasons: list[str] = field(default_factory=list)  # for the difference
     listed: bool = False  # a run has ended since, and has shown it
     answered: bool = False  # the teacher has changed the submission's overrides since

@@ -408,7 +408,7 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
         failure.seen,
         [without_folders(scene, step) for step in tried],
         trace=trace,
-        certain=is_unsafe or failure.certain,
+        certain=bool(is_unsafe or failure.certain),
         delayed=failure.may_be_late,  # `_add_circumstances` then asks if the machine was busy
         excusable=failure.excusable,
         picture=pictures.as_json(failure.picture),

@@ -98,9 +98,9 @@ class Supervisor:
             line = self._answers.readline()
             while line.startswith(jobs.EARLY):
                 if tell:
-                    tell(jobs.decode_outcome(line.removeprefix(jobs.EARLY)))
+                    tell(jobs.decode(line.removeprefix(jobs.EARLY), Outcome))
                 line = self._answers.readline()
-            return jobs.decode_outcome(line)
+            return jobs.decode(line, Outcome)
         except OSError, ValueError:
             if self._requests.closed:
                 return late

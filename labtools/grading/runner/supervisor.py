@@ -91,7 +91,8 @@ def end_descendants() -> None:
 def serve(requests: BinaryIO, answers: BinaryIO) -> None:
     if sys.platform == "linux":
         libc("prctl", PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-    for job in map(jobs.decode_job, requests):
+    for line in requests:
+        job = jobs.decode(line, jobs.Job)
         answer = judge_in_a_child(job, answers) if sys.platform == "linux" else _judge(job, answers)
         if not answer:
             return

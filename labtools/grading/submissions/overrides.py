@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading.common.results import Test
+from labtools.grading.common.results import Points, Test
 from labtools.grading.harness import commands
 from labtools.grading.loader import known
 from labtools.grading.submissions import tables
@@ -22,8 +22,8 @@ WHOLE_LAB = ""  # in the place of a check's name
 class Override:
     """The decisions about one lab of one submission."""
 
-    points: dict[str, float] = field(default_factory=dict)  # by check, or for WHOLE_LAB
-    adjust: float = 0  # added to the lab's points
+    points: dict[str, Points] = field(default_factory=dict)  # by check, or for WHOLE_LAB
+    adjust: Points = 0  # added to the lab's points
     commands: dict[str, list[str]] = field(default_factory=dict)  # by role
     comments: list[tuple[str, str]] = field(default_factory=list)  # (check or WHOLE_LAB, text)
     about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment

@@ -9,15 +9,16 @@ import contextlib
 import json
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+
+import msgspec
 
 from labtools.catalog import LabId
 from labtools.common import system
 from labtools.common.words import typed
 from labtools.grading import reports
-from labtools.grading.common.results import VERSION, LabResult, Test, from_json
+from labtools.grading.common.results import VERSION, LabResult, Points, Test
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
 from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import Receipt
@@ -99,8 +100,8 @@ class Work:
 class Exported:
     """A grade that a run has had for a cell of a roster; see own_grades.py."""
 
-    grade: float
-    share: float  # of the possible points. Unlike the grade, it is the same on every scale.
+    grade: Points
+    share: Points  # of the possible points. Unlike the grade, it is the same on every scale.
     roster: float  # the date of the first roster that it was for
     date: float  # of that run
     overruled: str = ""  # the grade of a person that it has replaced
@@ -338,7 +339,7 @@ class Term(contextlib.ExitStack):
     def _write(self, account: Account) -> None:
         state = _state(account)
         if self._saved.get(account.name) != state:
-            text = json.dumps({"format": FORMAT, **_fields(account)}, default=_fields)
+            text = json.dumps({"format": FORMAT} | msgspec.to_builtins(account))
             self.journal.store(self.file_of(account.name), text)
             self._saved[account.name] = state
 
@@ -399,11 +400,6 @@ def _state(account: Account) -> int:
     return hash(json.dumps(account, default=in_brief))
 
 
-def _fields(part: Any) -> dict[str, object]:
-    """Return the fields of a dataclass. `asdict` would copy each value, which is slow."""
-    return {entry.name: getattr(part, entry.name) for entry in fields(part)}
-
-
 def read_account(path: Path) -> Account | None:
     """Return the account in a file, or None if that is damaged; raise Unusable if it is too new."""
     try:
@@ -413,25 +409,6 @@ def read_account(path: Path) -> Account | None:
             raise Unusable(f"{path} is from a newer grader: update, or give another folder")
         if format_number < FORMAT:
             migration.upgrade(stored, format_number)
-        return _from_json(stored)
+        return msgspec.convert(stored, Account, strict=False)
     except ValueError, LookupError, TypeError, AttributeError:
         return None
-
-
-def _from_json(stored: dict[str, Any]) -> Account:
-    account = Account(**stored)
-    account.student = Student(**stored["student"])
-    account.history = [Entry(**entry) for entry in stored["history"]]
-    account.works = list(map(_work_from_json, stored["works"]))
-    for cell_name, grades in stored["exported"].items():
-        account.exported[cell_name] = [Exported(**grade) for grade in grades]
-    return account
-
-
-def _work_from_json(stored: dict[str, Any]) -> Work:
-    [result] = from_json({"labs": [stored.pop("result")]})
-    receipt = stored.pop("receipt")
-    override = Override(**stored.pop("override"))
-    override.comments = [(test, text) for test, text in override.comments]
-    receipt["group"] = tuple(receipt["group"])
-    return Work(Receipt(**receipt), result, override=override, **stored)

@@ -6,12 +6,12 @@ relative to OUT, so that a course's folder can be moved as a whole.
 
 import json
 import os
-from dataclasses import dataclass, field, is_dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from types import NoneType
-from typing import Any, get_args, get_origin, get_type_hints
 
-from labtools.catalog import LabId, label
+import msgspec
+
+from labtools.catalog import LabId
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.submissions import Unusable, tables
 from labtools.grading.term.migrations import settings as migration
@@ -27,46 +27,57 @@ class SavedFile:
 
     path: Path
     copy: Path
-    date: int | None = field(default=None, compare=False)  # only in `SavedSettings.rubrics`
+    # Only `SavedSettings.rubrics` has dates.
+    date: int | msgspec.UnsetType = field(default=msgspec.UNSET, compare=False)
 
 
-@dataclass
-class LabOptions:
+class _Part(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
+    """A part of the file. A teacher may have edited it, so a mistyped field is an error."""
+
+
+class LabOptions(_Part):
     """The options by which one lab of a download is graded."""
 
     rubric: SavedFile | None = None
     map: SavedFile | None = None
     seed: int | None = None
-    packages: list[str] = field(default_factory=list)
+    packages: list[str] = []
     task_edition: str = ""
     simulate: bool = False
-    typed: list[str] = field(default_factory=list, compare=False)  # or reset, for this download
-    lost: list[str] = field(default_factory=list)  # the record shows a file that OUT has not saved
+    typed: list[str] = []  # or reset, for this download
+    lost: list[str] = []  # the record shows a file that OUT has not saved
 
     def __post_init__(self) -> None:
         self.task_edition = self.task_edition and parse_edition(self.task_edition)
 
+    def has_values_of(self, other: LabOptions) -> bool:
+        return all(getattr(self, name) == getattr(other, name) for name in (*LAB_OPTIONS, "lost"))
 
-@dataclass
-class Download:
+
+class Download(_Part):
     path: Path | None = None  # where it was last; results of formats 1 and 2 do not tell
-    labs: list[LabId] = field(default_factory=list)  # if --labs has named them
+    labs: list[LabId] = []  # if --labs has named them
     roster: SavedFile | None = None  # that its last run had
     overrides: SavedFile | None = None  # that were given for it
-    options: dict[LabId, LabOptions] = field(default_factory=dict)
+    options: dict[LabId, LabOptions] = {}
+
+    def __post_init__(self) -> None:
+        self.options = _by_lab(self.options)
 
 
-@dataclass
-class SavedSettings:
+class SavedSettings(_Part):
     format: int = FORMAT  # in which they were read
     class_list: SavedFile | None = None  # never the roster of an LMS
-    columns: dict[LabId, str] = field(default_factory=dict)
+    columns: dict[LabId, str] = {}
     overrides: SavedFile | None = None  # unless that is OUT/overrides.csv
     no_sandbox: bool = False
-    lab_folders: dict[LabId, Path] = field(default_factory=dict)  # of a teacher's own labs
+    lab_folders: dict[LabId, Path] = {}  # of a teacher's own labs
     # By the digest of the content that each had at first; the earliest download comes first.
-    downloads: dict[str, Download] = field(default_factory=dict)
-    rubrics: list[SavedFile] = field(default_factory=list)  # each version that has been used
+    downloads: dict[str, Download] = {}
+    rubrics: list[SavedFile] = []  # each version that has been used
+
+    def __post_init__(self) -> None:
+        self.columns = _by_lab(self.columns)
 
     def lab_options(self) -> list[LabOptions]:
         return [one for download in self.downloads.values() for one in download.options.values()]
@@ -76,8 +87,8 @@ class SavedSettings:
 
     def as_text(self, out: Path) -> str:
         """Return the content of the file."""
-        fields = _as_json(self, out) | {"format": FORMAT}
-        return json.dumps(fields, indent=2, ensure_ascii=False) + "\n"
+        fields = msgspec.to_builtins(self, enc_hook=lambda path: from_out(path, out))
+        return json.dumps(fields | {"format": FORMAT}, indent=2, ensure_ascii=False) + "\n"
 
 
 def read(out: Path) -> SavedSettings | None:
@@ -85,18 +96,21 @@ def read(out: Path) -> SavedSettings | None:
     path = out / FILE
     if not path.exists():
         return None
+
+    def absolute(kind: type[Path], stored: str) -> Path:
+        return kind(os.path.normpath(out.resolve() / stored))
+
     try:
         fields = json.loads(tables.read_text(path))
-        if _checked(fields["format"], int) > FORMAT:
+        if fields["format"] > FORMAT:
             raise Unusable(f"{path} is from a newer grader: update, or give another folder")
         migration.upgrade(fields)
-        saved: SavedSettings = _parse(fields, SavedSettings, out)
+        return msgspec.convert(fields, SavedSettings, dec_hook=absolute)
     except (ValueError, LookupError, TypeError, AttributeError) as error:
         raise Unusable(
             f"{path} is damaged ({error}): correct it, or move it away and give all your options "
             "again"
         ) from None
-    return saved
 
 
 def from_out(path: Path, out: Path) -> str:
@@ -107,53 +121,6 @@ def from_out(path: Path, out: Path) -> str:
         return str(path)
 
 
-def _as_json(value: Any, out: Path) -> Any:
-    if isinstance(value, Path):
-        return from_out(value, out)
-    if isinstance(value, list):  # The only numbers in a list or among keys are labs.
-        return [label(item) if isinstance(item, int) else _as_json(item, out) for item in value]
-    if isinstance(value, dict):
-        return {label(key): _as_json(item, out) for key, item in value.items()}
-    if is_dataclass(value):
-        fields = vars(value).items()
-        return {name: _as_json(item, out) for name, item in fields if item or type(item) is int}
-    return value
-
-
-def _parse(value: Any, kind: Any, out: Path) -> Any:
-    """Return JSON as a value of a type. A teacher may have edited it, so each part is checked."""
-    parts = get_args(kind)
-    if NoneType in parts:
-        return None if value is None else _parse(value, parts[0], out)
-    if kind is Path:
-        return Path(os.path.normpath(out.resolve() / _checked(value, str)))
-    if kind == LabId:
-        with tables.located(str(out / FILE)):
-            return tables.parse_lab(_checked(value, str))
-    if get_origin(kind) is list:
-        return [_parse(item, parts[0], out) for item in _checked(value, list)]
-    if get_origin(kind) is dict:
-        items = _parse_fields(value, dict.fromkeys(_checked(value, dict), parts[1]), out)
-        return {_parse(key, parts[0], out): item for key, item in items.items()}
-    if isinstance(kind, type) and is_dataclass(kind):
-        return kind(**_parse_fields(value, get_type_hints(kind), out))
-    return _checked(value, kind)
-
-
-def _parse_fields(value: object, kinds: dict[str, Any], out: Path) -> dict[str, Any]:
-    """Parse a JSON object. An error names the field that has it."""
-    fields = {}
-    for name, item in _checked(value, dict).items():
-        if name not in kinds:
-            raise ValueError(f"unknown: {name}")
-        try:
-            fields[name] = _parse(item, kinds[name], out)
-        except (ValueError, TypeError) as error:
-            raise ValueError(f"{name}: {error}") from None
-    return fields
-
-
-def _checked[T](value: object, kind: type[T]) -> T:
-    if not isinstance(value, kind):
-        raise TypeError(f"expected {kind.__name__}, not {json.dumps(value)}")
-    return value
+def _by_lab[Value](stored: dict[LabId, Value]) -> dict[LabId, Value]:
+    """Give our labs their numbers back, since the keys of JSON are strings."""
+    return {int(lab) if str(lab).isdecimal() else lab: value for lab, value in stored.items()}

@@ -8,7 +8,6 @@ from labtools.grading import reports
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.submissions import Overrides
 from labtools.grading.term import cache
-from labtools.grading.term.basis import hashed
 from labtools.grading.term.record import Account, Term
 
 _CACHE = "reports"
@@ -53,10 +52,8 @@ class StudentReports:
 
 def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] = {}) -> None:
     """Write a student's folder. `most` has the points of the labs that the class has had."""
-    works = account.current.values()
-    if works:
-        fingerprint = hashed([(work.digest, work.basis) for work in works])
-        reports.write_sheet(term.out, _sheet(account, most), fingerprint, term.journal.write)
+    if account.works:
+        reports.write_sheet(term.out, _sheet(account, most), term.journal.write)
 
 
 def _sheet(account: Account, most: Mapping[LabId, float]) -> Sheet:

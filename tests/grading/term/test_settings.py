@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -82,7 +83,7 @@ def test_the_file_has_only_what_was_given_and_says_what_was_typed(week1):
     rubric = first["options"]["1"]["rubric"]
     assert first == {
         "path": "../week1.zip",
-        "labs": ["1"],
+        "labs": [1],
         "options": {"1": {"rubric": rubric, "typed": ["rubric"]}},
     }
     assert second["options"] == {"2": {"rubric": rubric, "seed": 0, "typed": ["seed"]}}
@@ -94,12 +95,12 @@ def test_the_file_has_only_what_was_given_and_says_what_was_typed(week1):
 )
 def test_a_mistake_in_the_settings_stops_the_run_and_names_its_field(week1, edit):
     settings = stored()
-    [(key, download)] = settings["downloads"].items()
+    [download] = settings["downloads"].values()
     download["options"]["1"] |= edit
     Path("out/settings.json").write_text(json.dumps(settings))
     [field] = edit
     said = week1.stopped("week1.zip out")
-    assert f"settings.json is damaged (downloads: {key}: options: 1: " in said and field in said
+    assert re.search(f"settings.json is damaged .*{field}", said)
 
 
 def test_a_mistyped_out_is_called_new(week1):

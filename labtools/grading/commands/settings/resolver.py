@@ -133,7 +133,7 @@ class Resolver:
         for rubric in filter(None, (download.options[lab].rubric for lab in due)):
             date = self._copies.save(rubric, journal)
             if rubric not in saved.rubrics:
-                saved.rubrics.append(replace(rubric, date=date))
+                saved.rubrics.append(replace(rubric, date=date) if date else rubric)
         journal.store(settings.out / saved_settings.FILE, saved.as_text(settings.out))
 
     def _engine_options(self, wanted: list[LabId]) -> Options:
@@ -165,5 +165,6 @@ class Resolver:
         """Note that these marks come from this download, unless another has given the same ones."""
         for work in (work for hand_in in hand_ins for _, work in hand_in.works):
             before = self.saved.downloads.get(work.download, Download())
-            if not before.path or before.options.get(work.lab) != self.download.options[work.lab]:
+            options = before.options.get(work.lab) if before.path else None
+            if not options or not options.has_values_of(self.download.options[work.lab]):
                 work.download = self._key

@@ -8,7 +8,6 @@ import contextlib
 import json
 from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import LabId
@@ -99,7 +98,7 @@ def _enter_rubric(
     files += [SavedFile(copy, copy) for copy in sorted(out.resolve().glob(ALL_COPIES))]
     fitting = (file for file in files if file and rubrics.is_source_of(tests, file.copy, lab))
     found = next(fitting, None)
-    options.rubric = found and replace(found, date=None)
+    options.rubric = found and SavedFile(found.path, found.copy)
     is_known = found or saved.format == 10 or _is_same_rubric(tests, built_in(lab))
     options.lost = [] if is_known else ["rubric"]
 

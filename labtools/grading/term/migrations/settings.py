@@ -1,13 +1,22 @@
 """The steps for OUT/settings.json. Format 10 is the first that has it."""
 
+from collections.abc import Callable
 from pathlib import PurePosixPath
 
+from labtools.grading.submissions.tables import parse_lab
 from labtools.grading.term.migrations import steps
 from labtools.grading.term.migrations.steps import Steps, Stored
 
 
 def upgrade(settings: Stored) -> None:
     steps.apply(STEPS, settings, settings["format"])
+
+
+def mask_reasons(settings: Stored, masked: Callable[[str], str]) -> None:
+    """Edit the reasons of formats 11 to 13, which may name a student who has been removed."""
+    for download in settings["downloads"].values():
+        for option, reason in download.get("guesses", {}).items():
+            download["guesses"][option] = masked(reason)
 
 
 def _give_options_to_downloads(settings: Stored) -> None:
@@ -74,4 +83,24 @@ def _is_typed(downloads: Stored, download: Stored, lab: str, name: str) -> bool:
     return False
 
 
-STEPS: Steps = {10: _give_options_to_downloads, 11: _add_following, 13: _note_typed_options}
+def _number_labs(settings: Stored) -> None:
+    """Name labs as the record does, and leave out each date that is not known."""
+    settings["columns"] = _by_number(settings.get("columns", {}))
+    for download in settings.get("downloads", {}).values():
+        download["labs"] = list(map(parse_lab, download.get("labs", [])))
+        download["options"] = _by_number(download.get("options", {}))
+    for rubric in settings.get("rubrics", []):
+        if not rubric.get("date"):
+            rubric.pop("date", None)
+
+
+def _by_number(by_label: Stored) -> Stored:
+    return {str(parse_lab(label)): value for label, value in by_label.items()}
+
+
+STEPS: Steps = {
+    10: _give_options_to_downloads,
+    11: _add_following,
+    13: _note_typed_options,
+    14: _number_labs,
+}

@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.grading.term import similarity
+from labtools.grading.term.migrations.settings import mask_reasons
 from labtools.grading.term.record import Term
 from labtools.grading.term.removal.census import REMOVED, Census
 
@@ -64,14 +65,11 @@ class Mentions:
             stored = json.loads(path.read_bytes())
             before = json.dumps(stored)
             for download in stored["downloads"].values():
-                if "path" not in download:  # Its marks are from format 1 or 2.
-                    continue
-                parts = download["path"].split("/")
+                parts = download.get("path", "").split("/")
                 masked = (part if part in in_use else self._census.masked(part) for part in parts)
-                download["path"] = "/".join(masked)
-                # Formats 11 to 13 have these reasons, which may name a download.
-                for option, reason in download.get("guesses", {}).items():
-                    download["guesses"][option] = self._census.masked(reason)
+                if path_in_out := "/".join(masked):
+                    download["path"] = path_in_out
+            mask_reasons(stored, self._census.masked)
             if json.dumps(stored) != before:
                 return json.dumps(stored, indent=2, ensure_ascii=False) + "\n"
         return None
