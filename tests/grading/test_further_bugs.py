@@ -32,7 +32,7 @@ def graded(lab, outcomes):
 
 def to_review(lab):
     sheet = reports.Sheet.of(submissions.Submission("ann", Path()), [lab])
-    return " ".join(text for _, texts in reports.needs_review([sheet]) for text in texts)
+    return " ".join(one.text for _, reasons in reports.needs_review([sheet]) for one in reasons)
 
 
 @pytest.mark.parametrize("seed", seeds(10))

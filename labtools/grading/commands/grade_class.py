@@ -2,7 +2,7 @@
 
 A download keeps the options that you have given for it. For the others, each lab takes the values
 by which its class was graded. The same command continues a run that was stopped. The exit status is
-0 if every submission is judged and every mark is in the gradebook, and 2 otherwise.
+0 if every mark is in the gradebook. It is 2 if one is held back, and a line then says what to type.
 """
 
 import argparse
@@ -10,16 +10,25 @@ import functools
 import importlib.util
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.catalog import label
 from labtools.common.arguments import Parser
 from labtools.common.words import counted, typed
 from labtools.grading import reports
-from labtools.grading.commands import batch, check_lab, cli, lab_folders, regrading, removing
+from labtools.grading.commands import (
+    batch,
+    check_lab,
+    cli,
+    correcting,
+    lab_folders,
+    regrading,
+    removing,
+)
 from labtools.grading.commands.batch import say
 from labtools.grading.commands.cli import parse_path
-from labtools.grading.commands.settings import due_labs, lines
+from labtools.grading.commands.settings import due_labs, lines, rule
 from labtools.grading.commands.settings.request import REMEMBERED, Request
 from labtools.grading.commands.settings.resolver import Resolver, Settings
 from labtools.grading.commands.undo import undo
@@ -27,10 +36,9 @@ from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab
-from labtools.grading.reports.pages import local_time
-from labtools.grading.reports.review import Overview, undecided_packages
+from labtools.grading.reports.review import Overview, lacks, undecided_packages
 from labtools.grading.submissions import Unusable
-from labtools.grading.term import decisions, intake, publishing, saved_settings
+from labtools.grading.term import decisions, holds, intake, publishing, saved_settings
 from labtools.grading.term.copies import Copies
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.migrations.migration import Migration
@@ -60,15 +68,17 @@ def grade_class(command: str, args: argparse.Namespace, scratch: Path) -> int:
             term, run, settings.subs, scratch, settings.options, settings.maps
         )
         resolver.complete(settings, hand_ins, run.due)
+        correcting.correct_marks(resolver, settings, term, hand_ins, run.due)
         _tell_settings(resolver, settings, term, run, hand_ins)
         batch.require_sandbox(settings, term, hand_ins)
         may_erase = removing.confirm(missing, term.out)
         resolver.try_new_packages()
         term.claim()  # Up to here, nothing of this run was written.
         migration.keep_reports(say)
-        resolver.save(settings, hand_ins, run.due)
+        resolver.save(settings, run.due)
         migration.remove_unused_files()
         run.named_labs = saved.named_labs()
+        run.out_of = rule.out_of(term, saved)
         term.save()
         student_reports = StudentReports(term)
         has_finished = batch.bring_up_to_date(settings, term, hand_ins, student_reports)
@@ -91,6 +101,7 @@ def _new_run(resolver: Resolver, settings: Settings) -> Run:
     run.stand_ins = settings.stand_ins
     run.remembered = REMEMBERED.keys() - settings.given.keys()
     run.to_regrade = functools.partial(regrading.commands, settings, run)
+    run.to_run = functools.partial(regrading.to_run, settings, run)
     if not run.are_labs_named:
         run.left_out = resolver.rubrics.left_out()
     if settings.given.get("simulate") and set(run.labs).isdisjoint(SIMULATED_LABS):
@@ -110,17 +121,11 @@ def _tell_settings(
         examples = "such as --task-edition or --with"  # The record does not always show them.
         say(f"  {term.out} has saved no options, so give any that is missing above, {examples}")
     run.facts += resolver.rubrics.remarks(run.due)
-    roster = settings.class_list
-    if roster and roster.lms and "roster" not in settings.given:
-        run.facts.append(
-            f"the roster is from {local_time(roster.date)}; if grades have changed in {roster.lms} "
-            "since, give a new export as --roster before you import gradebook.csv"
-        )
     if "labs" in settings.given:
         return
     if run.are_labs_named:
         run.notices += due_labs.left_out(resolver.survey, term, hand_ins, run.labs)
-    elif not resolver.download.options:
+    elif resolver.is_new:
         run.warnings += due_labs.perhaps_not_due(term, resolver.saved, hand_ins, run.due)
 
 
@@ -172,10 +177,27 @@ def _conclude(settings: Settings, term: Term, run: Run, overview: Overview) -> i
         say(f"submissions miss packages; if you know and allow them, add: --with {names}")
     if doubtful := overview.to_review(sheets):
         say(f'{counted(len(doubtful), "student")} under "Needs review" on that page')
-    unjudged = [sheet.submission.name for sheet in sheets if not sheet.judged]
+    for line in *_held(term), *overview.holds:
+        say(line)
+    unjudged = [sheet.submission.name for sheet in sheets if not _is_judged_or_held(sheet)]
     if unjudged:
         say(f"not judged, see the reports: {', '.join(unjudged)}")
-    return 2 if run.strays or unjudged or not overview.is_complete else 0
+    has_all_marks = all(sheet.judged for sheet in sheets) and not overview.holds
+    return 0 if has_all_marks and overview.is_complete and not run.strays else 2
+
+
+def _held(term: Term) -> Iterator[str]:
+    """Yield what to type for each mark that waits for a decision on its student."""
+    for account in term:
+        for lab in account.current:
+            for line in holds.unsettled(account, lab):
+                yield f"{account.name}: {line}"
+            for lack in lacks(account.mark(lab)):
+                yield f"{account.name}: Lab {label(lab)} is held: {lack}"
+
+
+def _is_judged_or_held(sheet: Sheet) -> bool:
+    return all(mark.judged or mark.is_held or mark.lacking for mark in sheet.marks.values())
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:

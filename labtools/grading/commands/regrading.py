@@ -1,4 +1,4 @@
-"""Build the command lines that regrade a lab, so that all its marks come from today's checks."""
+"""Build the command lines that regrade a lab by today's checks and options."""
 
 import os
 from pathlib import Path
@@ -25,12 +25,20 @@ def commands(settings: Settings, run: Run, works: list[Work]) -> list[str]:
         outdated = [work for work in works if work.checks != checks or basis.KEPT in work.basis]
     else:  # This run's options may be those of another week.
         outdated = list(filter(_is_of_another_grader, works)) or works
+    return to_run(settings, run, outdated, "--new-marks")
+
+
+def to_run(settings: Settings, run: Run, works: list[Work], *options: str) -> list[str]:
+    """Return a command for each download of these submissions, which belong to one lab."""
+    if not works:
+        return []
+    lab = works[0].lab
     in_this_run = {work for work, _ in run.handed_in}
     searched = settings.subs.resolve() if lab in run.due else None
     downloads = set()
-    for work in outdated:
+    for work in works:
         downloads.add(str(settings.subs) if work in in_this_run else _download_of(work, searched))
-    return [_command(settings, run, lab, download) for download in sorted(downloads)]
+    return [_command(settings, run, lab, download, *options) for download in sorted(downloads)]
 
 
 def _is_of_another_grader(work: Work) -> bool:
@@ -46,12 +54,12 @@ def _download_of(work: Work, searched: Path | None) -> str:
     return str(place) if is_there else UNKNOWN_DOWNLOAD
 
 
-def _command(settings: Settings, run: Run, lab: LabId, download: str) -> str:
+def _command(settings: Settings, run: Run, lab: LabId, download: str, *options: str) -> str:
     roster = settings.class_list
     # With fewer labs, the worksheet would get the grade of only a part of its assignment.
     labs = run.due if roster and roster.lms == MOODLE and lab in run.due else [lab]
     named = ",".join(map(cli.as_argument, labs))
-    words = ["grade", download, settings.out, "--labs", named, "--new-marks"]
+    words = ["grade", download, settings.out, "--labs", named, *options]
     return typed([*words, *_unsaved_options(settings, run, lab)])
 
 
@@ -60,7 +68,9 @@ def _unsaved_options(settings: Settings, run: Run, lab: LabId) -> list[object]:
     words: list[object] = []
     roster = settings.class_list
     # A worksheet of Moodle belongs to one assignment.
-    if roster and roster.lms and (roster.lms != MOODLE or lab in run.due):
+    is_for_lab = roster and roster.lms and (roster.lms != MOODLE or lab in run.due)
+    # Typed, an export of Canvas would pass for a current one.
+    if roster and is_for_lab and (roster.lms == MOODLE or "roster" in settings.given):
         words += ["--roster", roster.path]
     if settings.scheduler:
         words += ["--scheduler", settings.scheduler]

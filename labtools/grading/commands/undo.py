@@ -18,7 +18,7 @@ from labtools.grading.term.migrations import saved_options
 from labtools.grading.term.record import Account, Term, locked, read_account
 from labtools.grading.term.removal import MissingStudents
 from labtools.grading.term.student_reports import write_reports_of
-from labtools.grading.term.undone_ties import UndoneTies
+from labtools.grading.term.undone import Undone
 
 
 def undo(out: Path, number: int | None) -> int:
@@ -53,7 +53,10 @@ def undo(out: Path, number: int | None) -> int:
     _say(f"the replaced files are in {term.journal.undone}, until a run changes something")
     _say("Your own files are unchanged, so the next run applies the rows of your overrides again.")
     if changes:
-        _say("If you have imported that run's marks or reports, correct them in your LMS too.")
+        _say(
+            "If you have imported that run's marks, grade the class's download again with a new "
+            "export of your LMS as --roster, and import that gradebook."
+        )
     for line in absences:
         _say(line)
     return 0
@@ -96,7 +99,7 @@ def _prepare(term: Term, step: Step) -> None:
         )
     MissingStudents(term).set_aside(step)
     changed = {name.stem for name in term.journal.names("record/*.json", step)}
-    UndoneTies(term).note([account for account in term if account.name in changed])
+    Undone(term).note([account for account in term if account.name in changed])
 
 
 def _absences(missing: MissingStudents) -> Iterator[str]:

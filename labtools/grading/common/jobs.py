@@ -112,6 +112,7 @@ class Outcome:
     scenarios: dict[str, int] = field(default_factory=dict)  # as in a Result
     # If it has passed without testing anything: the dropped checks on which it relies.
     left_out_for: list[str] = field(default_factory=list, kw_only=True)
+    relied_on: list[str] = field(default_factory=list, kw_only=True)  # see Scene._is_dropped
     servers: int = 0  # its programs without clients; one that replaces another does not count
     lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
     simulation: Simulation | None = None  # the result of the job SIMULATION

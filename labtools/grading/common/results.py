@@ -102,6 +102,8 @@ class LabResult:
     gate: Result | None = None  # if that has failed; `fault` tells all that it has tried
     simulation: Simulation | None = None  # if the teacher has asked for one
     unrepeated: list[Result] = field(default_factory=list)  # see term/violations.py
+    # By check: the others on whose points its test cases depend. None if that is not known.
+    relied_on: dict[str, list[str]] | None = None
 
     @property
     def has_run(self) -> bool:

@@ -47,7 +47,7 @@ from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
 from labtools.grading.runner.examples import has_examples
 from labtools.grading.runner.machine import Machine
-from labtools.grading.submissions import Found, Unusable, own_modules, tasks
+from labtools.grading.submissions import Found, Unusable, own_modules
 
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
 _SIMULATION_TIME = 1800.0  # s; a last resort, as runner/simulating.py limits its processor time
@@ -209,7 +209,7 @@ class Grader:
         original = known.get(parse_lab(varies.lab)) if varies else loaded
         paid = {test.test for test in tests if test.points}
         job.dropped = [name for name in original.checks | loaded.checks if name not in paid]
-        job.task = tasks.of_student(options.task(found.lab), found.folder)
+        job.task = options.task(found.lab)
         job.source = str(loaded.folder or "")
         job.ports = list(loaded.lab.ports)
         job.tools = loaded.recipe.tools(lines.values()) if loaded.recipe else []
@@ -256,6 +256,7 @@ class Grader:
                 self.listener.judged(result)
             results = [tally.results.get(result.test.test, result) for result in unfinished]
             lab.results = without_unsafe_parts(results)
+            lab.relied_on = tally.relied_on()
             self.listener.changed(replace(lab))
 
         def conclude(test: Test, deciding_job: Job, outcome: Outcome) -> None:

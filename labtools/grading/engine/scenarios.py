@@ -85,5 +85,6 @@ class Scenarios:
             violations=all_violations(outcomes),
             counts={owner: dict(tried) for owner, tried in counts.items()},
             scenarios=dict(scenarios),
+            relied_on=sorted({name for outcome in outcomes for name in outcome.relied_on}),
             left_out_for=[] if scenarios else deciding.left_out_for,
         )

@@ -55,6 +55,12 @@ class Tally:
             self._settle(name)
         return list(self.results.values())[before:]
 
+    def relied_on(self) -> dict[str, list[str]]:
+        """Return `LabResult.relied_on`."""
+        return {
+            name: self._outcomes[name].relied_on for name in self._tests if name in self._outcomes
+        }
+
     def needs_a_walk(self) -> bool:
         """Tell whether it is worth hunting for a further bug: not in unsafe or unfinished work."""
         return not any(failure.status == "unsafe" or _is_gap(failure) for failure in self.failures)
@@ -88,9 +94,7 @@ class Tally:
         if outcome.status != "unsafe":
             return True
         # Only what has capped the lab as low can excuse a violation, so that the cap stays.
-        if root.status != "unsafe" or root.test.cap is None:
-            return False
-        return test.cap is None or root.test.cap <= test.cap
+        return root.status == "unsafe" and caps_as_low(root.test, test)
 
     def _causes(self, test: Test, outcome: Outcome) -> list[str]:
         """Return the chosen checks that could excuse this outcome."""
@@ -179,6 +183,10 @@ class Tally:
         return result
 
 
+def caps_as_low(test: Test, other: Test) -> bool:
+    return test.cap is not None and (other.cap is None or test.cap <= other.cap)
+
+
 def _never_run(result: Result, dropped: list[str]) -> Result:
     """Return the result of a check whose test cases all rely on checks that give no points."""
     why = f"each of its test cases needs {' or '.join(dropped)}, which the rubric gives no points"
@@ -222,6 +230,14 @@ def scored(test: Test, outcome: Outcome) -> Result:
     if outcome.is_excused and outcome.status == "passed":
         outcome = replace(outcome, status="excused")
     return _result(test, outcome)
+
+
+def scored_again(test: Test, result: Result) -> Result:
+    """Return the result that the same run of a check has by another row of the rubric."""
+    if result.status == "remarked" or bool(test.points) == bool(result.test.points):
+        return replace(result, test=test, score=test.points if result.status in PASSED else 0)
+    outcome = Outcome(**{name: getattr(result, name) for name in _SHARED.split()})
+    return replace(scored(test, outcome), counts=result.counts, lost_cases=result.lost_cases)
 
 
 def _result(test: Test, outcome: Outcome) -> Result:

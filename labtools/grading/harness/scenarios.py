@@ -70,7 +70,7 @@ def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[N
     An Unsafe is excused only if it has a `harm`, and the other check has capped the lab.
     """
     names = _names(checks, "relying_on")
-    if dropped := scene._dropped.intersection(names):
+    if dropped := list(filter(scene._is_dropped, names)):
         scene._missed.update(dropped)
         raise LeftOut
     try:

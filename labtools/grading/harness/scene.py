@@ -95,6 +95,7 @@ class Scene(contextlib.ExitStack):
         self.scripts = job.scripts
         self.rubric = job.rubric
         self._dropped = set(job.dropped)
+        self._relied_on: set[str] = set()  # the checks that `_is_dropped` was asked about
         self._missed: set[str] = set()  # dropped checks on which a test case has relied
         self.milestone = job.milestone  # the last that the submission is to have built; 0 for all
         self.expects_failure = job.expects_failure
@@ -193,6 +194,11 @@ class Scene(contextlib.ExitStack):
         """Ask the teacher to have a look, under "needs review". The check goes on."""
         if text not in self.notes:
             self.notes.append(text)
+
+    def _is_dropped(self, check: str) -> bool:
+        """Tell whether the rubric gives another check no points. A new answer needs a new run."""
+        self._relied_on.add(check)
+        return check in self._dropped
 
     def waives(self, demand: str) -> bool:
         """Return True if the student's task lacked this requirement, and then add a remark.

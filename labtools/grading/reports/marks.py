@@ -26,8 +26,9 @@ def rounded(points: float) -> float:
 class Mark:
     """One lab of one submission. The results that it is given stay as they are."""
 
-    def __init__(self, graded: LabResult, override: Override) -> None:
+    def __init__(self, graded: LabResult, override: Override, is_held: bool = False) -> None:
         self.graded = graded
+        self.is_held = is_held  # See term/holds.py.
         self.override = override
         points = override.points
         results = []
@@ -37,21 +38,32 @@ class Mark:
         self.lab = replace(graded, results=results)
         unadjusted = points.get(WHOLE_LAB, self.lab.score)
         self.score = rounded(max(0, unadjusted + override.adjust))
-        self.lacking = lacking(graded)
+        missing = lacking(graded, override.commands)
+        self.lacking = [name for name in missing if name not in override.spared]
 
     @property
     def is_reviewed(self) -> bool:
-        """Whether the teacher has given the whole lab points or a comment."""
-        return WHOLE_LAB in self.override.points or WHOLE_LAB in dict(self.override.comments)
+        """Whether the teacher has given the whole lab points or a comment. A penalty is neither."""
+        return self.is_reviewed_since(())
+
+    def is_reviewed_since(self, earlier_comments: Iterable[str]) -> bool:
+        has_new_comment = bool(self.override.findings.difference(earlier_comments))
+        return WHOLE_LAB in self.override.points or has_new_comment
+
+    @property
+    def is_found(self) -> bool:
+        return all(result.status != "missing" for result in self.lab.results)
 
     @property
     def is_given(self) -> bool:
         """Whether it may go into a gradebook, where it replaces what is there."""
-        return self.state not in ("unjudged", "absent")
+        return self.judged and self.state != "absent"
 
     @property
     def judged(self) -> bool:
         """Whether the grader or the teacher has decided on every check, and on missing packages."""
+        if self.is_held:
+            return False
         if WHOLE_LAB in self.override.points:
             return True
         if self.lacking and not self.override.findings:
@@ -61,14 +73,16 @@ class Mark:
 
     @property
     def state(self) -> str:
-        """One of unjudged, overridden, absent, blocked and graded."""
+        """One of held, unjudged, overridden, absent, blocked and graded."""
         if not self.judged:
-            return "unjudged"
-        if self.override.points or self.override.adjust:
+            return "held" if self.is_held else "unjudged"
+        if self.override.points or self.override.adjust > 0:
             return "overridden"
-        if any(result.status == "missing" for result in self.lab.results):
+        if not self.is_found:
             return "absent"
-        return "blocked" if self.lab.fault else "graded"
+        if self.lab.fault:
+            return "blocked"
+        return "overridden" if self.override.adjust else "graded"
 
     def for_student(self) -> LabResult:
         """Return the lab without its hidden checks, and without what other checks quote of them."""
@@ -111,9 +125,9 @@ class Mark:
             rows.append(Result(cap, 0, "unsafe"))
         visible = {WHOLE_LAB, *(result.test.test for result in shown.results)}
         unrepeated = [result for result in shown.unrepeated if result.test.test in visible]
-        lab = replace(shown, results=shown.results + rows, unrepeated=unrepeated)
+        lab = replace(shown, results=shown.results + rows, unrepeated=unrepeated, relied_on=None)
         points = {name: given for name, given in self.override.points.items() if name in visible}
-        return Mark(lab, replace(self.override, points=points))
+        return Mark(lab, replace(self.override, points=points), self.is_held)
 
     def while_withheld(self) -> Mark:
         """Return the mark of the visible checks, as if no hidden one had excused or failed them."""
@@ -136,7 +150,7 @@ class Mark:
         lab = Mark(replace(self.graded, results=results), Override()).for_student()
         notes = lab.notes if lab.fault else []  # A note does not tell which check has made it.
         results = without_unsafe_parts(lab.results)
-        return Mark(replace(lab, results=results, notes=notes), self.override)
+        return Mark(replace(lab, results=results, notes=notes), self.override, self.is_held)
 
     def decisions(self, shown: LabResult) -> list[str]:
         """Return what the teacher has decided on the lab and on the checks that are shown."""
@@ -167,7 +181,7 @@ class Entry:
     before: Points | None = None  # the mark that it replaces
     reasons: list[str] = field(default_factory=list)  # for the difference
     listed: bool = False  # a run has ended since, and has shown it
-    answered: bool = False  # the teacher has changed the submission's overrides since
+    comments: list[str] = field(default_factory=list)  # that the teacher had written before it
     release: str = ""  # whose checks gave it
 
     @property
@@ -203,7 +217,10 @@ class Sheet:
         of_class: Mapping[LabId, float] = {},
     ) -> Sheet:
         decided = overrides or Overrides()
-        marks = {lab.lab: Mark(lab, decided.of(submission.name, lab.lab)) for lab in results}
+        marks = {}
+        for result in results:
+            key = submission.name, result.lab
+            marks[result.lab] = Mark(result, decided.of(*key), key in decided.held)
         skipped = {lab: most for lab, most in of_class.items() if lab not in marks}
         return cls(submission, marks, skipped)
 

@@ -18,6 +18,8 @@ from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.submissions.own_modules import NO_MODULE
 
 MANY = 5  # checks with one cause, which may be a valid convention that the checks do not know
+ANY_COMMENT = "To settle this, give the lab points, or a comment in a row without adjust."
+NEW_COMMENT = "To settle this, give the lab points, or a new comment in a row without adjust."
 
 
 @dataclass
@@ -35,6 +37,7 @@ class Rate:
 
 class Reason(NamedTuple):
     text: str
+    hint: str = ""  # what takes it off the list, unless the text says so
     link: str = ""  # to a page in OUT that shows more
 
 
@@ -48,16 +51,17 @@ class Overview:
     history: dict[str, list[Entry]] = field(default_factory=dict)  # by student
     files: list[str] = field(default_factory=list)  # to upload, beside the gradebook
     gradebook: str = ""  # the text of gradebook.csv
+    holds: list[str] = field(default_factory=list)  # what to type for the marks that are held
     is_complete: bool = True  # the gradebook has a place for each mark
     settings: list[str] = field(default_factory=list)  # that are in force
 
     def to_review(self, sheets: list[Sheet]) -> list[tuple[Sheet, list[Reason]]]:
         """Return each student who needs a look, with the semester's reasons and the results'."""
-        of_results = {sheet.submission.name: texts for sheet, texts in needs_review(sheets)}
+        of_results = {sheet.submission.name: reasons for sheet, reasons in needs_review(sheets)}
         listed = []
         for sheet in sheets:
             name = sheet.submission.name
-            reasons = [*self.reasons.get(name, []), *map(Reason, of_results.get(name, []))]
+            reasons = [*self.reasons.get(name, []), *of_results.get(name, [])]
             if reasons:
                 listed.append((sheet, reasons))
         return listed
@@ -76,70 +80,90 @@ def some(names: list[str]) -> str:
     return f"{first} and {len(names) - 10} more" if len(names) > 10 else first
 
 
-def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[str]]]:
+def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[Reason]]]:
     """Yield each submission that needs a look, with the reasons."""
     due = set[LabId]()
     for sheet in sheets:
         due |= {lab for lab, mark in sheet.marks.items() if mark.state != "absent"}
     for sheet in sheets:
-        labs: dict[str, list[str]] = defaultdict(list)  # by reason, so that each is given once
+        labs: dict[Reason, list[str]] = defaultdict(list)  # by reason, so that each is given once
         for lab, mark in sheet.marks.items():
             if lab in due or mark.lab.notes:
                 for reason in _reasons(mark):
                     labs[reason].append(label(lab))
-        reasons = [f"Lab {', '.join(labels)}: {reason}" for reason, labels in labs.items()]
+        reasons = [
+            Reason(f"Lab {', '.join(labels)}: {reason.text}", reason.hint)
+            for reason, labels in labs.items()
+        ]
         if reasons:
             yield sheet, reasons
 
 
-def _reasons(mark: Mark) -> list[str]:
+def _reasons(mark: Mark) -> list[Reason]:
     lab = mark.lab
     if not mark.judged:
-        return [*_why_not_judged(mark), *lab.notes]
-    excess = []
+        return [*_why_not_judged(mark), *map(Reason, lab.notes)]
+    reasons = [] if mark.is_reviewed else [Reason(text, ANY_COMMENT) for text in _doubts(mark)]
     if mark.score > lab.most:
-        excess.append(f"your adjustment gives {words.points(mark.score, lab.most)}")
-    if mark.is_reviewed:
-        return excess
+        excess = f"your adjustment gives {words.points(mark.score, lab.most)}"
+        reasons.append(Reason(excess, "Only a smaller adjust settles this."))
+    return reasons
+
+
+def _doubts(mark: Mark) -> list[str]:
+    lab = mark.lab
     files = missing_files(lab)
     modules = {module for result in lab.results for module in NO_MODULE.findall(result.seen)}
     modules -= files.keys()
-    reasons = [*_large_losses(mark, files, modules), *_doubts_about_points(mark), *_races(lab)]
+    doubts = [*_large_losses(mark, files, modules), *_doubts_about_points(mark), *_races(lab)]
     if modules:
-        reasons.append(f"a program cannot import {', '.join(sorted(modules))}")
+        doubts.append(f"a program cannot import {', '.join(sorted(modules))}")
     if NO_PROGRAM in lab.found:
-        reasons.append(lab.found)
-    return [*reasons, *_doubts_about_verdicts(lab), *excess, *lab.notes]
+        doubts.append(lab.found)
+    return [*doubts, *_doubts_about_verdicts(lab), *lab.notes]
 
 
-def _why_not_judged(mark: Mark) -> list[str]:
-    """Return each cause for which a mark waits for the teacher, once."""
+def _why_not_judged(mark: Mark) -> list[Reason]:
+    """Return each cause for which the results give no mark, once."""
     lab = mark.lab
-    unjudged = (result for result in lab.results if result.status == "unjudged")
-    causes = [words.cause(result.seen or lab.fault) for result in unjudged]
+    if WHOLE_LAB in mark.override.points:
+        return []
+    undecided = (result for result in lab.results if result.test.test not in mark.override.points)
+    unjudged = (result for result in undecided if result.status == "unjudged")
+    causes = dict.fromkeys(words.cause(result.seen or lab.fault) for result in unjudged)
+    hint = (
+        "To settle this, grade again without that cause, or give points for the check or the lab."
+    )
+    reasons = [Reason(f"not judged: {cause}", hint) for cause in causes]
+    return reasons + [Reason(f"not judged: {lack}") for lack in lacks(mark)]
+
+
+def lacks(mark: Mark) -> Iterator[str]:
+    """Yield the missing files and packages that hold a mark back, with the ways to release it."""
+    if not mark.lacking or mark.is_reviewed:
+        return
     ways = f"give points, or write a comment to accept the {words.number(mark.score)} points"
-    files = missing_files(lab)
-    if files and mark.lacking:
-        causes.append(f"{_no_file(files)}; add it to the submission, {ways}")
-    if packages := ", ".join(installable(lab)):
+    packages = installable(mark.lab)
+    if files := [name for name in mark.lacking if name not in packages]:
+        yield f"{_no_file(files)}; add it to the submission, {ways}"
+    if packages:
         allow = "allow it with --with unless it is the student's own file"
-        causes.append(f"a program cannot import {packages}; {allow}, {ways}")
-    return [f"not judged: {cause}" for cause in dict.fromkeys(causes)]
+        yield f"a program cannot import {', '.join(packages)}; {allow}, {ways}"
 
 
-def _no_file(files: dict[str, str]) -> str:
-    return f"missing file: {', '.join(files.values())}"
+def _no_file(files: Iterable[str]) -> str:
+    return f"missing file: {', '.join(dict.fromkeys(files))}"
 
 
 def _large_losses(mark: Mark, files: dict[str, str], modules: set[str]) -> Iterator[str]:
     """Yield what has cost a lab all or many points, given the files and modules that it lacks."""
     lab = mark.lab
-    if mark.state == "absent":
+    if not mark.is_found:
         yield "not found; if it is there, name its folder with --map"
-    if mark.state == "blocked":
+    elif lab.fault:
         fault = words.gist(lab.gate) if lab.gate else words.cause(lab.fault)
         yield f"the programs do not start or answer: {fault}"
-    has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
+    has_nothing = not lab.fault and lab.score == 0 and lab.most > 0
     if has_nothing:
         losses = (words.gist(result) for result in lab.results if result.status in LOST)
         first_loss = next(losses, "")
@@ -148,7 +172,7 @@ def _large_losses(mark: Mark, files: dict[str, str], modules: set[str]) -> Itera
     if shared and not (has_nothing or modules or files):
         yield shared
     if files:
-        yield _no_file(files)
+        yield _no_file(files.values())
 
 
 def _doubts_about_points(mark: Mark) -> Iterator[str]:

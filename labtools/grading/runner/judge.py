@@ -179,6 +179,7 @@ def _observe_check(
     scene.is_in_doubt = False
     scene._is_excused = False
     scene._missed.clear()
+    scene._relied_on.clear()
     tested_before = tested.count()
     steps = lab.checks[name].steps(job.scenario)
     outcome = _observed(scene, job, steps, delays, leads)
@@ -190,6 +191,7 @@ def _observe_check(
     outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
     if outcome.status == "passed" and tested.count() == tested_before:
         outcome.left_out_for = sorted(scene._missed)
+    outcome.relied_on = sorted(scene._relied_on)
     outcome.servers = scene._most_servers
     unknown = set(outcome.failure.set_up_by or ()) - lab.checks.keys()
     if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.

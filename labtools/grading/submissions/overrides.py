@@ -27,6 +27,8 @@ class Override:
     commands: dict[str, list[str]] = field(default_factory=dict)  # by role
     comments: list[tuple[str, str]] = field(default_factory=list)  # (check or WHOLE_LAB, text)
     about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment
+    # The missing files despite which the mark has gone out; see term/migrations/accounts.py.
+    spared: list[str] = field(default_factory=list, repr=False)
 
     @property
     def findings(self) -> set[str]:
@@ -40,6 +42,7 @@ class Overrides:
 
     path: Path | None = None
     labs: dict[tuple[str, LabId], Override] = field(default_factory=dict)
+    held: set[tuple[str, LabId]] = field(default_factory=set)  # see term/holds.py
 
     def of(self, name: str, lab: LabId) -> Override:
         return self.labs.get((name, lab), Override())

@@ -8,15 +8,19 @@ from labtools.grading.common.files import work_files
 from labtools.grading.common.results import PASSED, LabResult
 from labtools.grading.loader import known
 
-NO_MODULE = re.compile(r"No module named '([A-Za-z]\w*)'", re.ASCII)
+NO_MODULE = re.compile(r"No module named '(\w+(?:\.\w+)*)'")
+_OF_LABS = "google.", "grpc.", "zmq."  # A module that these packages lack is a typing error.
 # Reports may be written weeks later, without the submission, so they read the stored notes.
 _NOTE = re.compile(r"The programs cannot find ((\w+)(?:\.py|/)): ")
+_NO_PROTO = "The lab's folder lacks "
 
 
 def not_imported(lab: LabResult) -> list[str]:
     """Return the missing modules, other than Python's own, that have cost a lab points."""
     texts = [lab.fault, *(result.seen for result in lab.results if result.status not in PASSED)]
-    return sorted(set(NO_MODULE.findall("\n".join(texts))) - sys.stdlib_module_names)
+    modules = set(NO_MODULE.findall("\n".join(texts)))
+    foreign = (name for name in modules if name.partition(".")[0] not in sys.stdlib_module_names)
+    return sorted(name for name in foreign if not name.startswith(_OF_LABS))
 
 
 def notes(lab: LabResult, folder: Path, top: Path) -> list[str]:
@@ -39,13 +43,18 @@ def notes(lab: LabResult, folder: Path, top: Path) -> list[str]:
         lines.append(f"The programs cannot find {module}{path.suffix or '/'}: {why}")
     if lab.fault:  # A gate may miss the .proto before it starts a program.
         protos = _missing_protos([*work_files(folder), *known_lab.given.values()])
-        lines += [f"The lab's folder lacks {name}" for name in protos]
+        lines += [_NO_PROTO + name for name in protos]
     return lines
 
 
 def noted(lab: LabResult) -> dict[str, str]:
     """Return by module the file or folder that such a note names."""
-    return {hit[2]: hit[1] for hit in map(_NOTE.match, lab.notes) if hit}
+    files = {hit[2]: hit[1] for hit in map(_NOTE.match, lab.notes) if hit}
+    for note in lab.notes:
+        if note.startswith(_NO_PROTO):
+            proto = note.removeprefix(_NO_PROTO)
+            files[proto.replace(".proto", "_pb2")] = proto
+    return files
 
 
 def _missing_protos(files: list[Path]) -> list[str]:

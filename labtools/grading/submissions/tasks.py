@@ -2,13 +2,10 @@
 
 The setting `task_edition` says so. Without it, the wording of the first of these decides: the
 TASK.md of a teacher's own lab; the sentences in the teacher's rubric, with the TASK.md of the kit
-that has this rubric; the TASK.md in the submission, if it is as a release has written it. Without
-any of them, the task is that of the first release that has given a mark for the lab in OUT, or else
-today's.
+that has this rubric. Without either, the task is that of the first release that has given a mark
+for the lab in OUT, or else today's. No file of a student has a say.
 """
 
-import hashlib
-import re
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
@@ -23,29 +20,6 @@ from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, Rubric
 from labtools.grading.submissions.tables import read_text
 
 _MOST = 100_000  # bytes, about ten times our longest task
-# The released tasks that lack a rule: by its `_fingerprint`, the last release that had each.
-_RELEASED = {
-    # Lab 1
-    "9493ada9074c": "1.1.0",
-    "5ae043584e90": "1.2.0",
-    "e6e7e9c57902": "1.3.0",
-    "8f8f15eb1938": "1.4.0",
-    "8ae7b7f5b54e": "1.5.0",
-    # Lab 3
-    "7e57925f5515": "1.1.0",
-    "bf3e0ad6b49e": "1.2.0",
-    "3243bdf25073": "1.4.0",
-    "4e9c5edf5a3a": "1.9.0",
-    # Lab 6
-    "8501372e3bc9": "1.1.0",
-    "0566ae0a3c12": "1.2.0",
-    "3b4c161fb741": "1.3.0",
-    # Lab 6b
-    "7298cff76bc0": "1.1.0",
-    "1461a3e66dc7": "1.2.0",
-    "8717312b694e": "1.3.0",
-    "0dd2289edbd3": "1.4.0",
-}
 
 
 def of_class(lab: LabId, rubric: Rubric, edition: str = "") -> Task:
@@ -69,28 +43,6 @@ def of_record(task: Task, releases: Iterable[str]) -> Task:
         return task
     source = f"the task of release {first}, which first marked this lab,"
     return replace(task, graded_by=first, source=source)
-
-
-def of_student(task: Task, folder: Path) -> Task:
-    """Return the class's task, or else the one that a starter has left in a lab's folder.
-
-    A student can edit that file, so only the text of a release can waive a rule.
-    """
-    text = _read(folder)
-    if task.text or not text:
-        return task
-    if not replace(task, text=text).lacking:
-        return replace(task, graded_by="")
-    if release := _RELEASED.get(_fingerprint(text)):
-        return replace(task, graded_by=release, source="the TASK.md in the submission")
-    return task
-
-
-def _fingerprint(text: str) -> str:
-    """Return a hash of a task without what differs between kits: its tables and commands."""
-    without_tables = re.sub(r"(?m)^\|.*", "", text)
-    words = without_tables.replace("python -m labtools ", "labs ").split()
-    return hashlib.sha256(" ".join(words).encode()).hexdigest()[:12]
 
 
 def how_to_settle(lab: LabId) -> str:

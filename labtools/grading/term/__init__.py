@@ -5,7 +5,7 @@ basis        what a mark depends on, and so when a submission is graded again
 packed       keeps the evidence of recorded results compressed in memory
 journal      makes each change to OUT, so that it can be taken back
 later_runs   finds a run that the journal lacks, by the seals of its steps
-undone_ties  keeps across --undo which submission an override was written for
+undone       keeps across --undo the overrides' submissions, and the grades that went out
 removal      erases a student whom the teacher has removed from the rest of OUT
 copies       of the teacher's files; saved_settings has the options that name them
 violations   keeps a safety violation that a later run does not show
@@ -23,9 +23,8 @@ downloads    looks into the submissions; intake enters them
 statuses     reads from Moodle's worksheet which submissions are late, or drafts
 starters     tells a starter from a student's own programs
 decisions    ties the overrides to submissions; override_files joins those of several files
-             recovered_rows reads them from a report, if the record lacks them
+holds        keeps a mark out of the gradebook while it would rest on a guess
 publishing   writes the pages, with gradebook, feedback and similarity
-own_grades   decides between the grader's grade and a tutor's
 cache        lets student_reports and similarity redo only what is new
 columns      finds a lab's column in the gradebook; assignments, the marks of a Moodle worksheet
 comparable   chooses the files, and the parts of their code, that similarity compares

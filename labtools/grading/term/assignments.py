@@ -22,14 +22,14 @@ class Assignment:
         self, rows: list[tuple[Line, Account]], handed_in: Container[tuple[Work, str]]
     ) -> None:
         self._handed_in = handed_in
-        self.most: dict[LabId, float] = {}  # the points that each of its labs can bring
+        self.samples: dict[LabId, Work] = {}  # of each of its labs, for the points that it has
         self._works: dict[Account, list[Work]] = {}
         for line, account in rows:
             own = [work for work in account.works if self._came_in(work, line)]
             own = [work for work in own if work.content != NOTHING or work.override.points]
             self._works[account] = own
             for work in own:
-                self.most[work.lab] = account.current[work.lab].result.most
+                self.samples[work.lab] = account.current[work.lab]
         self._retaken: set[LabId] = set()
         for line, account in rows:
             for lab in account.current:
@@ -57,7 +57,7 @@ class Assignment:
         largest = max(reversed(list(named)), key=students.__getitem__, default="")
         if students[largest] > len(coming) and named[largest]:
             return set(named[largest])
-        return _of_most(handed_in) or set(self.most)
+        return _of_most(handed_in) or set(self.samples)
 
     def has(self, line: Line, account: Account, lab: LabId) -> bool:
         """Tell whether a student's mark in a lab belongs here.
@@ -130,7 +130,7 @@ def labs_of_others(term: Term, sheet: ClassList | None) -> set[LabId]:
     if not sheet or sheet.lms != MOODLE:
         return set()
     rows = [(line, term.accounts[line.account]) for line in sheet.lines]
-    own = set(Assignment(rows, ()).most)
+    own = set(Assignment(rows, ()).samples)
     assigned: set[LabId] = set()
     for _, account in rows:
         assigned.update(lab for lab in account.current if _ids(account, lab))

@@ -173,13 +173,13 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         line.identifier = hit[0]
         line.is_reopened = any(map(_says_reopened, row[1:grade]))
         if status:
-            parts = _text(row[status]).split(" - ")
+            parts = _status(row[status]).split(" - ")
             line.late = next(filter(_LATE.match, parts), "").rstrip(" -")
             state = parts[0].rstrip(" -")
             line.draft = state if _DRAFT.fullmatch(state) else ""
         else:
             line.late = None
-            cells = map(_text, row[1:grade])
+            cells = map(_status, row[1:grade])
             line.may_be_late = next(filter(_STATUS_WITH_TIME.search, cells), "").rstrip(" -")
         lines.append(line)
     changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
@@ -190,8 +190,13 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
     )
 
 
+def _status(cell: str) -> str:
+    """Return a status with Moodle's hyphens, of which a spreadsheet may have made dashes."""
+    return re.sub(r"(?<= )[\u2010-\u2015\u2212]", "-", _text(cell))
+
+
 def _says_reopened(cell: str) -> bool:
-    state, _, _ = _text(cell).partition(" - ")
+    state, _, _ = _status(cell).partition(" - ")
     return state.rstrip(" -").lower() in _REOPENED
 
 

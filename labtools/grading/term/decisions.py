@@ -2,13 +2,15 @@
 
 The file belongs to the teacher and is never changed, so the record keeps the ties. A row that is
 new was written for the submission that the teacher could see: the one that counted before this
-run. The column `work` names another.
+run. The column `work` names another. holds.py has what a later submission does to such a row.
 """
 
 import functools
+import time
 from collections import defaultdict
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from pathlib import Path
 
 from labtools.catalog import LabId, label
@@ -20,13 +22,13 @@ from labtools.grading.submissions import tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
 from labtools.grading.submissions.naming import Names
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
-from labtools.grading.term import override_files, recovered_rows
+from labtools.grading.term import holds, override_files
 from labtools.grading.term.class_lists import ClassList
-from labtools.grading.term.migrations import replaced_rows
-from labtools.grading.term.override_files import normalized
+from labtools.grading.term.migrations import recovered_rows, replaced_rows
+from labtools.grading.term.override_files import name_of, normalized, quoted, said
 from labtools.grading.term.record import NOTHING, Account, Term, Work
 from labtools.grading.term.saved_settings import from_out
-from labtools.grading.term.undone_ties import UndoneTies
+from labtools.grading.term.undone import Undone
 
 
 @dataclass
@@ -47,7 +49,7 @@ def tie(
 ) -> list[str]:
     """Give each submission a file's overrides; raise Unusable for a row that cannot be applied.
 
-    Return what the teacher must know about the rows of other files.
+    Return what the teacher must know about rows that have to wait, and about those of other files.
 
     Args:
         seen: the submissions that the record had before this run.
@@ -60,64 +62,40 @@ def tie(
         _rename(term, place, source)
     rows = _read(term, copy or path, options, class_list) if path else {}
     date = (copy or path).stat().st_mtime if path else 0
-    undone_ties = UndoneTies(term)
+    undone = Undone(term)
     notices: list[str] = []
     for account in term:
         for lab, current in account.current.items():
-            own = rows.get((account.name, lab), [])
+            read = rows.pop((account.name, lab), [])
             works = account.works_on(lab)
-            is_first_run = not any(entry.listed for entry in account.history)
-            for work in works:
-                recovered_rows.hand_over(work, source, [row.cells for row in own], is_first_run)
-            own = _without_replaced(own, account, lab, source, date)
+            cells = replaced_rows.counting(account, lab, source, [row.cells for row in read], date)
+            own = [replace(row, cells=kept) for row, kept in zip(read, cells, strict=True) if kept]
             if not own and not any(source in work.rows_by_file for work in works):
                 continue
             rows_before = current.rows
             of_other_files = _of_other_files(current, source)
-            was_tied = functools.partial(undone_ties.has, account)
+            was_tied = functools.partial(undone.was_tied, account)
             tied = _assign(own, works, source, seen, was_tied)
             for work, of_work in zip(works, tied, strict=True):
                 override_files.enter(work, source, place, [row.cells for row in of_work])
             is_edited = current.rows != rows_before
             if current in due or is_edited:
-                _apply(current, tied[-1], options.tests(lab) if current in due else current.tests)
+                apply(current, options.tests(lab) if current in due else current.tests, tied[-1])
             if is_edited and tied[-1]:
                 notices += _joined(account, current, source, of_other_files)
-                if last := account.last_mark(lab):
-                    last.answered = True
+    for (name, lab), waiting in rows.items():
+        notices += [
+            f"{row.place} ({_in_brief(row.cells)}) changes nothing so far, since {name} has not "
+            f"handed in lab {label(lab)}"
+            for row in waiting
+        ]
     return notices
 
 
-def carry_over(old: Work, new: Work) -> None:
-    """Move a submission's overrides to the next one, which has the same code."""
-    new.rows = old.rows
-    new.rows_by_file = old.rows_by_file
-    new.rows_file = old.rows_file
-    new.override = old.override
-    old.rows = []
-    old.rows_by_file = {}
-    old.rows_file = ""
-    old.override = Override()
-
-
-def _without_replaced(
-    rows: list[_Row], account: Account, lab: LabId, source: str, date: float
-) -> list[_Row]:
-    replaced = replaced_rows.update(account, lab, source, [row.cells for row in rows], date)
-    counting = []
-    for row in rows:
-        if row.cells not in replaced:
-            counting.append(row)
-        elif "command" in row.cells:  # The recorded result may have come from that command.
-            columns = row.cells.keys() - override_files.POINTS
-            counting.append(replace(row, cells={key: row.cells[key] for key in sorted(columns)}))
-    return counting
-
-
-def unsettled(out: Path, account: Account, lab: LabId) -> Iterator[str]:
-    """Yield a line on each way in which a mark depends on how two files of overrides are joined."""
-    if rows := override_files.combined(account.current[lab]):
-        parts = " and ".join(f"{_name(file)} ({_quoted(row)})" for file, row in rows)
+def combined(out: Path, work: Work) -> Iterator[str]:
+    """Yield a line if a mark depends on how two files of overrides are joined."""
+    if rows := override_files.combined(work):
+        parts = " and ".join(f"{name_of(file)} ({quoted(row)})" for file, row in rows)
         line = (
             f"the mark combines your rows in {parts}. If all are meant, copy them into one of "
             "these files; if not, delete the wrong row. Then grade with that file as --overrides"
@@ -125,14 +103,6 @@ def unsettled(out: Path, account: Account, lab: LabId) -> Iterator[str]:
         if not all((out / file).exists() for file, _ in rows):
             line += ". To cancel an adjustment whose file is gone, repeat its row with adjust 0"
         yield line
-    for work in account.works_on(lab):
-        for file, replaced in work.replaced_rows.items():
-            yield (
-                f"your row in {_name(file)} ({'; '.join(map(_quoted, replaced))}) does not count, "
-                "since it matches one that another file had replaced before the upgrade. Delete "
-                f"it, and grade with {_name(file)} as --overrides. To let it count, move it into "
-                "the file that has this student's other rows for the lab"
-            )
 
 
 def unread_files(term: Term, read: list[Path]) -> Iterator[str]:
@@ -140,12 +110,8 @@ def unread_files(term: Term, read: list[Path]) -> Iterator[str]:
     sources = {_source(term, path) for path in read}
     works = (work for account in term for work in account.current.values())
     counting = {file for work in works for file, _ in override_files.in_force(work)}
-    if recovered_rows.FILE in counting:
-        yield (
-            "the overrides that an older grader has applied still count, as the students' reports "
-            "show them. To change one, repeat its row with other points, or with adjust 0"
-        )
-    if names := ", ".join(map(_name, sorted(counting - sources - {recovered_rows.FILE}))):
+    yield from recovered_rows.notices(counting)
+    if names := ", ".join(map(name_of, sorted(counting - sources - {recovered_rows.FILE}))):
         yield (
             f"the recorded rows of {names} still count; to change them, edit the file and give it "
             "as --overrides"
@@ -165,7 +131,7 @@ def _source(term: Term, path: Path | None) -> str:
 
 
 def _rename(term: Term, place: str, source: str) -> None:
-    """Give a file today's name in the record. It has another in format 9, or if OUT has moved."""
+    """Give a file today's name in the record. It has another if OUT has moved."""
     for account in term:
         for work in account.works:
             files = list(work.rows_by_file)
@@ -175,24 +141,26 @@ def _rename(term: Term, place: str, source: str) -> None:
             }
 
 
-def _apply(work: Work, read: list[_Row], tests: list[Test]) -> None:
+def apply(work: Work, tests: list[Test], read: Sequence[_Row] = ()) -> None:
     """Make a submission's override of its rows in force, of which some have just been read."""
-    override = Override()
+    override = Override(spared=work.override.spared)
     for file, cells in override_files.in_force(work):
         if recovered_rows.is_in_hidden_sum(cells, work.lab, tests):
             continue
         places = (row.place for row in read if row.cells == cells)
-        with tables.located(next(places, f"a recorded row of {_name(file)}")):
+        with tables.located(next(places, f"a recorded row of {name_of(file)}")):
             apply_row(cells, override, work.lab, tests)
-    if work.like and override.findings - work.override.findings:
-        work.is_explained = True
+    if override.points != work.override.points:
+        work.decided["points"] = time.time()
+    if override.adjust != work.override.adjust:
+        work.decided["adjust"] = time.time()
     work.override = override
 
 
 def _of_other_files(work: Work, source: str) -> list[tuple[str, tables.Row]]:
     """Return the rows in force that can change a mark, and that another file has."""
     rows = override_files.in_force(work)
-    return [(file, cells) for file, cells in rows if file != source and _said(cells)]
+    return [(file, cells) for file, cells in rows if file != source and said(cells)]
 
 
 def _joined(
@@ -201,57 +169,36 @@ def _joined(
     """Yield what a new decision has done to those in other files, which it may have overlooked."""
     now = _of_other_files(work, source)
     for file, cells in before:
-        start = f"{account.name}: Lab {label(work.lab)}: your row in {_name(file)} ({_said(cells)})"
+        start = (
+            f"{account.name}: Lab {label(work.lab)}: your row in {name_of(file)} ({said(cells)})"
+        )
         if (file, cells) in now:
-            yield f"{start} still counts, beside those in {_name(source)}"
+            yield f"{start} still counts, beside those in {name_of(source)}"
         elif normalized(cells) not in map(normalized, work.rows):
-            yield f"{start} is overruled by one in {_name(source)}"
+            yield f"{start} is overruled by one in {name_of(source)}"
 
 
-def _name(file: str) -> str:
-    return file.removeprefix("../") or "OUT/overrides.csv"
+def without_effect(term: Term, due: list[LabId]) -> Iterator[str]:
+    """Yield a line for each row on these labs that neither counts nor holds a mark back."""
+    for account, lab in product(term, due):
+        if lab not in account.current:
+            continue
+        *earlier, current = account.works_on(lab)
+        start = f"{account.name}: Lab {label(lab)}: your row"
+        if account.mark(lab).state == "absent" and current.override.adjust:
+            yield f"{start} with adjust changes nothing, since the lab was not found"
+        for count, work in enumerate(earlier, 1):
+            for row in work.rows:
+                if "work" not in row and not holds.is_unsettled(row, current):
+                    yield (
+                        f"{start} ({_in_brief(row)}) was for submission {count}, and does not "
+                        f"apply to submission {len(earlier) + 1}: delete it, or fill in `work`"
+                    )
 
 
-def _said(row: tables.Row) -> str:
-    """Return the cells of a row that can change a mark."""
-    return ", ".join(f"{key} {row[key]}" for key in override_files.DECIDING if key in row)
-
-
-def _quoted(row: tables.Row) -> str:
-    return f'{_said(row)}, "{row["comment"]}"' if "comment" in row else _said(row)
-
-
-def lapsed(account: Account, lab: LabId) -> list[str]:
-    """Return a line for each override of a replaced submission that has nothing under `work`."""
-    works = account.works_on(lab)
-    *replaced, _current = works
-    lines = []
-    for count, work in enumerate(replaced, 1):
-        for row in work.rows:
-            said = _said(row)
-            if said and "work" not in row:
-                lines.append(
-                    f"your override ({said}) was for submission {count} and does not "
-                    f"apply to submission {len(works)}: delete its row, or write under `work` the "
-                    "number of the submission that it is for"
-                )
-    return lines
-
-
-def newly_lapsed(term: Term) -> Iterator[str]:
-    """Yield a line for each decision that a submission has ended since the last complete run."""
-    for account in term:
-        for lab in account.current:
-            works = account.works_on(lab)
-            marks = [entry for entry in account.history if entry.lab == lab]
-            if len(works) < 2 or any(mark.listed and mark.work == len(works) for mark in marks):
-                continue
-            rows = [_said(row) for work in works[:-1] for row in work.rows if _said(row)]
-            if rows:
-                yield (
-                    f"{account.name}: Lab {label(lab)}: new programs were handed in, so your "
-                    f"override for the earlier ones does not count ({'; '.join(rows)})"
-                )
+def _in_brief(row: tables.Row) -> str:
+    """Name a row without its comment, which a removed student must not leave in a page."""
+    return said(row) or "a comment"
 
 
 def split_groups(term: Term, due: list[LabId]) -> list[str]:
@@ -283,21 +230,24 @@ def _read(
 ) -> dict[tuple[str, LabId], list[_Row]]:
     names = Names(term.roster(), class_list.groups if class_list else ())
     rows = defaultdict(list)
-    graded = {work.lab: work.tests for account in term for work in account.works}
+    works = [work for account in term for work in account.current.values()]
+    works.sort(key=lambda work: work.result.most)  # A resit's rubric may allow fewer points.
+    graded = {work.lab: work.tests for work in works}
     for place, cells in tables.read_table(path, REQUIRED, OPTIONAL):
         with tables.located(place):
             word = cells.pop("submission")
             lab = tables.parse_lab(cells.pop("lab"))
             cells = {column: cell for column, cell in cells.items() if column in OPTIONAL}
             accounts = _accounts_of_row(term, names, word, lab, "command" in cells)
+            back = None
             if lab not in accounts[0].current:
                 tests = graded.get(lab) or options.tests(lab)
                 if tests:
                     apply_row(cells, Override(), lab, tests)
-                if lab not in graded or "points" not in cells:
-                    continue  # The row applies once the lab is handed in.
-                _not_handed_in(accounts[0], lab, replace(options, rubric=tests))
-            back = _steps_back(cells, accounts[0], lab)
+                if tests and lab in graded and "points" in cells:
+                    _not_handed_in(accounts[0], lab, replace(options, rubric=tests))
+            if lab in accounts[0].current:  # Otherwise the row waits until it is handed in.
+                back = _steps_back(cells, accounts[0], lab)
         for account in accounts:
             rows[account.name, lab].append(_Row(place, cells, back))
     return rows
@@ -323,8 +273,8 @@ def _accounts_of_row(
     """Return the students of a row: one, or all members of a group."""
     folders = names.students(word, lab)
     work = term.accounts[folders[0]].current.get(lab)
-    # A group's submission runs once. In earlier releases, a member's name stood for the group.
-    if work and work.receipt.group and (is_command or work.adopted):
+    # A group's submission runs once, so one command holds for all its members.
+    if work and work.receipt.group and (is_command or recovered_rows.names_group_by_member(work)):
         folders = list(dict.fromkeys(folders + names.group_of(folders[0], lab)))
     return [term.accounts[folder] for folder in folders]
 
@@ -337,6 +287,12 @@ def _steps_back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
     if named not in range(1, count + 1):
         raise ValueError(f"'work' takes 1 to {count} for lab {label(lab)} here, not {named}")
     return count - int(named)
+
+
+def _is_penalty_for_nothing(cells: tables.Row, work: Work) -> bool:
+    """Tell whether a row has had no mark to lower, and so waits for the lab to be handed in."""
+    has_mark = work.content != NOTHING or work.override.points or work.override.commands
+    return "adjust" in cells and work.override.adjust < 0 and not has_mark
 
 
 def _assign(
@@ -365,6 +321,8 @@ def _assign(
         elif known:
             place = known[-1]
             left[place].remove(wanted)
+            if place == visible and _is_penalty_for_nothing(row.cells, works[place]):
+                place = -1
         else:
             is_for_late_work = works[visible].content == NOTHING and "points" not in row.cells
             place = -1 if is_for_late_work else visible

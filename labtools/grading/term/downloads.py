@@ -40,7 +40,6 @@ class Files:
     sources: dict[str, str] = field(default_factory=dict)
     seed: int | None = None
     has_rival: bool = False  # another folder would fit as well
-    littered: str = ""  # the digest with a file manager's files, as release 1.2.0 has stored it
     is_begun: bool = False  # It is a starter, but its first milestone is done.
     programs: str = ""  # their digest; see programs.py
 
@@ -96,6 +95,7 @@ class HandIn:
         for account, work in self.works:
             if (
                 not work.result.judged
+                or work.needs_run
                 or basis.basis(work.lab, options, packages).items() - work.basis.items()
                 or (new_marks and basis.KEPT in work.basis)
                 or account.name in term.to_regrade
@@ -133,6 +133,7 @@ class HandIn:
                 self.doubt(account, work.lab, f"could not be graded again ({_why_unjudged(new)})")
             elif not new_marks and upgrades.is_to_keep(work, result, today):
                 upgrades.keep(work, result, today)
+                work.needs_run = False
             else:
                 if account.mark(work.lab).is_given and not new.is_given:
                     result = replace(result, notes=[*result.notes, _WITHDRAWN])
@@ -140,6 +141,7 @@ class HandIn:
                 work.sandbox = sandbox
                 work.basis = today
                 work.checks = checks
+                work.needs_run = False
         accounts = {account.name: account for account, _ in self.works}
         return list(accounts.values())
 
@@ -314,7 +316,6 @@ def _scan(hand_in: HandIn, labs: list[LabId]) -> None:
 
 def _read(found: Found, lab_folders: list[Path]) -> Files:
     digest = hashlib.sha256()
-    littered = hashlib.sha256()
     is_built = bool(known.get(found.lab).lab.build)
     for path in work_files(found.folder):
         # No check gets a compiled file, so it does not make a submission new.
@@ -322,12 +323,11 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
             continue
         name = path.relative_to(found.folder).as_posix()
         # An archive has been unpacked beside itself, and its bytes differ each time it is packed.
-        if not path.with_name(f"{path.name}-unpacked").is_dir():
-            entry = ascii((name, submissions.digest(path))).encode()
-            littered.update(entry)
-            # A file manager writes these when the teacher only looks into a folder.
-            if path.name not in LITTER and not path.name.startswith((".DS_Store", "._")):
-                digest.update(entry)
+        is_archive = path.with_name(f"{path.name}-unpacked").is_dir()
+        # A file manager writes these when the teacher only looks into a folder.
+        is_litter = path.name in LITTER or path.name.startswith((".DS_Store", "._"))
+        if not (is_archive or is_litter):
+            digest.update(ascii((name, submissions.digest(path))).encode())
     own_paths = own_files(found.folder, set(lab_folders) - _homes(found))
     sources = _sources(found, own_paths)
     libraries = _of_libraries(found)
@@ -337,7 +337,6 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
         sources=sources,
         seed=seed_of(found),
         has_rival=bool(found.others),
-        littered=littered.hexdigest(),
         is_begun=starters.has_only_copied_lab_6(sources),
         programs=programs.digest(found, own_paths) + libraries,
     )
@@ -358,6 +357,13 @@ def _of_libraries(found: Found) -> str:
         if is_library(name):
             digests.append((name, submissions.digest(path)))
     return "+" + basis.hashed(digests)
+
+
+def have_other_libraries(digest: str, other: str) -> bool:
+    """Tell whether two labs differ in their packages, which the digest of an upload leaves out."""
+    _, _, libraries = digest.partition("+")
+    _, _, other_libraries = other.partition("+")
+    return bool(libraries and other_libraries) and libraries != other_libraries
 
 
 def _sources(found: Found, own_paths: list[Path]) -> dict[str, str]:

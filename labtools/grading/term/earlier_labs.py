@@ -1,7 +1,7 @@
 """Leave a student's marked labs alone when a download without --labs brings a new lab.
 
 Students may hand in their whole repository each week. An edit of last week's lab is then no
-resubmission, which would replace the mark and end the teacher's overrides.
+resubmission, which would replace the mark or hold it back.
 """
 
 from collections.abc import Iterator
@@ -47,7 +47,7 @@ def _is_marked(account: Account, lab: LabId) -> bool:
         return False
     mark = account.mark(lab)
     has_programs = account.current[lab].content == PROGRAMS
-    return mark.state == "overridden" or (mark.is_given and has_programs)
+    return mark.state in ("overridden", "held") or (mark.is_given and has_programs)
 
 
 def notices(changed: dict[LabId, list[str]]) -> Iterator[str]:

@@ -14,8 +14,11 @@ from labtools.grading.term.identity import letters
 def lines_of_group(lines: list[Line], title: str, lms: str) -> list[Line]:
     """Return the rows of today's members of a group; raise Unusable if several groups fit."""
     names = _groups_called(lines, title, lms)
+    advice = "rename a group in Moodle, and download anew" if lms else "name it after one"
+    if not any(line.identifier for line in lines):  # A person has typed them, and not Moodle.
+        names = [name for name in _groups_in(lines) if name in names or _are_alike(name, title)]
+        advice = "in the class list, spell them alike if they are one group, or else rename one"
     if len(names) > 1:
-        advice = "rename a group in Moodle, and download anew" if lms else "name it after one"
         raise Unusable(f"the folder of {title} fits the groups {listed(names)}: {advice}")
     return [line for line in lines if names and names[0] in line.groups]
 
@@ -30,9 +33,13 @@ def is_of_group(receipt: Receipt, title: str, lms: str, lines: list[Line]) -> bo
     return not (recorded and today) or recorded == today
 
 
+def _groups_in(lines: list[Line]) -> list[str]:
+    return sorted({name for line in lines for name in line.groups if name})
+
+
 def _groups_called(lines: list[Line], title: str, lms: str) -> list[str]:
     """Return the groups that have exactly this name, or else a name like it."""
-    names = sorted({name for line in lines for name in line.groups if name})
+    names = _groups_in(lines)
     spelling: Callable[[str], str] = in_moodle_download if lms == MOODLE else str
     exact = [name for name in names if spelling(name) == title]
     return exact or [name for name in names if _are_alike(name, title)]

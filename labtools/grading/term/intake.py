@@ -18,13 +18,14 @@ from labtools.grading.term import (
     downloads,
     earlier_labs,
     groups,
-    programs,
+    holds,
     statuses,
     students,
 )
 from labtools.grading.term.classroom import ClassroomDirectory
 from labtools.grading.term.copies import reading
-from labtools.grading.term.downloads import Files, HandIn
+from labtools.grading.term.downloads import HandIn, have_other_libraries
+from labtools.grading.term.migrations import digests
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
 
@@ -38,7 +39,7 @@ def take_in(
 
     The tasks in `options` get what the record shows of their editions.
     """
-    _date_tasks(term, options)
+    date_tasks(term, options)
     seen = {work for account in term for work in account.works}
     lines = run.class_list.lines if run.class_list else []
     names_before = students.listed_names(term)
@@ -59,6 +60,7 @@ def take_in(
     if maps:
         with reading("map", "map" in run.remembered):
             downloads.follow_maps(term, run, hand_ins, maps)
+    digests.fill_in(hand_ins)
     if not run.are_labs_named:
         assignments.leave_out_strays(term, run, hand_ins)
         earlier_labs.pass_over(hand_ins)
@@ -70,6 +72,7 @@ def take_in(
         copy = run.stand_ins.get(path) if path else None
         with reading("overrides", is_remembered):
             run.notices += decisions.tie(term, path, options, seen, due, copy, run.class_list)
+    holds.update(term, seen)
     statuses.enter(term, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
@@ -84,7 +87,8 @@ def take_in(
     return hand_ins
 
 
-def _date_tasks(term: Term, options: Options) -> None:
+def date_tasks(term: Term, options: Options) -> None:
+    """Give the tasks what the record shows of their editions."""
     # The history keeps a mark's release also after --new-marks has replaced its result.
     entries = [entry for account in term for entry in account.history]
     for lab, task in options.tasks.items():
@@ -157,7 +161,7 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[La
             if other_work.receipt.place == work.receipt.place:
                 both = f"{other.submission.name} and {hand_in.submission.name}"
                 hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
-            elif is_later(other_work, account.works_on(lab), other.of(lab)):
+            elif is_later(other_work, account.works_on(lab)):
                 _skip(run, other, account, other_work)  # Only a repeated download ranks above it.
 
 
@@ -194,7 +198,7 @@ def _is_passed_over(hand_in: HandIn, account: Account, new: Work) -> bool:
     if (account, new.lab) not in hand_in.passed_over:
         return False
     old = account.current[new.lab]
-    return new.progress >= old.progress and not _is_same(old, new, hand_in.of(new.lab))
+    return new.progress >= old.progress and not is_repeat(old, new)
 
 
 def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
@@ -202,10 +206,10 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
     has_serials = all(new.receipt.serial for _, new in offers)
 
     def rank(offer: _Offer) -> tuple[float, ...]:
-        hand_in, new = offer
+        _, new = offer
         if has_serials:
             return *new.progress, new.receipt.serial, new.receipt.date
-        repeats = [is_repeat(work, new, hand_in.of(new.lab)) for work in works]
+        repeats = [is_repeat(work, new) for work in works]
         is_replaced = any(repeats) and not repeats[-1]
         first_date = min(work.receipt.date for _, work in offers if work.programs == new.programs)
         return *new.progress, not is_replaced, first_date, new.receipt.date
@@ -215,15 +219,10 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
 
 def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     works = account.works_on(new.lab)
-    files = hand_in.of(new.lab)
-    if works and _is_same(works[-1], new, files):
+    if works and is_repeat(works[-1], new):
         _refresh(works[-1], new, is_alone=len(hand_in.files) == 1)
-    elif not works or (
-        is_later(new, works, files) and (new.content != NOTHING or not hand_in.files)
-    ):
+    elif not works or (is_later(new, works) and (new.content != NOTHING or not hand_in.files)):
         account.works.append(new)
-        if works and _has_same_code(works[-1], new):
-            decisions.carry_over(works[-1], new)
     else:
         _skip(run, hand_in, account, new)
         return
@@ -233,52 +232,27 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
         run.handed_in.add((counting, new.receipt.id))
 
 
-def is_repeat(old: Work, new: Work, files: Files) -> bool:
-    """Tell whether the record shows that two submissions have the same programs."""
-    # `upload` leaves out the installed packages, and so does a digest that 1.3.0 has stored.
-    own, _, libraries = old.digest.partition("+")
-    new_own, _, new_libraries = new.digest.partition("+")
-    if libraries and new_libraries and libraries != new_libraries:
-        return False
-    if old.programs and new.programs:
-        return old.programs == new.programs or old.upload == new.upload
-    if old.upload:
-        return old.upload == new.upload or own in {new_own, files.littered} - {""}
-    # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
-    if old.receipt.serial and new.receipt.serial:
-        return old.receipt.serial == new.receipt.serial
-    return files.seed is not None and old.result.seed == files.seed
+def is_repeat(old: Work, new: Work) -> bool:
+    """Tell whether two submissions have the same programs."""
+    if old.programs and old.programs == new.programs:
+        return True
+    return old.upload == new.upload and not have_other_libraries(old.digest, new.digest)
 
 
-def _has_same_code(old: Work, new: Work) -> bool:
-    if old.programs:
-        return programs.have_same_code(old.programs, new.programs)
-    return bool(old.sources) and old.sources == new.sources  # Format 12 has no other sign of it.
-
-
-def _repeated(works: list[Work], new: Work, files: Files) -> list[Work]:
+def _repeated(works: list[Work], new: Work) -> list[Work]:
     """Return the submissions that a new one repeats.
 
-    Next week's program in the same folder must not bring back code that a resit has replaced.
+    Next week's program in the same folder must not bring back those that a resit has replaced.
     """
-    has_other_code = new.content == PROGRAMS and not _has_same_code(works[-1], new)
-    return [
-        work
-        for work in works
-        if is_repeat(work, new, files) or (has_other_code and _has_same_code(work, new))
-    ]
+
+    def is_extended(work: Work) -> bool:
+        return bool(work.sources) and work.sources.items() <= new.sources.items()
+
+    goes_back = new.content == PROGRAMS and not is_extended(works[-1])
+    return [work for work in works if is_repeat(work, new) or (goes_back and is_extended(work))]
 
 
-def _is_same(old: Work, new: Work, files: Files) -> bool:
-    """Tell whether `new` repeats `old`. If an older grader stored `old`, assume so in doubt."""
-    if old.upload or (old.receipt.serial and new.receipt.serial):
-        return is_repeat(old, new, files)
-    if (old.content == NOTHING) != (new.content == NOTHING):
-        return False
-    return old.result.seed in (None, files.seed) or new.receipt.date <= old.receipt.date
-
-
-def is_later(new: Work, works: list[Work], files: Files) -> bool:
+def is_later(new: Work, works: list[Work]) -> bool:
     """Tell whether a submission replaces the last of these. A starter never replaces programs."""
     old = works[-1]
     serial = max(work.receipt.serial for work in works)
@@ -289,7 +263,7 @@ def is_later(new: Work, works: list[Work], files: Files) -> bool:
     if new.receipt.serial > old.receipt.serial > 0:
         return True
     # A download has a new date each time, also for the files that it had before.
-    if _repeated(works, new, files):
+    if _repeated(works, new):
         return False
     return new.receipt.place == old.receipt.place or new.receipt.date >= old.receipt.date
 
@@ -301,9 +275,9 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
     if now.lms == MOODLE:  # This run may lack the worksheet.
         now = replace(now, late=before.late)
     # A later week's submission may have this lab too, but its receipt is of another assignment.
-    is_same_assignment = is_alone or old.upload in ("", new.upload)
+    is_same_assignment = is_alone or old.upload == new.upload
     if is_same_assignment and before.id in ("", now.id) and now.serial >= before.serial:
-        is_dated = old.upload and old.content != NOTHING
+        is_dated = old.content != NOTHING
         old.receipt = replace(now, date=before.date, place=before.place) if is_dated else now
     old.content = new.content
     old.digest = new.digest
@@ -316,10 +290,7 @@ def _skip(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     """Tell why a submission does not count, unless that is to be expected."""
     works = account.works_on(new.lab)
     name = hand_in.submission.name
-    repeated = _repeated(works, new, hand_in.of(new.lab))
-    for work in repeated:
-        # Release 1.2.0 erased the sources of replaced submissions.
-        work.sources = work.sources or new.sources
+    repeated = _repeated(works, new)
     counting = works[-1].receipt
     is_newer = new.receipt.date >= counting.date or new.receipt.place == counting.place
     if repeated and is_newer and new.content == PROGRAMS:

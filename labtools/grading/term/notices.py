@@ -35,7 +35,7 @@ def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
 
 def _is_graded(work: Work) -> bool:
     """Tell whether the grader has given a mark, and the teacher has not replaced it."""
-    if WHOLE_LAB in work.override.points:
+    if WHOLE_LAB in work.override.points or work.needs_run:
         return False
     is_there = work.content != NOTHING or bool(work.override.commands)
     return KEPT in work.basis or (is_there and Mark(work.result, work.override).is_given)
@@ -47,7 +47,7 @@ def _different_rubrics(lab: LabId, works: _Works) -> Iterator[str]:
         yield (
             f"The marks of lab {label(lab)} come from different rubrics (one for {groups}). The "
             "top of index.html names the rubric of each download. Unless you intend this, grade "
-            "the others again, with the class's --rubric if you had given them another"
+            "the others with the class's --rubric"
         )
     elif groups := _groups(recorded, lambda one, other: _hidden(one) == _hidden(other)):
         yield (

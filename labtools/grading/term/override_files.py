@@ -57,6 +57,29 @@ def has_points(row: Row) -> bool:
     return any(column in row for column in POINTS)
 
 
+def is_deciding(row: Row) -> bool:
+    return any(column in row for column in DECIDING)
+
+
+def is_overruled(row: Row, work: Work) -> bool:
+    """Tell whether a submission's own rows decide all that a row of an earlier one does."""
+    return not _without(work, [row], _subjects(work, work.rows))
+
+
+def name_of(file: str) -> str:
+    return file.removeprefix("../") or "OUT/overrides.csv"
+
+
+def said(row: Row) -> str:
+    """Return the cells of a row that can change a mark."""
+    return ", ".join(f"{key} {row[key]}" for key in DECIDING if key in row)
+
+
+def quoted(row: Row) -> str:
+    comment = f'"{row["comment"]}"' if "comment" in row else ""
+    return ", ".join(filter(None, [said(row), comment]))
+
+
 def _points(work: Work, rows: list[Row]) -> set[tuple[_Subject, object]]:
     """Return the numbers in some rows, each with what it decides."""
     cells = ((row, column) for row in rows for column in POINTS if column in row)
@@ -105,8 +128,8 @@ def _roles(work: Work, row: Row) -> list[str]:
 
 def normalized(cells: Row) -> dict[str, object]:
     """Return a row in a form that stays equal if Excel reformats a number or a comment changes."""
-    said: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
-    for column in cells.keys() & POINTS:
+    kept: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
+    for column in cells.keys() & {*POINTS, "work"}:
         with contextlib.suppress(ValueError):  # It is reported when the row is applied.
-            said[column] = parse_number(cells[column], column)
-    return said if said.keys() - {"test"} else dict(cells)
+            kept[column] = parse_number(cells[column], column)
+    return kept if kept.keys() - {"test"} else dict(cells)

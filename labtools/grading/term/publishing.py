@@ -10,15 +10,19 @@ from labtools.catalog import LabId, label, slug
 from labtools.common.words import counted
 from labtools.grading import reports
 from labtools.grading.reports.marks import Sheet
-from labtools.grading.reports.review import Overview, Reason, remaining_cap, some
+from labtools.grading.reports.review import NEW_COMMENT, Overview, Reason, remaining_cap, some
 from labtools.grading.submissions.overrides import WHOLE_LAB
-from labtools.grading.term import decisions, gradebook, similarity, students
+from labtools.grading.term import decisions, gradebook, holds, similarity, students
 from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
 from labtools.grading.term.feedback import make_feedback
-from labtools.grading.term.migrations import results_files
+from labtools.grading.term.migrations import replaced_rows, results_files
 from labtools.grading.term.notices import of_lab
 from labtools.grading.term.record import Account, Run, Term
 from labtools.grading.term.removal import REMOVED
+
+_EXPLAIN = "To settle this, write a new comment on the lab, in a row without adjust."
+_KEPT = "To settle this, give the lab points, or grade with --new-marks."
+_ONLY_ONCE = "This needs no decision, and the next run does not list it."
 
 
 def publish(term: Term, run: Run) -> Overview:
@@ -30,10 +34,11 @@ def publish(term: Term, run: Run) -> Overview:
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     facts = [*run.facts, *decisions.split_groups(term, run.due), *_remaining_caps(sheets, run.due)]
-    facts += decisions.newly_lapsed(term)
+    facts += decisions.without_effect(term, run.due)
     overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(term, run)])
     overview.settings = run.settings
     overview.is_complete = not run.doubts
+    overview.holds += holds.awaiting_runs(term, run)
     gradebook.export(term, run, overview)
     feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
     _write_feedback(term, feedback, overview)
@@ -41,7 +46,7 @@ def publish(term: Term, run: Run) -> Overview:
     for account in term:
         overview.reasons[account.name] = [
             *(Reason(doubt) for name, doubt in run.doubts if name == account.name),
-            *map(Reason, _reasons(term, account)),
+            *_reasons(term, account),
         ]
         overview.history[account.name] = copy.deepcopy(account.history)
     _compare(term, run, overview)
@@ -95,22 +100,28 @@ def _described(account: Account) -> str:
     return f"{account.name} ({about})" if about else account.name
 
 
-def _reasons(term: Term, account: Account) -> list[str]:
-    """Return the changes of a student's marks that the teacher should see, and doubtful rows."""
-    reasons = []
-    for entry in account.history:
-        if entry.is_change and entry.reasons != [OVERRIDE]:
-            is_unasked = {NEW_WORK, GRADER, TASK} & {*entry.reasons}
-            is_loss = entry.points < (entry.before or 0) and is_unasked
-            is_open = entry is account.last_mark(entry.lab) and not entry.answered
-            if not entry.listed or (is_loss and is_open):
-                reasons.append(entry.describe())
+def _reasons(term: Term, account: Account) -> Iterator[Reason]:
+    """Yield the changes of a student's marks that the teacher should see, and doubtful rows."""
     for lab, work in account.current.items():
+        yield from map(Reason, holds.unsettled(account, lab))
+        yield from _changes(account, lab)
         if KEPT in work.basis and WHOLE_LAB not in work.override.points:
-            reasons.append(f"Lab {label(lab)}: {work.basis[KEPT]}")
-        lines = *decisions.lapsed(account, lab), *decisions.unsettled(term.out, account, lab)
-        reasons += [f"Lab {label(lab)}: {line}" for line in lines]
-    return reasons
+            yield Reason(f"Lab {label(lab)}: {work.basis[KEPT]}", _KEPT)
+        lines = *decisions.combined(term.out, work), *replaced_rows.reminders(account, lab)
+        yield from (Reason(f"Lab {label(lab)}: {line}") for line in lines)
+
+
+def _changes(account: Account, lab: LabId) -> Iterator[Reason]:
+    """Yield each new change that no override has made, and a loss until it is reviewed."""
+    history = (entry for entry in account.history if entry.lab == lab)
+    entries = [entry for entry in history if entry.reasons != [OVERRIDE]]
+    for entry in filter(lambda entry: entry.is_change, entries):
+        is_unasked = {NEW_WORK, GRADER, TASK} & {*entry.reasons}
+        is_loss = entry is entries[-1] and entry.points < (entry.before or 0) and is_unasked
+        if is_loss and not account.mark(lab).is_reviewed_since(entry.comments):
+            yield Reason(entry.describe(), NEW_COMMENT)
+        elif not entry.listed:
+            yield Reason(entry.describe(), _ONLY_ONCE)
 
 
 def _compare(term: Term, run: Run, overview: Overview) -> None:
@@ -127,10 +138,11 @@ def _compare(term: Term, run: Run, overview: Overview) -> None:
             like = " and ".join(sorted(resembled))
             if work.like != like:
                 # The next closest classmate takes a removed one's place without a new review.
-                work.is_explained = work.is_explained and REMOVED in work.like
+                if REMOVED not in work.like:
+                    work.comments_before_like = sorted(work.override.findings)
                 work.like = like
                 term.save(account)
-            if not work.is_explained:
+            if not work.override.findings.difference(work.comments_before_like):
                 text = f"Lab {label(lab)}: {match.percent} % like {match.other}"
                 link = quote(f"{similarity.FOLDER}/{slug(lab)}.html") + f"#{match.anchor}"
-                overview.reasons[match.name].append(Reason(text, link))
+                overview.reasons[match.name].append(Reason(text, _EXPLAIN, link))

@@ -8,7 +8,7 @@ added.
 import contextlib
 import json
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -22,7 +22,7 @@ from labtools.grading.common.results import VERSION, LabResult, Points, Test
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
 from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import Receipt
-from labtools.grading.submissions.overrides import Override
+from labtools.grading.submissions.overrides import WHOLE_LAB, Override
 from labtools.grading.submissions.roster import CLASS_FILES
 from labtools.grading.term import starters
 from labtools.grading.term.basis import (
@@ -63,7 +63,7 @@ class Work:
     rows_file: str = ""  # the absolute path of the last file in `rows_by_file`, or empty
     override: Override = field(default_factory=Override)  # what they say
     like: str = ""  # the submission that the teacher has been told it resembles
-    is_explained: bool = False  # the teacher has written a comment on the lab since
+    comments_before_like: list[str] = field(default_factory=list)  # These do not explain it.
     adopted: bool = False  # it comes from an OUT without a record
     checks: str = ""  # that gave the result; see basis.checks
     # Its rows as each file has them, the file that was edited last at the end.
@@ -74,6 +74,14 @@ class Work:
     programs: str = ""  # their digest; see programs.py
     # The digests of the programs that came in beside a new lab, and so did not replace it.
     passed_over: list[str] = field(default_factory=list)
+    earlier_downloads: list[str] = field(default_factory=list)  # that `download` has named
+    # When "points" and "adjust" of its override were last changed; see gradebook/cells.py.
+    decided: dict[str, float] = field(default_factory=dict)
+    # These two hold its mark back; see holds.py.
+    unsettled_rows: list[dict[str, str]] = field(default_factory=list)
+    needs_run: bool = False
+    # An LMS gets its share of its own rubric's points, and not of the class's; see migrations/.
+    has_own_scale: bool = False
 
     @property
     def lab(self) -> LabId:
@@ -91,6 +99,12 @@ class Work:
         """The rubric of its result."""
         return [result.test for result in self.result.results]
 
+    @property
+    def is_held(self) -> bool:
+        return bool(self.unsettled_rows) or (
+            self.needs_run and WHOLE_LAB not in self.override.points
+        )
+
     def hash_of(self, override: Override) -> str:
         """Return how the history identifies an override of this submission."""
         return hashed(self.basis.get(OVERRIDE, ""), override)
@@ -98,13 +112,18 @@ class Work:
 
 @dataclass
 class Exported:
-    """A grade that a run has had for a cell of a roster; see own_grades.py."""
+    """A grade that a run has had for a cell of a roster; see gradebook/cells.py."""
 
     grade: Points
     share: Points  # of the possible points. Unlike the grade, it is the same on every scale.
-    roster: float  # the date of the first roster that it was for
-    date: float  # of that run
+    roster: float  # the date of the last roster that lacked it
+    date: float  # of the first run that had it
     overruled: str = ""  # the grade of a person that it has replaced
+    is_override: bool = False  # An edit of the student's overrides has made it.
+    cell: str | None = None  # what that roster had in its place; older formats do not tell
+    modified: str = ""  # Moodle's words for the date of `cell`
+    was_left_out: bool = False  # of a later gradebook, although it had not arrived
+    withdrawn: float = 0  # when --undo or an edit of the overrides took it back
 
 
 @dataclass(eq=False)
@@ -134,7 +153,7 @@ class Account:
 
     def mark(self, lab: LabId) -> Mark:
         work = self.works_on(lab)[-1]
-        return Mark(work.result, work.override)
+        return Mark(work.result, work.override, work.is_held)
 
     def enter_marks(self) -> None:
         """Add each mark to the history that is new."""
@@ -147,6 +166,7 @@ class Account:
                 basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
                 release = work.result.release
                 entry = Entry(lab, count, mark.score, mark.lab.most, date, basis, release=release)
+                entry.comments = sorted(work.override.findings)
                 self.enter(entry)
 
     def enter(self, entry: Entry) -> None:
@@ -198,8 +218,11 @@ class Run:
     left_out: str = ""  # a line on the labs of the rubric that are not graded
     # Each submission in SUBS that counts, with the id under which SUBS has it.
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
-    # It returns the commands that give today's marks to these submissions of one lab.
+    # These return the commands that give some submissions of one lab today's marks, or a new run.
     to_regrade: Callable[[list[Work]], list[str]] = lambda works: []
+    to_run: Callable[[list[Work]], list[str]] = lambda works: []
+    # By download and lab: the points of the class's rubric, if that download has another.
+    out_of: dict[tuple[str, LabId], float] = field(default_factory=dict)
     more_overrides: list[Path] = field(default_factory=list)  # that are read before `overrides`
     stand_ins: dict[Path, Path] = field(default_factory=dict)  # copies of overrides that are gone
     remembered: set[str] = field(default_factory=set)  # the options that were not typed
@@ -291,8 +314,7 @@ class Term(contextlib.ExitStack):
 
     def overrides(self, path: Path | None = None) -> Overrides:
         """Return the overrides of the submissions that count."""
-        works = ((account.name, work) for account in self for work in account.current.values())
-        return Overrides(path, {(name, work.lab): work.override for name, work in works})
+        return overrides_of(self, path)
 
     def claim(self) -> None:
         """Lock a new OUT before the first write; raise Unusable if another run was first."""
@@ -368,6 +390,16 @@ class Term(contextlib.ExitStack):
             self.has_older_records = True
         if not (self.out / account.name).exists():
             self.to_regrade.add(account.name)
+
+
+def overrides_of(accounts: Iterable[Account], path: Path | None = None) -> Overrides:
+    overrides = Overrides(path)
+    for account in accounts:
+        for lab, work in account.current.items():
+            overrides.labs[account.name, lab] = work.override
+            if work.is_held:
+                overrides.held.add((account.name, lab))
+    return overrides
 
 
 @contextlib.contextmanager

@@ -13,6 +13,7 @@ import msgspec
 
 from labtools.catalog import LabId
 from labtools.grading.common.editions import parse_edition
+from labtools.grading.common.results import Points
 from labtools.grading.submissions import Unusable, tables
 from labtools.grading.term.migrations import settings as migration
 from labtools.grading.term.record import FORMAT
@@ -46,6 +47,7 @@ class LabOptions(_Part):
     simulate: bool = False
     typed: list[str] = []  # or reset, for this download
     lost: list[str] = []  # the record shows a file that OUT has not saved
+    points: Points = 0  # that its rubric gives the lab
 
     def __post_init__(self) -> None:
         self.task_edition = self.task_edition and parse_edition(self.task_edition)

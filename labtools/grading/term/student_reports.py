@@ -6,9 +6,8 @@ from collections.abc import Mapping
 from labtools.catalog import LabId
 from labtools.grading import reports
 from labtools.grading.reports.marks import Sheet
-from labtools.grading.submissions import Overrides
 from labtools.grading.term import cache
-from labtools.grading.term.record import Account, Term
+from labtools.grading.term.record import Account, Term, overrides_of
 
 _CACHE = "reports"
 
@@ -57,7 +56,5 @@ def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] =
 
 
 def _sheet(account: Account, most: Mapping[LabId, float]) -> Sheet:
-    works = account.current.values()
-    results = [work.result for work in works]
-    overrides = Overrides(None, {(account.name, work.lab): work.override for work in works})
-    return Sheet.of(account.as_submission(), results, overrides, most)
+    results = [work.result for work in account.current.values()]
+    return Sheet.of(account.as_submission(), results, overrides_of([account]), most)

@@ -36,7 +36,12 @@ def is_to_keep(work: Work, result: LabResult, basis: Basis) -> bool:
 def keep(work: Work, result: LabResult, basis: Basis) -> None:
     """Let the old result stay, but show it as the rubric of the new one says."""
     work.basis = basis | {KEPT: _difference(work.result, result)}
-    rows = {new.test.test: new.test for new in result.results}
+    show_as_in(work, [new.test for new in result.results])
+
+
+def show_as_in(work: Work, tests: list[Test]) -> None:
+    """Give a result the wording and the hidden checks of a rubric, and leave its points."""
+    rows = {test.test: test for test in tests}
     for old in work.result.results:
         row = rows.get(old.test.test, old.test)
         old.test = replace(old.test, sentence=row.sentence, visibility=row.visibility)

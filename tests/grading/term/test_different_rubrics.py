@@ -32,33 +32,34 @@ def without_cy(week1):
     [(CORRECTED, "different rubrics (one"), (HIDING, "different checks (one set")],
     ids=["points", "hidden"],
 )
-def test_the_notice_names_the_students_until_their_download_is_graded_again(week1, rubric, start):
+def test_the_notice_names_the_students_until_they_get_the_class_s_rubric(week1, rubric, start):
     week1.write("corrected.csv", rubric)
-    week1.run("late.zip out")
+    week1.run("late.zip out --rubric rubric.csv")
     notice = f"{start} for ann, bob, cy; another for di)"
     assert notice in week1.run(CORRECTION) and notice in week1.section("review")
-    assert "different" not in week1.run("late.zip out")
+    assert "different" not in week1.run("late.zip out --rubric corrected.csv")
+
+
+def test_points_for_that_student_end_the_notice(week1):
+    week1.run("late.zip out --rubric corrected.csv")
+    week1.decide("di,1,90")
+    assert "different rubrics" not in week1.run("late.zip out")
 
 
 @pytest.mark.parametrize("has_lost_settings", [False, True])
-def test_a_student_who_has_left_the_download_is_named_in_each_run(without_cy, has_lost_settings):
+def test_a_correction_reaches_a_student_who_has_left_the_download(without_cy, has_lost_settings):
     if has_lost_settings:
         Path("out/settings.json").unlink()
-    for command in CORRECTION, CORRECTION, "week2.zip out --labs 2":
-        assert "another for cy)" in without_cy.run(command)
-
-
-def test_a_download_with_that_student_s_work_ends_the_notice(without_cy):
-    without_cy.run(CORRECTION)
-    without_cy.download("cy.zip", work("cy/"))
-    assert "different rubrics" not in without_cy.run("cy.zip out")
+    assert "different rubrics" not in without_cy.run(CORRECTION)
     assert without_cy.marks()["cy"] == ["110"]
 
 
-def test_points_for_that_student_end_the_notice(without_cy):
-    without_cy.run(CORRECTION)
-    without_cy.decide("cy,1,90")
-    assert "different rubrics" not in without_cy.run(CORRECTION)
+def test_a_new_check_holds_that_student_s_mark_until_some_download_has_the_work(without_cy):
+    without_cy.write("corrected.csv", f"{RUBRIC}1,client_sends_start,10\n")
+    assert "labs grade THEIR_DOWNLOAD out" in without_cy.run(CORRECTION, status=2)
+    without_cy.download("cy.zip", work("cy/"))
+    without_cy.run("cy.zip out")
+    assert without_cy.marks()["cy"] == ["110"]
 
 
 def test_the_page_names_each_download_s_version_of_the_rubric(week1):

@@ -23,8 +23,8 @@ def shape(kind):
 
 print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
 """
-# An older grader takes an unknown field for damage. So raise results.VERSION, and add a row here.
-DIGESTS = {14: "79886bc922e7"}
+# An older grader would drop a field that it lacks. So raise results.VERSION, and add a row here.
+DIGESTS = {15: "b06e6f3ffa0a"}
 
 
 def stored_today():
@@ -36,6 +36,13 @@ def stored_today():
 def test_the_stored_fields_change_only_with_the_format_s_number():
     number, digest = stored_today()
     assert DIGESTS[number] == digest
+
+
+def test_a_field_that_is_no_longer_known_is_no_damage(teacher):
+    teacher.grade(teacher.download("week1.zip", work("ann/")))
+    path = teacher.out / "record/ann.json"
+    path.write_text(path.read_text().replace('"receipt": {', '"gone": 1, "receipt": {"too": 2, '))
+    assert "damaged" not in teacher.grade("week1.zip") and teacher.graded == 0
 
 
 def test_each_earlier_format_is_among_the_stored_ones(teacher):
@@ -84,9 +91,9 @@ def test_a_record_is_taken_back_once_and_its_override_stays_with_its_submission(
     teacher.grade(teacher.download("week1.zip", work("ann/", 1, 0), work("bob/", 1, 60)))
     forget(teacher, teacher.download("appeal.zip", work("ann/")))
     assert teacher.marks() == {"ann": ["10"]}
-    assert "records of ann, bob aside" in teacher.grade("week1.zip")
+    said = teacher.grade("week1.zip")
+    assert "records of ann, bob aside" in said and "was for submission 1" in said
     assert teacher.marks() == {"ann": ["100"], "bob": ["60"]}
-    assert "was for submission 1" in teacher.section("review")
     assert "aside" not in teacher.grade("week1.zip")
 
 

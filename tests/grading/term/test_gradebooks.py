@@ -96,20 +96,22 @@ def test_canvas_s_export_comes_back_with_only_our_column_and_our_students(teache
 def test_a_mark_from_elsewhere_is_named_and_stays_out_of_a_later_lab_s_file(teacher):
     roster = teacher.write("canvas.csv", CANVAS)
     teacher.download("week2.zip", canvas("leeann_1", 20, 2))
-    assert "Lee, Ann has 77.00 in lab 2" in teacher.grade("week2.zip", "--roster", roster)
-    assert teacher.table()[3][5:] == ["77.00"]
+    assert "Lee, Ann has 77.00 in lab 2" in teacher.grade("week2.zip", "--roster", roster, status=2)
+    assert teacher.table()[3:] == []
     teacher.download("week1.zip", canvas("leeann_1", 10))
-    teacher.grade("week1.zip", "--roster", roster)
+    teacher.grade("week1.zip", "--roster", roster, status=2)
     assert teacher.table()[3][5:] == ["10"]
 
 
 def test_a_student_who_handed_in_nothing_can_get_points_until_work_comes(teacher):
-    roster = "--roster", teacher.write("canvas.csv", CANVAS)
+    roster = "--roster", teacher.write("canvas.csv", CANVAS.replace("77.00", ""))
     teacher.download("week2.zip", canvas("leeann_1", 20, 2))
     teacher.decide("2,2,0")
     teacher.grade("week2.zip", *roster)
-    assert [row[5] for row in teacher.table()[3:]] == ["77.00", "0"]
+    assert [row[5] for row in teacher.table()[3:]] == ["100", "0"]
     teacher.download("late.zip", canvas("roebob_LATE_2", 21, 2))
+    assert "Lab 2 is held" in teacher.grade("late.zip", *roster, status=2)
+    teacher.decide()
     assert "changed from 0 to 100 (new submission" in teacher.grade("late.zip", *roster)
 
 

@@ -73,8 +73,8 @@ def test_a_file_of_format_2_that_is_edited_before_the_upgrade_doubles_no_penalty
 def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
     teacher.resume("points_in_moodle", FORMAT_2)
     os.utime(teacher.download("again.zip", moodle("Ann_1"), moodle("Bob_2", 1, 60)))
-    assert "changed from 40 to 60 (new submission" in teacher.grade("again.zip")
-    assert list(teacher.marks().values()) == [["40"], ["60"]]
+    assert "Lab 1 is held" in teacher.grade("again.zip", status=2)
+    assert list(teacher.marks().values()) == [["40"], [""]]
 
 
 @next_stage

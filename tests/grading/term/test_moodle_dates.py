@@ -1,4 +1,4 @@
-"""Moodle keeps what a tutor enters after the download, unless our mark has changed since then."""
+"""Moodle keeps what a tutor enters after the download, unless an override changes that mark."""
 
 import calendar
 import os
@@ -35,8 +35,8 @@ def teacher(teacher, monkeypatch):
     return teacher
 
 
-def grade(teacher):
-    return teacher.grade("week1.zip", "--roster", "w.csv")
+def grade(teacher, status=0):
+    return teacher.grade("week1.zip", "--roster", "w.csv", status=status)
 
 
 def test_a_first_mark_has_the_date_of_the_worksheet(teacher):
@@ -58,9 +58,11 @@ def test_the_first_marks_of_several_labs_are_no_change(teacher):
 def test_a_lab_that_is_added_in_a_later_run_changes_the_grade(teacher, points, new_grade):
     ann = "Ann Lee_11_assignsubmission_file"
     teacher.download("week1.zip", work(f"{ann}/lab1/"), work(f"{ann}/lab2/", 2, points))
-    for labs in "1", "1,2", "1,2":
-        teacher.grade("week1.zip", "--roster", "w.csv", "--labs", labs)
-    assert teacher.table()[1][5] == new_grade and overwriting(teacher, "w.csv") == ["Ann Lee"]
+    for labs, status in ("1", 0), ("1,2", 2), ("1,2", 2):
+        teacher.grade("week1.zip", "--roster", "w.csv", "--labs", labs, status=status)
+    teacher.write("w.csv", with_grades(worksheet(11), "20"))
+    grade(teacher)
+    assert teacher.table()[1][5] == new_grade and overwriting(teacher, "w.csv") == []
 
 
 def test_a_changed_mark_is_newer_than_the_worksheet_and_the_run_names_its_student(teacher):
@@ -85,6 +87,7 @@ def test_a_worksheet_that_shows_our_last_grade_needs_no_later_date(teacher):
 
 
 def test_withdrawing_an_override_brings_back_the_tutor_s_grade_that_it_has_replaced(teacher):
+    grade(teacher)
     teacher.write("w.csv", with_grades(worksheet(11), "20", "17"))
     for rows, expected in ([], "17"), (["Bob Roe,1,,-50"], "2"), ([], "17"):
         teacher.decide(*rows)
@@ -109,10 +112,10 @@ def test_a_new_submission_with_the_same_mark_is_no_change(teacher):
     assert teacher.graded == 1 and overwriting(teacher, "w.csv") == []
 
 
-def test_a_new_rubric_changes_the_scaled_grade_and_not_the_points(teacher):
+def test_a_new_rubric_overwrites_no_tutor_and_so_needs_a_new_worksheet(teacher):
     grade(teacher)
     teacher.write("rubric.csv", RUBRIC.replace("40", "60"))
-    grade(teacher)
+    assert "marks of Bob Roe (12) are held" in grade(teacher, status=2)
     # Ann has 120 points in place of 100, and Bob still has 60.
     assert [row[5] for row in teacher.table()[1:3]] == ["20", "10"]
-    assert overwriting(teacher, "w.csv") == ["Bob Roe"]
+    assert overwriting(teacher, "w.csv") == []

@@ -1,14 +1,13 @@
-"""An override ends only when the student hands in new programs for its lab."""
+"""An override never lapses by itself, and a penalty only lowers a mark."""
 
 import os
 
 import pytest
 
-from labtools.grading.common.jobs import Outcome
 from tests.grading.samples import put
 from tests.grading.term.works import work
 
-LAPSES = "ann: Lab 1: new programs were handed in"
+HELD = "ann: Lab 1 is held, since your row"
 CLIENT = """
 import lib.helper
 for name in "config.conf", "data/numbers.txt", "client.log", "state.db":
@@ -51,23 +50,58 @@ def test_a_file_that_the_teacher_leaves_makes_no_new_submission(week1, name, con
     assert (week1.marks(), week1.graded) == ({"ann": ["70"]}, 0)
 
 
-@pytest.mark.parametrize("name", ["config.conf", "data/numbers.txt", "my_test.py"])
-def test_a_file_that_may_change_the_mark_is_graded_and_keeps_the_penalty(week1, name):
+@pytest.mark.parametrize(
+    "name", ["client.py", "lab.proto", "lib/helper.py", "run.py", "config.conf", "data/numbers.txt"]
+)
+def test_a_file_that_may_change_the_mark_holds_it_until_the_row_is_deleted(week1, name):
     put(week1.folder / "subs/ann/lab1", {name: "# changed"})
-    week1.machine.outcomes["file_is_saved"] = [Outcome("failed", certain=True)]
     for _ in range(2):
-        assert LAPSES not in week1.grade("subs") and week1.marks() == {"ann": ["30"]}
+        [line] = [line for line in week1.grade("subs", status=2).splitlines() if HELD in line]
+        assert "adjust -30" in line and week1.marks() == {"ann": [""]}
     week1.decide()
     week1.grade("subs")
-    assert week1.marks() == {"ann": ["60"]}
+    assert week1.marks() == {"ann": ["100"]}
 
 
-@pytest.mark.parametrize("name", ["client.py", "lab.proto", "lib/helper.py"])
-def test_a_changed_program_ends_the_penalty_and_the_run_says_so(week1, name):
-    put(week1.folder / "subs/ann/lab1", {name: "# changed"})
-    [line] = [line for line in week1.grade("subs").splitlines() if LAPSES in line]
-    assert "adjust -30" in line and week1.marks() == {"ann": ["100"]}
-    assert LAPSES not in week1.grade("subs")
+def test_a_third_submission_is_held_again(week1):
+    for count in 2, 3:
+        put(week1.folder / "subs/ann/lab1", {"client.py": f"# {count}"})
+        assert f"write {count} under `work`" in week1.grade("subs", status=2)
+        week1.decide(f"ann,1,,-30,Late,{count}")
+        week1.grade("subs")
+        assert week1.marks() == {"ann": ["70"]}
+
+
+def test_a_row_of_a_file_that_is_gone_is_settled_by_a_new_row_on_the_same(teacher):
+    put(teacher.folder / "subs/ann", work(""))
+    old_file = teacher.write("old.csv", "submission,lab,points\nann,1,0")
+    teacher.grade("subs", "--overrides", old_file)
+    old_file.unlink()
+    put(teacher.folder / "subs/ann", {"client.py": "# changed"})
+    teacher.grade("subs", status=2)
+    teacher.decide("ann,1,50")
+    teacher.grade("subs")
+    assert teacher.marks() == {"ann": ["50"]}
+
+
+def test_a_penalty_gives_no_zero_and_waits_for_the_lab(teacher):
+    put(teacher.folder / "subs", work("bob/") | {"ann/notes.txt": ""})
+    teacher.decide("ann,1,,-30,Late")
+    assert "changes nothing, since the lab was not found" in teacher.grade("subs")
+    assert teacher.table()[1][-1] == "" and "not found" in teacher.section("review")
+    put(teacher.folder / "subs", work("ann/"))
+    teacher.grade("subs")
+    assert teacher.marks()["ann"] == ["70"]
+
+
+def test_only_a_comment_settles_a_loss_and_deleting_it_brings_the_entry_back(teacher):
+    teacher.grade(put(teacher.folder / "subs", work("ann/")))
+    teacher.grade(put(teacher.folder / "subs", work("ann/", 1, 60)))
+    for rows, is_listed in (["ann,1,,-5,Late"], True), (["ann,1,,,Seen"], False), ([], True):
+        teacher.decide(*rows)
+        teacher.grade("subs")
+        review = teacher.section("review")
+        assert ("changed from 100 to 60" in review) == ("a new comment" in review) == is_listed
 
 
 def test_the_penalty_in_a_record_of_1_14_survives_such_a_file_too(teacher):
@@ -82,15 +116,15 @@ def test_a_download_with_a_new_lab_leaves_the_marked_one_alone_until_it_is_named
         os.utime(week1.download("week2.zip", work("ann/lab1/"), work("ann/lab2/", 2, points)))
         assert "Lab 1 keeps its marks for ann" in week1.grade("week2.zip")
         assert week1.marks() == {"ann": ["70", str(points)]}
-    assert LAPSES in week1.grade("week2.zip", "--labs", "1")
-    assert week1.marks() == {"ann": ["100", "100"]}
+    assert HELD in week1.grade("week2.zip", "--labs", "1", status=2)
+    assert week1.marks() == {"ann": ["", "100"]}
 
 
 def test_an_appeal_in_a_repository_without_a_new_lab_counts(week1):
     put(week1.folder / "subs/ann/lab2", work("", 2))
     assert "keeps its marks" not in week1.grade("subs")
     put(week1.folder / "subs/ann/lab1", {"client.py": "# mended"})
-    assert LAPSES in week1.grade("subs")
+    assert HELD in week1.grade("subs", status=2)
 
 
 def test_a_lab_that_is_left_alone_still_follows_a_new_rubric(week1):

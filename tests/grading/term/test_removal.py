@@ -23,7 +23,7 @@ from tests.support.marks import next_stage
 
 CLASS = "Name,Email\nAnn Lee,ann@example.org\nBob Roe,bob@example.org\n"
 ZED = "Zed Quist,zed@example.org\n"
-OVERRIDES = "submission,lab,adjust,comment\nann@example.org,1,-5,Late\n"
+OVERRIDES = "submission,lab,adjust,comment,work\nann@example.org,1,-5,Late,\n"
 FILES = "--rubric rubric.csv --roster class.csv --overrides mine.csv"
 WEEK1 = f"week1 out --labs 1 {FILES}"
 WEEK2 = "week2 out --labs 2"
@@ -44,7 +44,7 @@ def begin_course(teacher, monkeypatch):
     put(Path("week1"), work("ann/") | work("zed/", 1, 60))
     put(Path("week2"), work("ann/", 2))
     teacher.write("class.csv", CLASS + ZED)
-    teacher.write("mine.csv", OVERRIDES + "zed@example.org,1,-7,In hospital\n")
+    teacher.write("mine.csv", OVERRIDES + "zed@example.org,1,-7,In hospital,1\n")
     return teacher
 
 

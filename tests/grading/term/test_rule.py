@@ -7,6 +7,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.grading.commands import cli
 from tests.grading.samples import put
+from tests.grading.term.conftest import offered
 from tests.grading.term.works import CORRECTED, FOR_RESITS, RUBRIC, work
 from tests.support.marks import one_now, one_row_now
 
@@ -47,14 +48,14 @@ def test_each_run_of_the_manual_s_example_has_the_rubric_that_its_row_names(teac
     teacher.write("first.csv", RUBRIC)
     put(teacher.folder, work("week1/ann/", 1, 0) | work("week1/bob/", 1, 0) | work("week1/cy/"))
     put(teacher.folder, work("appeal/ann/") | work("resit/bob/"))
-    assert len(rows) == 6
+    assert len(rows) == 5
     for command, rubric in rows:
         assert f"rubric of lab 1: {rubric}" in teacher.run(command), command
 
 
 def test_a_correction_reaches_the_appeal_and_the_next_late_student(appealed):
-    appealed.run(CORRECTION)
-    appealed.run("appeal.zip out")
+    assert "ann: Lab 1: changed from 100 to 110 (rubric)" in appealed.run(CORRECTION)
+    assert appealed.graded == 0
     assert "different rubrics" not in appealed.run("late.zip out")
     assert set(appealed.points().values()) == {110}
 
@@ -77,9 +78,10 @@ def test_an_appeal_after_a_resit_gets_the_rubric_of_the_class(week1):
 )
 def test_an_appeal_takes_each_other_option_from_the_class_there_and_back(appealed, option, line):
     appealed.write("map.csv", "bob,1,.\n")
-    appealed.run(f"week1.zip out {option}")
+    status = 2 if "edition" in option else 0  # The appeal has to run again.
+    appealed.run(f"week1.zip out {option}", status)
     assert f"  {line} (as for the class in week1.zip)" in appealed.run("appeal.zip out")
-    appealed.run(f"week1.zip out --reset {line.split()[0]}")
+    appealed.run(f"week1.zip out --reset {line.split()[0]}", status)
     assert line not in appealed.run("appeal.zip out")
 
 
@@ -131,11 +133,35 @@ def test_late_work_takes_the_rubric_of_the_class_and_not_that_of_an_early_submis
 
 
 @pytest.mark.parametrize("resitters, mark", [("xyz", 100), ("wxyz", 70)], ids=["tie", "more"])
-def test_the_class_is_the_download_with_most_marks_or_else_the_earlier(week1, resitters, mark):
+def test_the_class_is_the_download_with_most_students_or_else_the_earlier(week1, resitters, mark):
     week1.download("resit.zip", *(work(f"{name}/") for name in resitters))
     week1.run(RESIT)
     week1.run("late.zip out")
     assert week1.points()["di"] == mark
+
+
+@pytest.mark.parametrize("points", [60, 100], ids=["new programs", "the same programs"])
+def test_a_resit_of_most_students_sets_no_rubric_of_late_work_or_of_the_next_lab(week1, points):
+    notes = {"bob/notes.md": "", "cy/notes.md": ""}  # Otherwise it would be the class's download.
+    week1.download("resit.zip", work("bob/", 1, points), work("cy/", 1, points), notes)
+    for command in RESIT, "late.zip out", "week2.zip out":
+        week1.run(command)
+    assert week1.marks()["di"][0] == week1.marks()["bob"][1] == "100"
+
+
+def test_a_correction_reaches_a_download_for_which_the_same_file_was_typed(week1):
+    week1.run("late.zip out --rubric rubric.csv")
+    week1.write("rubric.csv", CORRECTED)
+    week1.run("week1.zip out --rubric rubric.csv")
+    assert week1.points()["di"] == 110
+
+
+def test_a_new_edition_holds_the_marks_that_it_may_change_until_they_have_run(appealed):
+    said = appealed.run("week1.zip out --task-edition 1.3", status=2)
+    assert "Lab 1 is held for ann" in said and appealed.marks()["ann"] == [""]
+    [command] = offered(said)
+    appealed.run(command)
+    assert appealed.marks()["ann"] == ["100"] and appealed.graded == 1
 
 
 def test_a_run_on_work_that_is_all_replaced_says_so(appealed):
@@ -180,8 +206,7 @@ def test_each_lab_of_one_run_is_graded_by_its_own_rubric(week1, labs):
     assert "rubric of lab 2: resit.csv (as for the class in week2.zip)" in said
     assert week1.marks()["di"] == ["100", "70"] and "different rubrics" not in said
     week1.run(CORRECTION)
-    week1.run("both.zip out")
-    assert week1.marks()["di"] == ["110", "70"] and week1.graded == 1
+    assert week1.marks()["di"] == ["110", "70"] and week1.graded == 0
 
 
 def test_each_lab_of_one_run_has_its_own_seed_packages_and_map(week1):
@@ -216,11 +241,11 @@ def test_this_week_s_rubric_does_not_regrade_last_week_s_lab_in_the_same_reposit
         assert teacher.marks()["ann"] == ["110", "70"] and teacher.graded == 0
 
 
-def test_a_resit_s_rubric_also_holds_for_its_next_lab(week1):
+def test_a_resit_s_options_do_not_reach_a_lab_that_is_named_later(week1):
     for command in "week2.zip out", "both.zip out --labs 1 --rubric resit.csv":
         week1.run(command)
     week1.run("both.zip out --labs 2")
-    assert week1.marks()["di"] == ["70", "70"]
+    assert week1.marks()["di"] == ["70", "100"]
 
 
 def test_a_download_keeps_a_rubric_that_leaves_out_one_of_its_labs(week1):

@@ -84,9 +84,10 @@ def test_the_file_has_only_what_was_given_and_says_what_was_typed(week1):
     assert first == {
         "path": "../week1.zip",
         "labs": [1],
-        "options": {"1": {"rubric": rubric, "typed": ["rubric"]}},
+        "options": {"1": {"rubric": rubric, "typed": ["rubric"], "points": 100}},
     }
-    assert second["options"] == {"2": {"rubric": rubric, "seed": 0, "typed": ["seed"]}}
+    inherited = {"rubric": rubric, "points": 100}
+    assert second["options"] == {"2": inherited | {"seed": 0, "typed": ["seed"]}}
     assert rubric["path"] == "../rubric.csv" and Path("out", rubric["copy"]).read_text() == HIDING
 
 

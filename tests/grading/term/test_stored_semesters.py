@@ -13,7 +13,8 @@ from tests.grading.term.test_undo import semester
 from tests.grading.term.works import canvas
 from tests.support.marks import some_in_ci
 
-OPTIONS = "--rubric rubric.csv --roster class.csv --overrides mine.csv --seed 7"
+ROSTER = "--roster class.csv"
+OPTIONS = f"--rubric rubric.csv {ROSTER} --overrides mine.csv --seed 7"
 LATE = f"late.zip out --labs 2 {OPTIONS}"
 MARKS = {"1": ["100", "100"], "2": ["90", "60"], "3": ["", ""], "4": ["33", ""]}
 WITH_LATE = MARKS | {"3": ["", "40"]}
@@ -53,6 +54,13 @@ def test_the_marks_and_overrides_stay_while_the_semester_goes_on(teacher):
     assert "bob_2: Lab 2: changed from 60 to 100" in teacher.run("again.zip out --labs 2")
 
 
+@each_grader_since("1.11.0")
+def test_the_upgrade_holds_no_mark(teacher):
+    for download in "week1.zip", "week2.zip", "appeal.zip":
+        assert "changed" not in teacher.run(f"{download} out")
+        assert marks(teacher) == MARKS
+
+
 @each_grader_since("1.2.0")
 def test_a_run_that_stops_at_a_mistake_leaves_the_older_format(teacher):
     before = contents(teacher.out)
@@ -66,7 +74,9 @@ def test_grading_the_first_week_anew_undoes_no_appeal_and_doubles_no_penalty(tea
         assert "changed" not in teacher.run(f"week1.zip out --labs 1 {OPTIONS} {more}")
         assert marks(teacher) == MARKS
     teacher.write("mine.csv", "submission,lab,adjust,comment\n4,1,-7,In hospital\n")
-    assert "bob_2: Lab 1: changed from 90 to 100 (override)" in teacher.run("week1.zip out")
+    assert "bob_2: Lab 1: changed from 90 to 100 (override)" in teacher.run(
+        f"week1.zip out {ROSTER}"
+    )
 
 
 @each_grader_since("1.2.0")
@@ -86,8 +96,8 @@ def test_an_out_that_was_moved_before_the_upgrade_goes_on_too(
 @each_grader_since("1.11.0")
 def test_the_saved_options_count_also_without_the_teacher_s_rubric(teacher):
     Path("rubric.csv").unlink()
-    for command in "late.zip out --labs 2 --roster class.csv", "week2.zip out":
-        assert "seed of lab 2: 7" in teacher.run(command)
+    for command in "late.zip out --labs 2", "week2.zip out":
+        assert "seed of lab 2: 7" in teacher.run(f"{command} {ROSTER}")
         assert marks(teacher) == WITH_LATE
     assert "client_ends_when_the_server_goes" not in report(teacher, "bob_2")
 

@@ -60,10 +60,10 @@ def test_the_marks_of_another_lab_say_nothing(course):
     assert lacking(course) == []
 
 
-def test_the_edition_and_the_task_s_words_overrule_the_record(course):
+def test_the_edition_overrules_the_record_and_a_student_s_task_does_not(course):
     course.resume("rubric_without_edition/lab 3", "1.9.0")
     course.grade("subs", "--task-edition", __version__)
     assert lacking(course) == []
     put(course.folder, {"subs/ann/lab3/TASK.md": (TASKS / "lab3.md").read_text("utf-8")})
     course.grade("subs", "--reset", "task-edition")
-    assert lacking(course) == []
+    assert lacking(course) != []

@@ -44,10 +44,10 @@ def test_a_class_list_keeps_the_teacher_s_notes_and_earlier_marks(teacher):
     text = "Name,Lab 1,Lab 2 partner,Late\nAnn Lee,55,Bob,ill in May\n"
     roster = "--roster", teacher.write("class.csv", text)
     teacher.download("week1.zip", canvas("leeann_LATE_1", 10))
-    said = teacher.grade("week1.zip", *roster)
+    said = teacher.grade("week1.zip", *roster, status=2)
     assert "Ann Lee has 55 in lab 1, and would get 100" in said
     teacher.download("week2.zip", canvas("leeann_1", 20, 2, 60))
-    teacher.grade("week2.zip", *roster)
+    teacher.grade("week2.zip", *roster, status=2)
     assert teacher.table()[1] == ["Ann Lee", "55", "Bob", "ill in May", "60", "lab1"]
 
 
@@ -55,11 +55,12 @@ def test_a_foreign_mark_is_named_in_a_column_of_two_labs(teacher):
     folder = "Ann Lee_11_assignsubmission_file"
     teacher.download("both.zip", work(f"{folder}/lab1/"), work(f"{folder}/lab2/", 2, 60))
 
-    def grade(cell):
+    def grade(cell, status=0):
         text = worksheet(11).replace(',,"20,00"', f',{cell},"20,00"', 1)
-        return teacher.grade("both.zip", "--roster", teacher.write("w.csv", text))
+        return teacher.grade("both.zip", "--roster", teacher.write("w.csv", text), status=status)
 
-    assert "has 19 in lab 1 + lab 2, and would get 16" in grade(19)
+    assert "has 19 in lab 1 + lab 2, and would get 16" in grade(19, status=2)
+    grade(16)
     teacher.decide("Ann Lee,2,,-10")
     assert "not from" not in grade(16) and teacher.table()[1][5] == "15"
 

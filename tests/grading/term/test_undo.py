@@ -154,7 +154,7 @@ def without_the_journal():
 
 @pytest.mark.parametrize("command", ["late.zip out", "week1.zip out --overrides theirs.csv"])
 def test_no_step_before_a_colleague_s_run_is_taken_back(week1, command):
-    week1.write("theirs.csv", "submission,lab,adjust\nann,1,-5\n")
+    week1.write("theirs.csv", "submission,lab,adjust\nbob,1,-5\n")
     with without_the_journal():
         week1.run(command)
     week1.stopped("--undo out")
@@ -201,7 +201,6 @@ def test_an_appeal_that_is_graded_again_gets_its_override_back(week1, between):
 
 def test_an_override_of_the_first_submission_does_not_pass_to_that_appeal(week1):
     week1.decide("ann,1,,-2,A week late")
-    week1.run("late.zip out")
+    week1.run("late.zip out", status=2)
     week1.run("--undo out")
-    week1.run("late.zip out")
-    assert week1.marks()["ann_1"][0] == "100"
+    assert "ann_1: Lab 1 is held" in week1.run("late.zip out", status=2)

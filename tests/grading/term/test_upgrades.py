@@ -133,9 +133,6 @@ CHANGES = {
     "work": lambda teacher: teacher.download(
         "week1.zip", canvas("ann_1", 11), {"ann_1_12_a.py": ""}
     ),
-    "rubric": lambda teacher: teacher.write(
-        "rubric.csv", RUBRIC.replace("60", "70").replace("40", "30")
-    ),
     "command": lambda teacher: teacher.decide("ann,1,server.py PORT", columns="command"),
     "folder": lambda teacher: shutil.rmtree(teacher.out / "ann_1"),
 }
@@ -148,6 +145,16 @@ def test_a_change_by_the_student_or_the_teacher_gets_the_new_mark(upgraded, chan
         upgraded.grade("week1.zip")
     CHANGES[change](upgraded)
     assert "changed from 40 to 100" in upgraded.grade("week1.zip")
+
+
+@pytest.mark.parametrize("was_kept", [False, True])
+def test_new_points_apply_to_the_results_that_are_kept(upgraded, was_kept):
+    if was_kept:
+        upgraded.grade("week1.zip")
+    upgraded.write("rubric.csv", RUBRIC.replace("60", "70").replace("40", "30"))
+    assert "changed from 40 to 30 (rubric)" in upgraded.grade("week1.zip")
+    assert "the new grader gives" in upgraded.section("review")
+    assert "changed from 30 to 100" in upgraded.grade("week1.zip", "--new-marks")
 
 
 @pytest.mark.parametrize("rubric", one_now("rubric.csv", "rubric.json", "built-in"))

@@ -151,27 +151,29 @@ def test_a_new_rubric_for_only_some_students_is_pointed_out(week1):
     assert "lab 1 come from different rubrics" in week1.grade("late.zip")
 
 
-def test_an_override_stays_with_its_work_until_the_teacher_moves_it(week1):
+def test_an_override_holds_the_next_submission_until_the_teacher_says_which_it_is_for(week1):
     week1.decide("bob,1,40")
     week1.grade("week1.zip")
     week1.download("late.zip", canvas("bob_2", 12))
-    assert "changed from 40 to 100" in week1.grade("late.zip")
+    assert "write 2 under `work`" in week1.grade("late.zip", status=2)
     week1.decide('bob,1,"40,0",,As Excel saves it')
-    week1.grade("late.zip")
-    assert week1.marks()["bob_2"] == ["100"]
-    assert "(points 40,0) was for submission 1" in week1.section("review")
+    week1.grade("late.zip", status=2)
+    assert week1.marks()["bob_2"] == [""] and "is held" in week1.section("review")
     week1.decide("bob,1,40,,,1", "bob,1,,-10")
+    assert "from 40 to 90 (new submission, override)" in week1.grade("late.zip")
     week1.grade("late.zip")
     assert week1.marks()["bob_2"] == ["90"] and "nothing" in week1.section("review")
     week1.decide("bob,1,40,,,2")
     assert "from 90 to 40 (override)" in week1.grade("late.zip")
 
 
-def test_a_row_that_comes_with_new_work_was_written_for_the_work_before(week1):
-    week1.decide("bob,1,40")
+def test_a_row_that_comes_with_new_work_needs_its_number(week1):
+    week1.decide("bob,1,,-20")
     week1.download("late.zip", canvas("bob_2", 12))
+    assert "bob_2: Lab 1 is held" in week1.grade("late.zip", status=2)
+    week1.decide("bob,1,,-20,,2")
     week1.grade("late.zip")
-    assert week1.marks()["bob_2"] == ["100"] and "was for submission 1" in week1.section("review")
+    assert week1.marks()["bob_2"] == ["80"]
 
 
 def test_an_old_comment_does_not_hide_a_loss_and_a_new_one_settles_it(week1):

@@ -32,7 +32,7 @@ from tests.grading.zoo.spinners import spinning
 def notices(lab: LabResult) -> list[str]:
     """Return what the teacher's list "Needs review" says of a lab."""
     sheet = Sheet.of(submissions.Submission("specimen", Path()), [lab])
-    return [reason for _, reasons in needs_review([sheet]) for reason in reasons]
+    return [reason.text for _, reasons in needs_review([sheet]) for reason in reasons]
 
 
 def is_unnoticed(lab: LabResult) -> bool:

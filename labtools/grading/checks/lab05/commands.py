@@ -29,7 +29,7 @@ def _smallest_ring(scene: Scene) -> Cluster:
 
 
 def _in_the_task(scene: Scene, *commands: str) -> list[str]:
-    if "removed_key_is_gone" in scene._dropped:
+    if scene._is_dropped("removed_key_is_gone"):
         return [command for command in commands if command != "remove"]
     return list(commands)
 
@@ -147,7 +147,7 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
     ring = Cluster(scene, 2)
     lists = {"registry_lists_all_nodes": ring.front, "finger_tables_are_right": ring.nodes[1].front}
     for name, relay in lists.items():
-        if name in scene._dropped:
+        if scene._is_dropped(name):
             continue
         others = [node for node in ring.nodes if node.front is not relay]
         is_listed = functools.partial(_lists_the_reply, others)

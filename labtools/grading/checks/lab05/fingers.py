@@ -22,7 +22,7 @@ def finger_tables_are_right(scene: Scene) -> None:
     once = "fingers_are_listed_once"
     ring.judge_tables(model.judge_fingers)
     is_older = once not in scene.rubric and not scene._job.source  # a rubric, and no variation
-    if is_older or once not in scene._dropped:
+    if not scene._is_dropped(once) or is_older:
         with setting_up(once):  # An older rubric has no other row for this.
             ring.judge_tables(model.judge_duplicates)
 
@@ -70,7 +70,7 @@ def lookup_takes_the_farthest_finger(scene: Scene) -> None:
     ring = Ring(scene, nodes=6)
     topology = ring.topology
     ring.stored_key()
-    if "finger_tables_are_right" not in scene._dropped:  # Otherwise no node need show its table.
+    if not scene._is_dropped("finger_tables_are_right"):  # Otherwise no node need show its table.
         with setting_up("finger_tables_are_right"):
             ring.judge_tables(model.judge_fingers)
     for k in dict.fromkeys([topology.ordinary_id(), *map(topology.middle, ring.nodes)]):

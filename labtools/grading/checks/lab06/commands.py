@@ -34,7 +34,7 @@ def client_calls_the_connected_server(scene: Scene) -> None:
     replies = {"GetLeader": (leader, f"{HOST}:{port}", port, True)}
     first = FakeServer(scene, replies)
     second = FakeServer(scene, replies)
-    other_line = "" if _SLEEPS in scene._dropped else _SUSPEND
+    other_line = "" if scene._is_dropped(_SLEEPS) else _SUSPEND
     client = Client(scene, first.port, first.calls, "getleader", other_line)
     try:
         text = client.run("getleader", "GetLeader")
@@ -100,7 +100,7 @@ def client_names_an_unavailable_server(scene: Scene) -> None:
     def prove(attempt: Attempt) -> str:
         if attempt.line == _SUSPEND:
             return "after `getleader`, the client printed that line"
-        if _SLEEPS in scene._dropped or not attempt.program.awaits_input():
+        if scene._is_dropped(_SLEEPS) or not attempt.program.awaits_input():
             return ""
         is_told = re.search(line, attempt.program.answer(_SUSPEND, timeout=1))
         return f"after `{_SUSPEND}`, the client printed that line" if is_told else ""

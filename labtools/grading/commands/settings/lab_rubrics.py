@@ -12,7 +12,7 @@ from labtools.grading.submissions.rubrics import Rubric
 from labtools.grading.term.copies import Copies, as_typed, reading
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Term
-from labtools.grading.term.saved_settings import SavedSettings
+from labtools.grading.term.saved_settings import SavedFile, SavedSettings
 
 _ADVICE = "give another --rubric, or --reset rubric for the built-in one"
 _OR_LABS = ", or leave that lab out with --labs"
@@ -52,6 +52,10 @@ class LabRubrics:
                 raise
             self.obstacles[lab] = str(error)
             self.by_lab[lab] = self._load(DEFAULT_RUBRIC)  # until it is known if the lab is due
+
+    def read(self, version: SavedFile | None) -> Rubric:
+        """Return a saved rubric, or the built-in one."""
+        return self._load(self._copies.to_read(version) if version else DEFAULT_RUBRIC)
 
     def keep_hidden(
         self, lab: LabId, choice: Choice, term: Term, saved: SavedSettings, hand_ins: list[HandIn]

@@ -3,6 +3,8 @@
 Nothing is written before `save`, so a run that cannot apply the rule changes nothing.
 """
 
+import contextlib
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -15,6 +17,7 @@ from labtools.grading.commands.settings.survey import Survey
 from labtools.grading.commands.settings.table_files import TableFiles
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
+from labtools.grading.reports.marks import rounded
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import columns, saved_settings
 from labtools.grading.term.basis import hashed
@@ -57,9 +60,12 @@ class Resolver:
         self.survey = Survey(request.subs, request.out)
         self._key = self.survey.identify(term, saved, request.given.get("labs") or [])
         self.download = saved.downloads.get(self._key) or Download()
+        self.is_new = not self.download.options
         self.tables = TableFiles(term, saved, self.download, copies, missing)
         self.rubrics = LabRubrics(copies, "rubric" in request.given)
         self.choices: dict[LabId, rule.Choice] = {}
+        self._tried_packages = [options.packages for options in saved.lab_options()]
+        self._of_class: list[LabId] = []  # the labs whose class this download was before the run
 
     def resolve(self) -> Settings:
         """Return the settings; raise Unusable for a mistake."""
@@ -106,25 +112,32 @@ class Resolver:
             others = set(self._term.labs) - set(due)
             earlier = {lab: title for lab, title in earlier.items() if lab in others}
         self.saved.columns = columns.choose(settings.class_list, wishes or [], earlier)
+        self._enter_options(settings, hand_ins, due)
+
+    def others_to_correct(self, lab: LabId) -> Iterator[tuple[str, Options]]:
+        """Yield each download whose marks this run's options may change: its key and options."""
+        if self.request.given.keys().isdisjoint({"rubric", "task_edition"}):
+            return
+        for key, download in self.saved.downloads.items():
+            own = download.options.get(lab)
+            if not own or "rubric" in own.lost or not (key == self._key or lab in self._of_class):
+                continue
+            with contextlib.suppress(Unusable):  # A run on that download says what is wrong.
+                options = cli.options_of([lab], self.rubrics.read(own.rubric), own.task_edition)
+                if options.tests(lab):
+                    yield key, options
 
     def try_new_packages(self) -> None:
         """Raise Unusable if new packages cannot be installed, so that no typo is remembered."""
         packages = self.request.given.get("packages")
-        if packages and all(packages != one.packages for one in self.saved.lab_options()):
+        if packages and packages not in self._tried_packages:
             with cli.installed(packages):
                 pass
 
-    def save(self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]) -> None:
+    def save(self, settings: Settings, due: list[LabId]) -> None:
         """Begin this run's changes to OUT with its settings, which now hold for the labs `due`."""
         saved = self.saved
-        download = saved.downloads.setdefault(self._key, self.download)
-        download.path = settings.subs.resolve()
-        download.options |= {lab: settings.by_lab[lab] for lab in due}
-        for lab in download.labs:
-            folder = known.get(lab).folder
-            if folder and not folder.is_relative_to(PACKAGE):
-                saved.lab_folders[lab] = folder
-        self._claim_marks(hand_ins)
+        download = self.download
         journal = self._term.journal
         key = hashed(self.survey.digest, download, saved.columns, settings.new_marks)
         journal.begin(settings.command, key)
@@ -135,6 +148,26 @@ class Resolver:
             if rubric not in saved.rubrics:
                 saved.rubrics.append(replace(rubric, date=date) if date else rubric)
         journal.store(settings.out / saved_settings.FILE, saved.as_text(settings.out))
+
+    def _enter_options(self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]) -> None:
+        saved = self.saved
+        download = self.download
+        self._of_class = [lab for lab in due if rule.class_of(self._term, saved, lab) is download]
+        saved.downloads[self._key] = download
+        download.path = settings.subs.resolve()
+        before = download.options.copy()
+        for lab in due:
+            download.options[lab] = settings.by_lab[lab]
+            download.options[lab].points = rounded(
+                sum(row.points for row in settings.options.tests(lab))
+            )
+            if lab in self._of_class:
+                rule.pass_on(saved, lab, download, before[lab], settings.given)
+        for lab in download.labs:
+            folder = known.get(lab).folder
+            if folder and not folder.is_relative_to(PACKAGE):
+                saved.lab_folders[lab] = folder
+        self._claim_marks(hand_ins)
 
     def _engine_options(self, wanted: list[LabId]) -> Options:
         options = Options(wanted, [], hurried=bool(self.request.deadline))
@@ -167,4 +200,7 @@ class Resolver:
             before = self.saved.downloads.get(work.download, Download())
             options = before.options.get(work.lab) if before.path else None
             if not options or not options.has_values_of(self.download.options[work.lab]):
+                is_another = before.path not in (None, self.download.path)
+                if is_another and work.download not in work.earlier_downloads:
+                    work.earlier_downloads.append(work.download)
                 work.download = self._key

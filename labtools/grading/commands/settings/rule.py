@@ -6,6 +6,7 @@ value of its class. A lab without marks has no class, and takes that of the newe
 
 import math
 from collections import Counter
+from collections.abc import Container
 from dataclasses import dataclass
 from typing import Any
 
@@ -36,7 +37,7 @@ def choose(
     source_lab = lab if own_class else _newest_lab(term, saved) or lab
     source = own_class or class_of(term, saved, source_lab)
     of_class = source.options[source_lab] if source else LabOptions()
-    own = download.options.get(lab) or _for_further_lab(term, saved, download, "labs" in given)
+    own = download.options.get(lab) or _for_further_lab(download, "labs" in given)
 
     options = LabOptions(typed=[name for name in LAB_OPTIONS if name in given or name in own.typed])
     for name in LAB_OPTIONS:
@@ -56,26 +57,62 @@ def choose(
 
 
 def class_of(term: Term, saved: SavedSettings, lab: LabId) -> Download | None:
-    """Return the download from which most of a lab's marks come; in a tie, the earlier one."""
-    works = (account.current[lab] for account in term if lab in account.current)
-    marks = Counter(work.download for work in works if work.content != NOTHING)
+    """Return the download that has brought a lab of most students; in a tie, the earlier one."""
+    students: Counter[str] = Counter()
+    for account in term:
+        works = (work for work in account.works_on(lab) if work.content != NOTHING)
+        students.update({key for work in works for key in (work.download, *work.earlier_downloads)})
     keys = [key for key, download in saved.downloads.items() if lab in download.options]
-    return saved.downloads[max(keys, key=marks.__getitem__)] if keys else None
+    return saved.downloads[max(keys, key=students.__getitem__)] if keys else None
 
 
-def _for_further_lab(
-    term: Term, saved: SavedSettings, download: Download, is_named: bool
-) -> LabOptions:
+def _for_further_lab(download: Download, has_labs_option: bool) -> LabOptions:
     """Return a download's options for a lab that it has not been graded for.
 
-    A class may hand in all its labs each week. This week's rubric is then not last week's.
+    What was typed beside --labs is only for those labs.
     """
-    if not download.options:
+    if has_labs_option or download.labs or not download.options:
         return LabOptions()
-    *_, last_lab = download.options
-    if is_named and class_of(term, saved, last_lab) is download:
-        return LabOptions()
-    return download.options[last_lab]
+    *_, last_options = download.options.values()
+    return last_options
+
+
+def pass_on(
+    saved: SavedSettings, lab: LabId, of_class: Download, before: LabOptions, given: Container[str]
+) -> None:
+    """Give the class's new rubric and edition to the downloads that take them from it."""
+    now = of_class.options[lab]
+    is_edited = now.rubric and before.rubric and now.rubric.path == before.rubric.path
+    for download in saved.downloads.values():
+        options = download.options.get(lab)
+        if not options or download is of_class:
+            continue
+        # The teacher may have typed for it the very file that is corrected now.
+        has_that_file = is_edited and options.rubric == before.rubric
+        if "rubric" in given and ("rubric" not in options.typed or has_that_file):
+            options.rubric = now.rubric
+            options.points = now.points
+            options.lost = [name for name in options.lost if name != "rubric"]
+        if "task_edition" in given and "task_edition" not in options.typed:
+            options.task_edition = now.task_edition
+
+
+def out_of(term: Term, saved: SavedSettings) -> dict[tuple[str, LabId], float]:
+    """Return `Run.out_of`: the class's points, for each download with a rubric of its own."""
+    points = {}
+    for lab in term.labs:
+        of_class = class_of(term, saved, lab)
+        if not of_class:
+            continue
+        keys = [""]  # Points for a student who has handed in nothing come from no download.
+        for key, download in saved.downloads.items():
+            if (
+                download is not of_class
+                and "rubric" in download.options.get(lab, LabOptions()).typed
+            ):
+                keys.append(key)
+        points |= {(key, lab): of_class.options[lab].points for key in keys}
+    return points
 
 
 def _newest_lab(term: Term, saved: SavedSettings) -> LabId | None:

@@ -21,8 +21,10 @@ code_pages     formats 10 to 12 have copies of rosters in the encoding of the or
 
 These need a file of the teacher, and so wait for a run that reads it:
 
-replaced_rows  up to format 9, a file of overrides replaced the rows of all other files
-exports        up to format 12, the record does not have the grades that went into a roster
+digests         up to format 14, the record identifies a submission's programs in other ways
+replaced_rows   up to format 9, a file of overrides replaced the rows of all other files
+recovered_rows  results_files has only a report from which to read the overrides
+exports         up to format 12, the record does not have the grades that went into a roster
 
 To change a stored field, raise VERSION in common/results.py, and add a step for the format before.
 """

@@ -1,5 +1,9 @@
 """The steps for a student's file in the record. Format 3 is the first that has one."""
 
+import re
+
+from labtools.grading.common.results import LabResult, from_json
+from labtools.grading.reports import packages
 from labtools.grading.term.basis import GRADER, KEPT, RUBRIC, Basis, edition_of
 from labtools.grading.term.migrations import results, steps
 from labtools.grading.term.migrations.steps import Steps, Stored
@@ -44,4 +48,54 @@ def _add_exported_grades(account: Stored) -> None:
     account["exported"] = {}
 
 
-STEPS: Steps = {3: _name_releases, 9: _sort_rows_by_file, 12: _add_exported_grades}
+def _hold_no_mark(account: Stored) -> None:
+    """Let each mark go out as it did. The rows that had lapsed stay so, as none is unsettled."""
+    for work in account["works"]:
+        [result] = from_json({"labs": [work["result"]]})
+        work["override"]["spared"] = spared_files(result)
+        work["has_own_scale"] = True
+        work["programs"] = ""  # digests.py fills it in.
+        work["passed_over"] = [_of_sources(digest) for digest in work.get("passed_over", [])]
+    for grades in account["exported"].values():
+        for grade in grades:
+            grade["is_override"] = True  # Its row keeps the date that it had for Moodle.
+
+
+def spared_files(result: LabResult) -> list[str]:
+    """Return the missing files for which no mark was held up to format 14."""
+    held = packages.installable(result)
+    for module, file in packages.missing_files(result).items():
+        is_unusual = re.fullmatch(r"[A-Za-z]\w*", module, re.ASCII)
+        if is_unusual and not packages.OWN_MODULE.fullmatch(module.lower()):
+            held.append(file)
+    return [name for name in packages.lacking(result) if name not in held]
+
+
+def _of_sources(digest: str) -> str:
+    _of_code, _, rest = digest.partition("/")
+    return rest.partition("+")[0] or digest
+
+
+def _note_earlier_comments(account: Stored) -> None:
+    """An entry of "Needs review" had only a flag for whether a comment has settled it."""
+    comments = {}
+    for work in account["works"]:
+        comments[work["result"]["lab"]] = [text for _, text in work["override"]["comments"]]
+        if not work.get("is_explained"):
+            work["comments_before_like"] = comments[work["result"]["lab"]]
+    for entry in account["history"]:
+        if not entry.get("answered"):
+            entry["comments"] = comments.get(entry["lab"], [])
+
+
+def _to_format_15(account: Stored) -> None:
+    _hold_no_mark(account)
+    _note_earlier_comments(account)
+
+
+STEPS: Steps = {
+    3: _name_releases,
+    9: _sort_rows_by_file,
+    12: _add_exported_grades,
+    14: _to_format_15,
+}

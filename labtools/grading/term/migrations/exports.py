@@ -1,10 +1,15 @@
-"""The grades that an OUT up to format 12 may have exported, as its history of marks shows them."""
+"""The grades that older formats have exported. Up to 12, only the history of marks shows them."""
 
 from labtools.catalog import LabId
 from labtools.grading.common.editions import release_order
-from labtools.grading.term.record import Account
+from labtools.grading.term.record import Account, Exported
 
 _FIRST_TO_RECORD_EXPORTS = release_order("1.15.0")
+
+
+def is_older(exported: Exported) -> bool:
+    """Tell whether a grade went out with format 14 or before. The upgrade must not hold it."""
+    return exported.cell is None
 
 
 def unrecorded(account: Account, most: dict[LabId, float]) -> dict[float, tuple[float, float]]:

@@ -5,25 +5,31 @@ so reading the earlier file again would change a recorded mark. Those releases d
 replaced rows, but the student's history still has the mark that the rows once gave.
 """
 
+from collections.abc import Iterator
+
 from labtools.catalog import LabId
 from labtools.grading.common.editions import release_order
 from labtools.grading.reports.marks import Entry, Mark
 from labtools.grading.submissions.overrides import Override, apply_row
 from labtools.grading.submissions.tables import Row
 from labtools.grading.term.basis import OVERRIDE
-from labtools.grading.term.override_files import has_points, normalized
+from labtools.grading.term.migrations import recovered_rows
+from labtools.grading.term.override_files import POINTS, has_points, name_of, normalized, quoted
 from labtools.grading.term.record import Account, Work
 
 _FIRST_TO_ADD_UP = release_order("1.11.0")
 
 
-def update(account: Account, lab: LabId, file: str, rows: list[Row], date: float) -> list[Row]:
-    """Note which of a file's rows for a student's lab stay replaced, and return them.
+def counting(account: Account, lab: LabId, file: str, rows: list[Row], date: float) -> list[Row]:
+    """Return what counts of each row that a file has for a student's lab; it may be empty.
 
     Args:
         date: when the file was last written.
     """
     works = account.works_on(lab)
+    is_first_run = not any(entry.listed for entry in account.history)
+    for work in works:
+        recovered_rows.hand_over(work, file, rows, is_first_run)
     noted = [row for work in works for row in work.replaced_rows.pop(file, [])]
     if noted:
         replaced = [row for row in rows if normalized(row) in map(normalized, noted)]
@@ -31,7 +37,24 @@ def update(account: Account, lab: LabId, file: str, rows: list[Row], date: float
         replaced = _find(account, lab, file, rows, date)
     if replaced:
         works[-1].replaced_rows[file] = replaced
-    return replaced
+    return [_only_command(row) if row in replaced else row for row in rows]
+
+
+def _only_command(row: Row) -> Row:
+    """Keep a replaced row's command, from which the recorded result may have come."""
+    return {key: row[key] for key in sorted(row.keys() - POINTS)} if "command" in row else {}
+
+
+def reminders(account: Account, lab: LabId) -> Iterator[str]:
+    for work in account.works_on(lab):
+        for file, replaced in work.replaced_rows.items():
+            name = name_of(file)
+            yield (
+                f"your row in {name} ({'; '.join(map(quoted, replaced))}) does not count, since "
+                "it matches one that another file had replaced before the upgrade. Delete it, and "
+                f"grade with {name} as --overrides. To let it count, move it into the file that "
+                "has this student's other rows for the lab"
+            )
 
 
 def _find(account: Account, lab: LabId, file: str, rows: list[Row], date: float) -> list[Row]:

@@ -18,8 +18,9 @@ from labtools.grading.reports.marks import Entry, labs_in_order, rounded
 from labtools.grading.submissions import Student, Submission, Unusable, exports
 from labtools.grading.submissions.exports import GRADESCOPE, Receipt
 from labtools.grading.submissions.tables import unescape_formulas
-from labtools.grading.term import recovered_rows
 from labtools.grading.term.basis import GRADER, NEW_WORK, OVERRIDE
+from labtools.grading.term.migrations import recovered_rows
+from labtools.grading.term.migrations.accounts import spared_files
 from labtools.grading.term.migrations.results import upgrade
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Term, Work
 from labtools.grading.term.students import Directory
@@ -155,6 +156,9 @@ def _enter(account: Account, receipt: Receipt, result: LabResult, path: Path) ->
     scores = [row["score"] for row in own]
     points = rounded(sum(scores)) if scores else result.score
     recovered_rows.recover(work, stored, points)
+    if result.version <= 14:
+        work.override.spared = spared_files(result)
+        work.has_own_scale = True
     if not account.mark(result.lab).judged:
         return
     count = len(account.works_on(result.lab))

@@ -52,6 +52,9 @@ def completed(stored: SavedSettings | None, term: Term, built_in: BuiltIn) -> Sa
         _enter_rubric(options, works, saved, term.out, built_in)
         _enter_others(options, works)
     saved.downloads = downloads | saved.downloads  # These are the earlier ones.
+    for work in (work for account in term for work in reversed(account.works)):
+        if options := saved.downloads.get(work.download, Download()).options.get(work.lab):
+            options.points = options.points or work.result.most  # Format 14 lacks them.
     return saved
 
 

@@ -17,6 +17,7 @@ from labtools.grading.submissions.overrides import Override, apply_row
 from labtools.grading.term import identity, intake
 from labtools.grading.term.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.grading.term.downloads import Files
+from labtools.grading.term.migrations import digests
 from labtools.grading.term.record import Account, Term, Work, read_account
 from labtools.grading.term.students import add_aliases
 from labtools.grading.term.upgrades import have_same_rows
@@ -146,11 +147,12 @@ def _is_of_another_group(account: Account, new: Work) -> bool:
 def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
     """Enter a submission, unless the account has it or a later one; tell whether it counts."""
     works = account.works_on(new.lab)
-    files = Files(seed=new.result.seed)
+    files = Files(new.content, new.digest, new.sources, new.result.seed)
+    repeats = [digests.is_same(work, new.upload, files, new.receipt) for work in works]
     # A submission that was adopted from results.json has no digest, but the very same results.
     if not new.upload and any(work.result.results == new.result.results for work in works):
         return works[-1].result.results == new.result.results
-    if works and intake.is_repeat(works[-1], new, files):
+    if works and repeats[-1]:
         old = works[-1]
         if RUBRIC in new.basis and _is_requested_regrade(old, new, marks):
             old.result = new.result
@@ -163,7 +165,7 @@ def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
             old.rows_by_file = new.rows_by_file
             old.override = new.override
         return True
-    if works and not intake.is_later(new, works, files):
+    if any(repeats) or (works and not intake.is_later(new, works)):
         return False
     # The older grader could not know which overrides were written for an earlier submission.
     earlier_rows = [row for work in works for row in work.rows]

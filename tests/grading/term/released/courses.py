@@ -467,3 +467,35 @@ def exported(teacher, roster, works):
     teacher.write("roster.csv", roster)
     teacher.download("week1.zip", works)
     teacher.run(f"{WEEK1} --roster roster.csv")
+
+
+@course("1.15.0")
+def guesses(teacher):
+    """Each student has a mark that has gone out, and that would be held or differ since 1.16.0."""
+    people = [(name, name) for name in ("ann", "bob", "cy", "di", "eve", "fay")]
+    options = "--roster w.csv --rubric rubric.csv"
+    lack = "ModuleNotFoundError: No module named 'utils'"
+    others = moodle("bob_12", 1, 40, seen=lack), moodle("cy_13", 1, 0), moodle("eve_15", 1, 60)
+    teacher.write("w.csv", worksheet(11, [""] * len(people), people))
+    teacher.download("week1.zip", moodle("ann_11"), *others)
+    teacher.decide("ann,1,0")
+    teacher.run(f"week1.zip out {options}")
+    teacher.download("week1.zip", moodle("ann_11", 1, 60), *others)  # Her 0 lapses.
+    teacher.download("late.zip", work("di/", 1, 60))
+    teacher.download("resit.zip", work("cy/"))
+    teacher.write("resit.csv", RUBRIC.replace("60", "20"))
+    teacher.run("late.zip out --roster w.csv")
+    teacher.run("resit.zip out --roster w.csv --rubric resit.csv")
+    teacher.write("rubric.csv", RUBRIC.replace("60", "80").replace("40", "20"))
+    teacher.run(f"week1.zip out {options}")  # It does not reach Di.
+
+
+@course("1.15.0")
+def changed_beside_a_new_lab(teacher):
+    """Lab 1 keeps its mark and its penalty, although next week's repository has an edit of it."""
+    proto = {"ann/lab1/lab.proto": ""}
+    teacher.download("week1.zip", work("ann/lab1/"), proto)
+    teacher.decide("ann,1,,-30")
+    teacher.run(WEEK1)
+    teacher.download("week2.zip", work("ann/lab1/", 1, 60), proto, work("ann/lab2/", 2))
+    teacher.run("week2.zip out")

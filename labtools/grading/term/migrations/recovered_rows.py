@@ -6,6 +6,7 @@ until the teacher gives a file that seems to be that one.
 
 import contextlib
 import re
+from collections.abc import Iterator
 from typing import Any
 
 from labtools.catalog import LabId, label
@@ -51,6 +52,20 @@ def hand_over(work: Work, file: str, rows: list[Row], is_first_run: bool) -> Non
     read = Mark(work.result, _override(work, rows))
     if recovered.score == read.score or (is_first_run and any(map(has_points, rows))):
         work.rows_by_file[file] = work.rows_by_file.pop(FILE)
+
+
+def names_group_by_member(work: Work) -> bool:
+    """Tell whether a row for one member stands for the group, as it did in formats 1 and 2."""
+    return work.adopted
+
+
+def notices(files: set[str]) -> Iterator[str]:
+    """Yield a line if such rows are among those in force, which come from these files."""
+    if FILE in files:
+        yield (
+            "the overrides that an older grader has applied still count, as the students' reports "
+            "show them. To change one, repeat its row with other points, or with adjust 0"
+        )
 
 
 def is_in_hidden_sum(row: Row, lab: LabId, tests: list[Test]) -> bool:
