@@ -1,0 +1,6 @@
+"""Generated semesters, which hold `labs grade` to its rules.
+
+test_rules  the steps of a course, and the invariants
+marks       the mark that follows from what a teacher has typed and written
+systems     small models of Moodle, Canvas and a class list: their exports and imports
+"""
