@@ -148,7 +148,8 @@ class Driver:
 
 def failures(kind, scenarios, read="get", dropped=()):
     """Run each scenario with a new ring of this kind; return the failures by scenario."""
-    scene = mock.MagicMock(trace=Trace(), milestone=0, is_attached=False, _dropped=set(dropped))
+    scene = mock.MagicMock(trace=Trace(), milestone=0, is_attached=False)
+    scene._is_dropped = dropped.__contains__
     scene.known = lambda habits: habits()
     scene.programs = []
     scene.tried = []

@@ -129,7 +129,7 @@ class World:
         self.scene.configure_mock(is_attached=False, programs=[], broken=[], trace=Trace())
         self.scene.configure_mock(allow=float, with_exceptions=str, waives=lambda _: False)
         self.scene.new_port = lambda kind: next(self._ports)
-        self.scene._dropped = set(dropped)
+        self.scene._is_dropped = dropped.__contains__
         self.files.clear()
         try:
             scenario(self.scene)

@@ -3,7 +3,6 @@
 import functools
 import json
 import shutil
-from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
@@ -11,12 +10,12 @@ import pytest
 from labtools import __version__
 from labtools.catalog import REPLICATION, TASKS, label, plain_folder
 from labtools.course import kit, rubric
-from labtools.grading.common.editions import LATER_RULES, Task
+from labtools.grading.common.editions import LATER_RULES
 from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 from labtools.grading.submissions.rubrics import load_rubric
 from tests.grading.samples import put
-from tests.grading.term.released import releases_since, unpack_handout
+from tests.grading.term.released import unpack_handout
 from tests.support.edits import copy_to_edit
 from tests.tools.commands import labs, score
 
@@ -99,9 +98,9 @@ def test_today_s_task_and_rubric_both_have_the_words(demand):
     "demand, starter, rubric, costs",
     [
         *((demand, V1_4, None, True) for demand in DEMANDS),
-        *((demand, V1_3, None, False) for demand in DEMANDS),
+        *((demand, None, V1_3, False) for demand in DEMANDS),
         (QUICKEST, None, None, True),
-        (QUICKEST, None, V1_3, False),
+        (QUICKEST, V1_3, None, True),
         (QUICKEST, V1_3, V1_4, True),  # An older task in the submission is no way out.
     ],
     ids=lambda value: getattr(value, "check", None),
@@ -114,22 +113,6 @@ def test_only_a_class_that_had_the_sentence_pays(demand, starter, rubric, costs,
     said = " ".join(done.stdout.split())
     assert points == (0 if costs else most), done.stdout
     assert (f'was not charged: "{demand.words}"' in said) != costs
-
-
-@pytest.mark.slow
-def test_the_teacher_sees_what_a_submission_s_own_task_has_waived(kit_of, tmp_path):
-    breaking(QUICKEST, tmp_path / "subs/ann/lab6", kit_of(V1_3))
-    put(tmp_path, {"rubric.csv": f"lab,test,points\n6,{QUICKEST.check},2\n"})
-    done = labs(
-        "grade",
-        tmp_path / "subs",
-        tmp_path / "out",
-        "--rubric",
-        tmp_path / "rubric.csv",
-        "--no-sandbox",
-    )
-    assert "ann has 2 points" in done.stderr and "Needs review" in done.stderr
-    assert "TASK.md in the submission lacks" in (tmp_path / "out/index.html").read_text("utf-8")
 
 
 @pytest.mark.slow
@@ -166,32 +149,11 @@ def test_a_held_answer_is_named_and_costs_from_1_10_on(edition, points, tmp_path
 
 
 @pytest.mark.parametrize("release", [V1_3, V1_9])
-def test_the_rubric_and_the_task_of_an_earlier_kit_let_an_answer_wait(release, kit_of):
+def test_the_rubric_of_an_earlier_kit_lets_an_answer_wait(release, kit_of):
     kit = kit_of(release)
     assert lacking(kit / KIT_RUBRIC, 3)[0] == 1
     todays = tasks.of_class(3, load_rubric(DEFAULT_RUBRIC))
     assert todays.lacking == []
-    assert tasks.of_student(todays, kit / "lab3").lacking == [LATE_ANSWER.words]
-
-
-@pytest.mark.parametrize("release", releases_since("1.1.0"))
-def test_a_released_task_waives_the_rules_that_it_lacks_until_it_is_edited(release, tmp_path):
-    unpack_handout(release, "kit", tmp_path)
-    for lab, rules in LATER_RULES.items():
-        path = tmp_path / f"lab{label(lab)}/TASK.md"
-        text = path.read_text("utf-8")
-        path.write_bytes(text.replace("\n", "\r\n").encode("utf-8-sig"))
-        assert tasks.of_student(Task(rules), path.parent).lacking == Task(rules, "", text).lacking
-        path.write_text(text.replace("**R1.**", "**R1.** Not"), "utf-8")
-        assert tasks.of_student(Task(rules), path.parent).lacking == []
-
-
-def test_a_student_who_deletes_a_rule_from_the_task_still_pays_for_it(tmp_path):
-    lines = (TASKS / "lab3.md").read_text("utf-8").splitlines(keepends=True)
-    shorter = "".join(line for line in lines if "late answer" not in line.lower())
-    task = Task(LATER_RULES[3])
-    assert replace(task, text=shorter).lacking == [LATE_ANSWER.words]
-    assert tasks.of_student(task, put(tmp_path, {"TASK.md": shorter})).lacking == []
 
 
 def lacking(path, lab=6, edition=""):
@@ -247,13 +209,6 @@ def test_a_rubric_stands_for_the_task_only_if_it_has_sentences(tmp_path):
         return tasks.of_class(1, load_rubric(path)).text
 
     assert (task(), task(sentence="Answer.")) == ("", "Answer.")
-
-
-@pytest.mark.parametrize(
-    "content", [b"", b"My notes", b"\xff\x00\x81", b"**R1.** " * 20_000], ids=len
-)
-def test_a_file_that_is_no_task_waives_nothing(content, tmp_path):
-    assert tasks.of_student(Task(), put(tmp_path, {"TASK.md": content})) == Task()
 
 
 @pytest.mark.parametrize("setting, waived", [("task_edition", 0), ("# task_edition", 2)])

@@ -25,7 +25,12 @@ def told(top, module):
     sheet = Sheet.of(Submission("ann", top), [graded])
     [(_, reasons)] = review.needs_review([sheet])
     packages = review.undecided_packages([sheet])
-    return "\n".join(reasons), words.first_step(graded), list(packages), sheet.judged
+    return (
+        "\n".join(reason.text for reason in reasons),
+        words.first_step(graded),
+        list(packages),
+        sheet.judged,
+    )
 
 
 def assert_is_named(top, module, file):
@@ -39,11 +44,9 @@ def test_no_file_of_our_starters_is_a_package(tmp_path, module):
     assert_is_named(tmp_path, module, f"{module}.py")
 
 
-@pytest.mark.parametrize(
-    "module, is_judged", [("election", False), ("numpy", False), ("utils", True), ("a_pb2", True)]
-)
-def test_which_marks_wait_for_the_teacher(tmp_path, module, is_judged):
-    assert told(tmp_path, module)[3] == is_judged
+@pytest.mark.parametrize("module", ["election", "numpy", "utils", "a_pb2"])
+def test_the_mark_waits_for_the_teacher_whatever_the_name(tmp_path, module):
+    assert not told(tmp_path, module)[3]
 
 
 @pytest.mark.parametrize(
@@ -79,4 +82,6 @@ def test_a_missing_proto_is_named(tmp_path):
     graded = lab(fault="there is no RPC RequestVote")
     assert own_modules.notes(graded, put(tmp_path, lab_files(6)), tmp_path) == []
     (tmp_path / "raft.proto").unlink()
-    assert own_modules.notes(graded, tmp_path, tmp_path) == ["The lab's folder lacks raft.proto"]
+    graded.notes = own_modules.notes(graded, tmp_path, tmp_path)
+    assert graded.notes == ["The lab's folder lacks raft.proto"]
+    assert not Sheet.of(Submission("ann", tmp_path), [graded]).judged

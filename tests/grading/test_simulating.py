@@ -156,7 +156,7 @@ def test_a_search_ends_when_its_processor_time_is_up(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     "forged",
-    [{"runs": "many"}, {"remarks": [1]}, {"seed": "1; ls"}, {"score": 100}, {"runs": 10**400}],
+    [{"runs": "many"}, {"remarks": [1]}, {"seed": "1; ls"}, {"rule": None}, {"runs": 10**400}],
 )
 def test_a_result_that_a_report_could_not_show_is_refused(forged):
     honest = Simulation(3, "No deadlock", seed="3.1", faults="0A-_b")

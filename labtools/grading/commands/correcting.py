@@ -50,7 +50,8 @@ def _correct(work: Work, tests: list[Test], today: Basis, has_new_rubric: bool) 
     work.needs_run = not (has_same_rules or is_older)
     if has_same_rules:
         work.basis |= {TASK: today[TASK]}
-    if is_older and upgrades.have_same_rows(work.tests, tests):
+    has_same_points = work.basis.get(SCORING) == basis.scoring(tests)
+    if is_older and (has_same_points or upgrades.have_same_rows(work.tests, tests)):
         upgrades.show_as_in(work, tests)
     elif work.basis[RUBRIC] != basis.hashed(tests):
         _rescore(work, tests)

@@ -15,6 +15,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO
 
+import msgspec
+
 from labtools.catalog import PACKAGE, label
 from labtools.grading.common.jobs import Job
 from labtools.grading.common.simulations import Simulation
@@ -24,7 +26,7 @@ from labtools.grading.sandbox.plain import Sandbox, family, processor_time_of
 _PROGRAM = "labtools.simulation.commands.for_grader"
 # The folders of labtools that it imports from. None has a solution.
 _FOLDERS = "common", "grading", "records", "rules", "simulation", "slicing", "watching"
-_PACKAGES = "greenlet", "psutil"  # that it needs beside those of the labs
+_PACKAGES = "greenlet", "msgspec", "psutil"  # that it needs beside those of the labs
 _PROCESSOR_TIME = 240.0  # s; load does not use this up, as it would a timeout
 _POLL = 0.5  # s
 _KEPT_OUTPUT = 50_000  # bytes at the end of each stream
@@ -100,15 +102,11 @@ def _processor_time(pid: int) -> float:
 def _parse(printed: str, most_runs: int) -> Simulation | None:
     """Return the result in the program's output, unless a report could not safely show it."""
     try:
-        simulation = Simulation(**json.loads(printed))
-    except ValueError, TypeError:
+        simulation = msgspec.convert(json.loads(printed), Simulation)
+    except ValueError:
         return None
-    for name, default in vars(Simulation()).items():
-        if not isinstance(getattr(simulation, name), type(default)):
-            return None
-    are_texts = all(isinstance(remark, str) for remark in simulation.remarks)
     are_options = all(map(_SEED_OR_FAULTS.fullmatch, (simulation.seed, simulation.faults)))
-    return simulation if are_texts and are_options and 0 <= simulation.runs <= most_runs else None
+    return simulation if are_options and 0 <= simulation.runs <= most_runs else None
 
 
 def _without_folder(text: str, copy: Path) -> str:

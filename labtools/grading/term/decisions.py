@@ -169,9 +169,8 @@ def _joined(
     """Yield what a new decision has done to those in other files, which it may have overlooked."""
     now = _of_other_files(work, source)
     for file, cells in before:
-        start = (
-            f"{account.name}: Lab {label(work.lab)}: your row in {name_of(file)} ({said(cells)})"
-        )
+        row = f"your row in {name_of(file)} ({said(cells)})"
+        start = f"{account.name}: Lab {label(work.lab)}: {row}"
         if (file, cells) in now:
             yield f"{start} still counts, beside those in {name_of(source)}"
         elif normalized(cells) not in map(normalized, work.rows):
@@ -285,7 +284,10 @@ def _steps_back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
     named = tables.parse_number(cells["work"], "work")
     count = len(account.works_on(lab))
     if named not in range(1, count + 1):
-        raise ValueError(f"'work' takes 1 to {count} for lab {label(lab)} here, not {named}")
+        raise ValueError(
+            f"'work' takes 1 to {count} for lab {label(lab)} here, not {named}: correct it, or "
+            "grade that submission first"
+        )
     return count - int(named)
 
 

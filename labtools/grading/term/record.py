@@ -101,9 +101,8 @@ class Work:
 
     @property
     def is_held(self) -> bool:
-        return bool(self.unsettled_rows) or (
-            self.needs_run and WHOLE_LAB not in self.override.points
-        )
+        has_points = WHOLE_LAB in self.override.points
+        return bool(self.unsettled_rows) or (self.needs_run and not has_points)
 
     def hash_of(self, override: Override) -> str:
         """Return how the history identifies an override of this submission."""

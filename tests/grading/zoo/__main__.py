@@ -50,7 +50,7 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
         needed = set(args.only) | specimen.failing()
     chosen = [test for test in tests if args.whole or test.test in needed]
     options = grade.Options([specimen.lab], tests, seed=specimen.seed)
-    options.tasks[specimen.lab] = Task(LATER_RULES.get(specimen.lab, {}))
+    options.tasks[specimen.lab] = Task(LATER_RULES.get(specimen.lab, {}), specimen.task_edition)
     grader = grade.Grader(machine, options)
     title = f"lab {label(specimen.lab)}: {specimen.title}" + f" (seed {specimen.seed})" * (
         args.seeds > 1

@@ -16,7 +16,7 @@ have a `folder` to copy over the lab, a pattern that a `remark` must match, and 
 
 Edits apply to the plain solutions of the release BASE, from git's history, so rewording a solution
 breaks no row. A row's `base` names another release, or is "today" for this tree. With
-`"task": true`, the program has that release's TASK.md. A row with a `design` has no edits: it
+`"task": true`, the class had that release's task. A row with a `design` has no edits: it
 names a program of tests/designs, such as "modules6c.stale-handle".
 """
 
@@ -24,7 +24,6 @@ import functools
 import json
 import math
 import re
-import shutil
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -35,7 +34,7 @@ from labtools.grading.loader import gaps
 from labtools.grading.reports.words import by_urgency
 from tests.designs.catalog import program_named, right_programs
 from tests.support.edits import change_once, copy_to_edit
-from tests.support.releases import plain_of, unpacked
+from tests.support.releases import RELEASES, plain_of
 
 HERE = Path(__file__).parent
 BASE = "fd99408"
@@ -63,9 +62,6 @@ def plant(row: dict, folder: Path) -> Path:
     copy_to_edit(plain, target)
     for path in target.glob("*.py"):
         path.write_text(_solved(path.read_text("utf-8")), "utf-8")
-    if row.get("task"):
-        task = f"labtools/course/tasks/{target.name}.md"
-        shutil.copy(unpacked(base, task) / task, target / "TASK.md")
     if "folder" in row:
         copy_to_edit(HERE / row["folder"], target, dirs_exist_ok=True)
     for edit in row.get("edits", []):
@@ -89,6 +85,10 @@ class Specimen:
     @property
     def lab(self) -> int:
         return self.row["lab"]
+
+    @property
+    def task_edition(self) -> str:
+        return RELEASES[self.row.get("base", BASE)] if self.row.get("task") else ""
 
     @property
     def is_right(self) -> bool:

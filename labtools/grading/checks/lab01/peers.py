@@ -123,7 +123,7 @@ def lacks(scene: Scene, *checks: str) -> bool:
     This is for steps whose failure no `relying_on` can excuse. A rubric that marks only the client,
     or only the pair, says nothing about the single rules.
     """
-    return "file_is_saved" not in scene._dropped and not scene._dropped.isdisjoint(checks)
+    return any(map(scene._is_dropped, checks)) and not scene._is_dropped("file_is_saved")
 
 
 def require_any_file(scene: Scene) -> None:

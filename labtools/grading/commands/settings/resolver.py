@@ -157,10 +157,9 @@ class Resolver:
         download.path = settings.subs.resolve()
         before = download.options.copy()
         for lab in due:
-            download.options[lab] = settings.by_lab[lab]
-            download.options[lab].points = rounded(
-                sum(row.points for row in settings.options.tests(lab))
-            )
+            options = settings.by_lab[lab]
+            options.points = rounded(sum(row.points for row in settings.options.tests(lab)))
+            download.options[lab] = options
             if lab in self._of_class:
                 rule.pass_on(saved, lab, download, before[lab], settings.given)
         for lab in download.labs:

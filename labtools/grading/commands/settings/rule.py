@@ -106,10 +106,8 @@ def out_of(term: Term, saved: SavedSettings) -> dict[tuple[str, LabId], float]:
             continue
         keys = [""]  # Points for a student who has handed in nothing come from no download.
         for key, download in saved.downloads.items():
-            if (
-                download is not of_class
-                and "rubric" in download.options.get(lab, LabOptions()).typed
-            ):
+            options = download.options.get(lab, LabOptions())
+            if download is not of_class and "rubric" in options.typed:
                 keys.append(key)
         points |= {(key, lab): of_class.options[lab].points for key in keys}
     return points
