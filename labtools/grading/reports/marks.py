@@ -6,7 +6,15 @@ from itertools import chain
 
 from labtools.catalog import LabId, label, order
 from labtools.common.words import counted
-from labtools.grading.common.results import IN_CHECK, LabResult, Points, Result, Test, capping
+from labtools.grading.common.results import (
+    IN_CHECK,
+    NOT_FOUND,
+    LabResult,
+    Points,
+    Result,
+    Test,
+    capping,
+)
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import number, submissions
@@ -76,7 +84,8 @@ class Mark:
         """One of held, unjudged, overridden, absent, blocked and graded."""
         if not self.judged:
             return "held" if self.is_held else "unjudged"
-        if self.override.points or self.override.adjust > 0:
+        has_kept_zero = self.override.adjust and NOT_FOUND in self.override.spared
+        if self.override.points or self.override.adjust > 0 or has_kept_zero:
             return "overridden"
         if not self.is_found:
             return "absent"

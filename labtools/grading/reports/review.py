@@ -142,7 +142,8 @@ def lacks(mark: Mark) -> Iterator[str]:
     """Yield the missing files and packages that hold a mark back, with the ways to release it."""
     if not mark.lacking or mark.is_reviewed:
         return
-    ways = f"give points, or write a comment to accept the {words.number(mark.score)} points"
+    points = words.number(mark.score)
+    ways = f"give points, or accept the {points} points by a comment in a row without adjust"
     packages = installable(mark.lab)
     if files := [name for name in mark.lacking if name not in packages]:
         yield f"{_no_file(files)}; add it to the submission, {ways}"

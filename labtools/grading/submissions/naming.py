@@ -71,6 +71,9 @@ class Names:
         choices = ", ".join(filter(None, clear_words))
         raise ValueError(f"{word} fits several submissions: write one of {choices}")
 
+    def is_group(self, word: str, lab: LabId) -> bool:
+        return all(party.is_group for party in self._fitting(word, lab))
+
     def group_of(self, folder: str, lab: LabId) -> list[str]:
         """Return the members of the group in which a student has handed in a lab."""
         groups = (party for party in self._parties(lab) if party.is_group)

@@ -27,7 +27,7 @@ class Override:
     commands: dict[str, list[str]] = field(default_factory=dict)  # by role
     comments: list[tuple[str, str]] = field(default_factory=list)  # (check or WHOLE_LAB, text)
     about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment
-    # The missing files despite which the mark has gone out; see term/migrations/accounts.py.
+    # What was missing when the mark went out all the same; see term/migrations/accounts.py.
     spared: list[str] = field(default_factory=list, repr=False)
 
     @property

@@ -35,7 +35,8 @@ from labtools.grading.term.undone import Undone
 class _Row:
     place: str
     cells: tables.Row  # without submission and lab
-    back: int | None  # 0 if it names the last submission, 1 for the one before
+    works: list[Work]  # that it can be for: the student's, or those of the group that it names
+    back: int | None  # 0 if it names the last of these, 1 for the one before
 
 
 def tie(
@@ -83,6 +84,7 @@ def tie(
                 apply(current, options.tests(lab) if current in due else current.tests, tied[-1])
             if is_edited and tied[-1]:
                 notices += _joined(account, current, source, of_other_files)
+            notices += _overruled(current, tied[-1])
     for (name, lab), waiting in rows.items():
         notices += [
             f"{row.place} ({_in_brief(row.cells)}) changes nothing so far, since {name} has not "
@@ -177,6 +179,13 @@ def _joined(
             yield f"{start} is overruled by one in {name_of(source)}"
 
 
+def _overruled(work: Work, read: list[_Row]) -> Iterator[str]:
+    in_force = [said(cells) for cells in work.rows]
+    for row in read:
+        if said(row.cells) not in ("", *in_force):
+            yield f"{row.place} ({said(row.cells)}) is overruled by a row in another file"
+
+
 def without_effect(term: Term, due: list[LabId]) -> Iterator[str]:
     """Yield a line for each row on these labs that neither counts nor holds a mark back."""
     for account, lab in product(term, due):
@@ -187,11 +196,12 @@ def without_effect(term: Term, due: list[LabId]) -> Iterator[str]:
         if account.mark(lab).state == "absent" and current.override.adjust:
             yield f"{start} with adjust changes nothing, since the lab was not found"
         for count, work in enumerate(earlier, 1):
-            for row in work.rows:
+            for file, row in override_files.in_force(work):
                 if "work" not in row and not holds.is_unsettled(row, current):
                     yield (
-                        f"{start} ({_in_brief(row)}) was for submission {count}, and does not "
-                        f"apply to submission {len(earlier) + 1}: delete it, or fill in `work`"
+                        f"{start} in {name_of(file)} ({_in_brief(row)}) was for submission "
+                        f"{count}, and does not apply to submission {len(earlier) + 1}: delete "
+                        "it, or fill in `work`"
                     )
 
 
@@ -237,18 +247,18 @@ def _read(
             word = cells.pop("submission")
             lab = tables.parse_lab(cells.pop("lab"))
             cells = {column: cell for column, cell in cells.items() if column in OPTIONAL}
-            accounts = _accounts_of_row(term, names, word, lab, "command" in cells)
-            back = None
-            if lab not in accounts[0].current:
+            works_by_account = _works_of_row(term, names, word, lab, "command" in cells)
+            first = next(iter(works_by_account))
+            if lab not in first.current:
                 tests = graded.get(lab) or options.tests(lab)
                 if tests:
                     apply_row(cells, Override(), lab, tests)
                 if tests and lab in graded and "points" in cells:
-                    _not_handed_in(accounts[0], lab, replace(options, rubric=tests))
-            if lab in accounts[0].current:  # Otherwise the row waits until it is handed in.
-                back = _steps_back(cells, accounts[0], lab)
-        for account in accounts:
-            rows[account.name, lab].append(_Row(place, cells, back))
+                    _not_handed_in(first, lab, replace(options, rubric=tests))
+                    works_by_account[first] = first.works_on(lab)
+            back = _steps_back(cells, len(works_by_account[first]), lab)
+        for account, own in works_by_account.items():
+            rows[account.name, lab].append(_Row(place, cells, own, back))
     return rows
 
 
@@ -266,23 +276,31 @@ def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
     account.works.append(Work(receipt, result, upload="nothing"))
 
 
-def _accounts_of_row(
+def _works_of_row(
     term: Term, names: Names, word: str, lab: LabId, is_command: bool
-) -> list[Account]:
-    """Return the students of a row: one, or all members of a group."""
+) -> dict[Account, list[Work]]:
+    """Return the students of a row, each with the submissions that it can be for.
+
+    A group's row also reaches those who have since handed in alone, or with another group.
+    """
     folders = names.students(word, lab)
     work = term.accounts[folders[0]].current.get(lab)
+    group = work.receipt.group[:1] if work else ()
     # A group's submission runs once, so one command holds for all its members.
-    if work and work.receipt.group and (is_command or recovered_rows.names_group_by_member(work)):
+    if work and group and (is_command or recovered_rows.names_group_by_member(work)):
         folders = list(dict.fromkeys(folders + names.group_of(folders[0], lab)))
-    return [term.accounts[folder] for folder in folders]
+    works = {term.accounts[folder]: term.accounts[folder].works_on(lab) for folder in folders}
+    if names.is_group(word, lab):
+        for account in term:
+            if own := [work for work in account.works_on(lab) if work.receipt.group[:1] == group]:
+                works[account] = own
+    return works
 
 
-def _steps_back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
-    if "work" not in cells:
+def _steps_back(cells: tables.Row, count: int, lab: LabId) -> int | None:
+    if "work" not in cells or not count:  # Without a submission, the row waits for one.
         return None
     named = tables.parse_number(cells["work"], "work")
-    count = len(account.works_on(lab))
     if named not in range(1, count + 1):
         raise ValueError(
             f"'work' takes 1 to {count} for lab {label(lab)} here, not {named}: correct it, or "
@@ -311,13 +329,14 @@ def _assign(
         # The file may have begun as a copy of another.
         recorded = work.rows_by_file.get(source) or work.rows
         left.append([normalized(cells) for cells in recorded if "work" not in cells])
-    visible = max((i for i, work in enumerate(works) if work in seen), default=-1)
     for row in rows:
+        places = list(map(works.index, row.works))
+        visible = max((i for i in places if works[i] in seen), default=places[-1])
         wanted = normalized(row.cells)
         known = [i for i in range(len(works)) if wanted in left[i]]
         is_entered_again = works[-1] not in seen and was_tied(works[-1], row.cells)
         if row.back is not None:
-            place = max(0, len(works) - 1 - row.back)
+            place = places[max(0, len(places) - 1 - row.back)]
         elif is_entered_again and not any(was_tied(works[i], row.cells) for i in known):
             place = -1
         elif known:

@@ -53,18 +53,28 @@ def is_unsettled(row: Row, work: Work) -> bool:
 def unsettled(account: Account, lab: LabId) -> Iterator[str]:
     """Yield a line for each row that holds a student's mark back."""
     *earlier, current = account.works_on(lab)
-    count = len(earlier) + 1
     points = f" ({number(current.result.score)} points)" if current.result.judged else ""
     for work in earlier:
         for file, row in override_files.in_force(work):
             if not is_unsettled(row, current):
                 continue
-            again = f", and grade with {name_of(file)} as --overrides" if file else ""
+            again = f". Then grade with {name_of(file)} as --overrides" if file else ""
             yield (
                 f"Lab {label(lab)} is held, since your row in {name_of(file)} ({quoted(row)}) may "
-                f"not be meant for the new submission{points}: if it is, write {count} under "
-                f"`work`; if not, delete the row{again}"
+                f"not be meant for the new submission{points}: {_choices(account, work)}{again}"
             )
+
+
+def _choices(account: Account, replaced: Work) -> str:
+    """Return how to settle a row. In a row for a group, `work` counts the group's submissions."""
+    works = account.works_on(replaced.lab)
+    group = replaced.receipt.group[:1]
+    if not group or all(work.receipt.group[:1] == group for work in works):
+        return f"if it is, write {len(works)} under `work`; if not, delete the row"
+    return (
+        f"if it is, copy it for {account.name} alone, with {len(works)} under `work`; if not, "
+        "write the number of the submission that it was for under `work`"
+    )
 
 
 def awaiting_runs(term: Term, run: Run) -> Iterator[str]:

@@ -245,11 +245,11 @@ def _repeated(works: list[Work], new: Work) -> list[Work]:
     Next week's program in the same folder must not bring back those that a resit has replaced.
     """
 
-    def is_extended(work: Work) -> bool:
-        return bool(work.sources) and work.sources.items() <= new.sources.items()
+    def is_brought_back(work: Work) -> bool:
+        sources = work.sources.items()
+        return sources <= new.sources.items() and not sources <= works[-1].sources.items()
 
-    goes_back = new.content == PROGRAMS and not is_extended(works[-1])
-    return [work for work in works if is_repeat(work, new) or (goes_back and is_extended(work))]
+    return [work for work in works if is_repeat(work, new) or is_brought_back(work)]
 
 
 def is_later(new: Work, works: list[Work]) -> bool:

@@ -112,6 +112,20 @@ def test_an_earlier_upload_to_canvas_stays_earlier_after_an_appeal(teacher):
     assert marks(teacher) == ["100"]
 
 
+def test_a_further_program_beside_replaced_work_does_not_bring_that_back(teacher):
+    teacher.grade(teacher.download("week1.zip", work("bob/", 1, 0)))
+    appeal(teacher)
+    teacher.grade("appeal")
+    teacher.grade(teacher.download("week2.zip", work("bob/", 1, 0), {"bob/next.py": ""}))
+    assert marks(teacher) == ["100"]
+
+
+def test_a_file_that_was_added_can_be_mended(teacher):
+    for files in {}, {"bob/utils.py": "wrong"}, {"bob/utils.py": "right"}:
+        teacher.grade(teacher.download("week1.zip", work("bob/"), files))
+        assert teacher.graded == 1
+
+
 def test_the_record_keeps_the_sources_of_replaced_work(teacher):
     teacher.grade(teacher.download("week1.zip", work("bob/", 1, 0)))
     appeal(teacher)

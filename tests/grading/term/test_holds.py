@@ -52,6 +52,33 @@ def test_two_spellings_of_a_group_in_a_class_list_stop_the_run(teacher, other):
     assert "spell them alike" in teacher.stopped("week1.zip out --roster class.csv")
 
 
+@pytest.mark.parametrize(
+    "rows, marks",
+    [
+        (["Owls,1,0,,,1"], {"Ann": 0, "Bob": 100}),
+        (["Owls,1,0", "Bob,1,0,,,2"], {"Ann": 0, "Bob": 0}),
+    ],
+)
+def test_a_member_s_own_submission_does_not_lift_a_group_s_override(teacher, rows, marks):
+    roster = "--roster", teacher.write("class.csv", "Name,Group\nAnn,Owls\nBob,Owls\n")
+    teacher.decide("Owls,1,0")
+    teacher.grade(teacher.download("week1.zip", work("Owls/", 1, 60)), *roster)
+    said = teacher.grade(teacher.download("appeal.zip", work("Bob/")), status=2)
+    assert "copy it for Bob alone, with 2 under `work`" in said
+    teacher.decide(*rows)
+    teacher.grade("appeal.zip")
+    assert teacher.points() == marks
+
+
+def test_a_row_that_another_file_overrules_is_named(teacher):
+    teacher.download("week1.zip", work("ann/"))
+    for points in 50, 30:
+        teacher.write(f"{points}.csv", f"submission,lab,points\nann,1,{points}")
+    for file in "50.csv", "30.csv", "50.csv":
+        said = teacher.grade("week1.zip", "--overrides", file)
+    assert "50.csv, line 2 (points 50) is overruled" in said
+
+
 def test_a_dash_from_a_spreadsheet_hides_no_reopened_attempt(teacher):
     teacher.download("week1.zip", moodle("Ann Lee_11"))
     text = worksheet(11).replace("@example.org,", "@example.org,Erneut geöffnet \u2013 ", 1)
@@ -100,7 +127,7 @@ def grades(teacher):
 def test_the_upgrade_changes_no_mark_and_holds_none(teacher):
     teacher.resume("guesses", "1.15.0")
     before = teacher.marks(), grades(teacher)
-    assert before[1] == ["16", "4", "20", "12", "16", ""]
+    assert before[1] == ["16", "4", "20", "12", "16", "0"]
     for download in "week1.zip", "resit.zip", "week1.zip":
         teacher.run(f"{download} out")
         assert (teacher.marks(), grades(teacher)) == before
@@ -112,7 +139,7 @@ def test_the_teacher_can_then_ask_for_the_new_rules(teacher):
     teacher.run("week1.zip out --rubric rubric.csv")
     teacher.write("w.csv", teacher.folder.joinpath("w.csv").read_text("utf-8"))
     teacher.run("resit.zip out --new-marks --roster w.csv")
-    assert grades(teacher) == ["16", "4", "12", "16", "16", ""]
+    assert grades(teacher) == ["16", "4", "12", "16", "16", "0"]
 
 
 def test_a_change_that_was_passed_over_stays_so(teacher):

@@ -83,13 +83,14 @@ def test_a_first_mark_is_held_beside_a_zero_until_its_cell_is_emptied(teacher, l
     assert lms.grades(teacher) == ["12", "20"]
 
 
-def test_a_corrected_rubric_is_held_beside_it_until_the_teacher_gives_points(teacher, lms, grade):
+def test_a_corrected_rubric_is_held_beside_it_until_a_new_comment(teacher, lms, grade):
     grade()
     teacher.write("rubric.csv", RUBRIC.replace("60", "65").replace("40", "35"))
     for _ in range(2):
         assert "would get 13" in grade("0", status=2) and lms.grades(teacher) == ["0", ""]
-    teacher.decide(f"{lms.ann_in_overrides},1,0")
+    teacher.decide(f"{lms.ann_in_overrides},1,,,Copied")
     grade("0")
+    assert lms.grades(teacher) == ["0", ""]
 
 
 @pytest.mark.parametrize("cell, status, after", [("0", 2, "0"), ("17", 0, "10")])

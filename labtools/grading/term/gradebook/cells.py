@@ -39,7 +39,7 @@ class Verdict(Enum):
     NO_MARK = auto()
     OURS = auto()  # The cell is empty, or has a grade of the grader.
     OVERRIDDEN = auto()  # An override replaces a person's grade.
-    KEPT = auto()  # A person's grade stays beside a mark that is as before.
+    KEPT = auto()  # A person's grade stays beside a mark that is as before, or has a new comment.
     HELD = auto()  # It stays beside a new mark.
 
 
@@ -161,7 +161,12 @@ class Cell:
         counting = (past for past in self._exported if not past.withdrawn)
         shares = [past.share for past in counting if past.overruled != by_hand]
         is_as_before = shares[-1:] == [self._share] and not self._is_set_back
-        return Verdict.KEPT if is_as_before else Verdict.HELD
+        return Verdict.KEPT if is_as_before or self._has_new_comment() else Verdict.HELD
+
+    def _has_new_comment(self) -> bool:
+        """Tell whether the teacher has commented on one of the marks since it last changed."""
+        entries = [(work, self._account.last_mark(work.lab)) for work in self._works]
+        return any(entry and work.override.findings - {*entry.comments} for work, entry in entries)
 
     def _override_awaits_import(self) -> bool:
         latest = self._latest
@@ -178,8 +183,8 @@ class Cell:
         return moves_as_meant or bool(self._new_overrides("points"))
 
     def _new_overrides(self, column: str) -> list[Override]:
-        """Return the overrides whose "points" or "adjust" are newer than our latest grade."""
-        since = self._latest.date if self._latest else 0
+        """Return the overrides whose "points" or "adjust" are newer than all our grades."""
+        since = self._exported[-1].date if self._exported else 0
         overrides = (work.override for work in self._works if work.decided.get(column, 0) > since)
         return [override for override in overrides if getattr(override, column)]
 

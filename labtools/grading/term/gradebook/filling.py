@@ -73,7 +73,7 @@ class Filling:
             yield (
                 "these new marks are held, since a person has entered another grade: "
                 f"{'; '.join(self.held)}. To take the new mark, empty its cell in {file}; to keep "
-                "the grade, give its points in the overrides"
+                "the grade, write a new comment on that lab in the overrides"
             )
         if self.outdated:
             yield (

@@ -2,7 +2,7 @@
 
 import re
 
-from labtools.grading.common.results import LabResult, from_json
+from labtools.grading.common.results import NOT_FOUND, LabResult, from_json
 from labtools.grading.reports import packages
 from labtools.grading.term.basis import GRADER, KEPT, RUBRIC, Basis, edition_of
 from labtools.grading.term.migrations import results, steps
@@ -53,6 +53,8 @@ def _hold_no_mark(account: Stored) -> None:
     for work in account["works"]:
         [result] = from_json({"labs": [work["result"]]})
         work["override"]["spared"] = spared_files(result)
+        if work["override"]["adjust"] and result.found.startswith(NOT_FOUND):
+            work["override"]["spared"].append(NOT_FOUND)  # A penalty has given it a 0.
         work["has_own_scale"] = True
         work["programs"] = ""  # digests.py fills it in.
         work["passed_over"] = [_of_sources(digest) for digest in work.get("passed_over", [])]

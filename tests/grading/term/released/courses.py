@@ -476,9 +476,10 @@ def guesses(teacher):
     options = "--roster w.csv --rubric rubric.csv"
     lack = "ModuleNotFoundError: No module named 'utils'"
     others = moodle("bob_12", 1, 40, seen=lack), moodle("cy_13", 1, 0), moodle("eve_15", 1, 60)
+    others += ({"fay_16_assignsubmission_file/notes.txt": ""},)
     teacher.write("w.csv", worksheet(11, [""] * len(people), people))
     teacher.download("week1.zip", moodle("ann_11"), *others)
-    teacher.decide("ann,1,0")
+    teacher.decide("ann,1,0", "fay,1,,-10")
     teacher.run(f"week1.zip out {options}")
     teacher.download("week1.zip", moodle("ann_11", 1, 60), *others)  # Her 0 lapses.
     teacher.download("late.zip", work("di/", 1, 60))

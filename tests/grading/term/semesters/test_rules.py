@@ -105,7 +105,7 @@ class Semester(RuleBasedStateMachine):
     def write_row(self, name, kind, value):
         student = self.students[name]
         if kind == "points" and not student.works:
-            student.works.append(Work(None))
+            student.hand_in(Work(None))
         student.rows[kind] = Row(value, len(student.works))
         if kind != "comment":
             self.decided.add(name)
@@ -158,7 +158,8 @@ class Semester(RuleBasedStateMachine):
                 may_be_held |= grades[name] in self.offered[name]  # Moodle keeps an undone grade.
             elif wanted == HELD or name in self.by_hand or name in self.replaced:
                 may_be_held = True
-                if wanted == HELD or (is_current and wanted not in self.offered[name]):
+                is_new = is_current and wanted not in self.offered[name]
+                if wanted == HELD or (is_new and not self.students[name].in_force("comment")):
                     assert course.status == 2 and self.is_named(name), f"{name} is not held"
             else:
                 assert not is_current and course.status == 2, f"{name} lacks {wanted}"
