@@ -330,7 +330,7 @@ def _assign(
         recorded = work.rows_by_file.get(source) or work.rows
         left.append([normalized(cells) for cells in recorded if "work" not in cells])
     for row in rows:
-        places = list(map(works.index, row.works))
+        places = list(map(works.index, row.works or works))  # A later row may have added one.
         visible = max((i for i in places if works[i] in seen), default=places[-1])
         wanted = normalized(row.cells)
         known = [i for i in range(len(works)) if wanted in left[i]]

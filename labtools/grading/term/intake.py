@@ -247,7 +247,8 @@ def _repeated(works: list[Work], new: Work) -> list[Work]:
 
     def is_brought_back(work: Work) -> bool:
         sources = work.sources.items()
-        return sources <= new.sources.items() and not sources <= works[-1].sources.items()
+        is_extended = new.content == PROGRAMS and sources <= new.sources.items()
+        return is_extended and not sources <= works[-1].sources.items()
 
     return [work for work in works if is_repeat(work, new) or is_brought_back(work)]
 
