@@ -85,10 +85,9 @@ def _show_progress(sheets: Iterable[Sheet], total: int) -> None:
     """Print each submission's points."""
 
     def line(sheet: Sheet) -> str:
-        is_graded = all(mark.judged or mark.is_held for mark in sheet.marks.values())
-        mark = f"has {reports.number(sheet.score)} points" if is_graded else "is not judged"
-        if is_graded and not sheet.judged:
-            mark += ", which are held"
+        mark = f"has {reports.number(sheet.score)} points" if sheet.judged else "is not judged"
+        if any(own.is_held for own in sheet.marks.values()):
+            mark = "is graded, and held"
         return f"{sheet.submission.name} {mark}"
 
     say(f"{reports.submissions(total)} to grade")

@@ -189,9 +189,8 @@ def summary(sheets: list[Sheet]) -> Table:
         marks = sheet.marks
         scores = {lab: mark.score for lab, mark in marks.items() if not mark.is_held}
         points = [number(scores[lab]) if lab in scores else "" for lab in labs]
-        total = rounded(sum(scores.values()))
         unjudged = " ".join(slug(lab) for lab in marks if not marks[lab].judged)
-        row = [submission.name, *points, number(total), number(sheet.most), unjudged]
+        row = [submission.name, *points, number(sheet.score), number(sheet.most), unjudged]
         if from_lms:
             row += [submission.title, submission.ids]
         if has_late:

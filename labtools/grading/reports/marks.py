@@ -240,7 +240,8 @@ class Sheet:
 
     @property
     def score(self) -> float:
-        return rounded(sum(mark.score for mark in self.marks.values()))
+        """The points so far. A held mark may yet be lower, and so adds none."""
+        return rounded(sum(mark.score for mark in self.marks.values() if not mark.is_held))
 
     @property
     def most(self) -> float:

@@ -58,6 +58,7 @@ def test_a_file_that_may_change_the_mark_holds_it_until_the_row_is_deleted(week1
     for _ in range(2):
         [line] = [line for line in week1.grade("subs", status=2).splitlines() if HELD in line]
         assert "adjust -30" in line and week1.marks() == {"ann": [""]}
+    assert "no mark until the teacher" in (week1.out / "ann/report.md").read_text("utf-8")
     week1.decide()
     week1.grade("subs")
     assert week1.marks() == {"ann": ["100"]}
