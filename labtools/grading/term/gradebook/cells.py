@@ -204,8 +204,8 @@ class Cell:
         is_override = decided > (last.date if last else 0)
         downloaded = self._export.sheet.date
         if not last or last.withdrawn or last.grade != self.grade or is_override:
-            overruled = self.by_hand if self.verdict == Verdict.OVERRIDDEN else ""
-            last = Exported(self.grade, self._share, 0, self._export.date, overruled, is_override)
+            last = Exported(self.grade, self._share, 0, self._export.date, self.by_hand)
+            last.is_override = is_override
             self._exported.append(last)
         if not last.roster or self.grade != self._value:
             last.roster = max(last.roster, downloaded)

@@ -73,6 +73,7 @@ class Semester(RuleBasedStateMachine):
         self.replaced = {}  # those that an override has replaced
         self.decided = set()  # whose latest override may still replace such a grade
         self.exported_grades = {}  # as the last roster has them
+        self.touched = set()  # by a tutor since then, which that roster cannot show
         self.before_undo = {}  # the grades that the LMS must have again
 
     # The teacher's files
@@ -125,6 +126,7 @@ class Semester(RuleBasedStateMachine):
         if roster == "new":
             self.course.write("roster.csv", self.system.roster())
             self.exported_grades = dict(self.system.grades)
+            self.touched.clear()
         if roster != "remembered":
             options += " --roster roster.csv"
         self.course.grade(f"{download} out --labs 1 {options}")
@@ -161,7 +163,7 @@ class Semester(RuleBasedStateMachine):
                 is_new = is_current and wanted not in self.offered[name]
                 if wanted == HELD or (is_new and not self.students[name].in_force("comment")):
                     assert course.status == 2 and self.is_named(name), f"{name} is not held"
-            else:
+            elif name not in self.touched:
                 assert not is_current and course.status == 2, f"{name} lacks {wanted}"
         self.note_offers(is_current)
         assert may_be_held or course.status == 0
@@ -330,6 +332,7 @@ class Semester(RuleBasedStateMachine):
         if grade is not None and grade in self.offered[name]:
             return
         self.system.enter(name, grade, self.course.later())
+        self.touched.add(name)
         self.by_hand.pop(name, None)
         if grade is not None:
             self.by_hand[name] = grade
