@@ -350,6 +350,7 @@ class Semester(RuleBasedStateMachine):
         """After --undo and an import, the LMS has the grades from before."""
         self.grade(CLASS)
         grades = dict(self.system.grades)
+        by_hand = dict(self.by_hand)
         students, uploads = copy.deepcopy((self.students, self.uploads))
         rubric = self.rubric
         if mistake == "rubric":
@@ -366,6 +367,8 @@ class Semester(RuleBasedStateMachine):
         self.students.update(students)
         self.uploads = uploads
         self.rubric = rubric
+        # Also a person's grade that the mistake happened to equal is theirs again.
+        self.by_hand |= {other: by_hand[other] for other in by_hand.keys() - self.replaced.keys()}
         self.before_undo = grades
         self.grade(CLASS)
         self.before_undo = {}
