@@ -99,7 +99,7 @@ def pass_on(
 
 def out_of(term: Term, saved: SavedSettings) -> dict[tuple[str, LabId], float]:
     """Return `Run.out_of`: the class's points, for each download with a rubric of its own."""
-    points = {}
+    points: dict[tuple[str, LabId], float] = {}
     for lab in term.labs:
         of_class = class_of(term, saved, lab)
         if not of_class:
