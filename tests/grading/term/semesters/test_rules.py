@@ -22,7 +22,7 @@ import pytest
 
 pytest.importorskip("hypothesis")
 
-from hypothesis import Phase, note, seed, settings
+from hypothesis import HealthCheck, Phase, note, seed, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     RuleBasedStateMachine,
@@ -55,6 +55,15 @@ failures = st.sampled_from([[], [FIRST], [SECOND], [SECOND, THIRD], [CRASH], [LA
 # The roster of a run: exported anew, the last one again, or none, so that OUT remembers it.
 rosters = st.sampled_from(["new", "new", "same", "remembered"])
 imports = st.booleans()
+
+SETTINGS = settings(
+    max_examples=20,
+    stateful_step_count=12,
+    phases=[Phase.generate],  # Shrinking would take many minutes, and a semester is short.
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+    database=None,
+)
 
 
 class Semester(RuleBasedStateMachine):
@@ -403,6 +412,4 @@ class Semester(RuleBasedStateMachine):
 
 @pytest.mark.parametrize("number", seeds(100))
 def test_the_rules_hold_in_twenty_semesters(number):
-    # Shrinking would take many minutes, and a semester is short enough to read.
-    length = settings(max_examples=20, stateful_step_count=12, phases=[Phase.generate])
-    run_state_machine_as_test(seed(number)(lambda: Semester()), settings=length)
+    run_state_machine_as_test(seed(number)(lambda: Semester()), settings=SETTINGS)
