@@ -17,7 +17,7 @@ from labtools.grading.common.results import (
 )
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.reports.packages import lacking
-from labtools.grading.reports.words import number, submissions
+from labtools.grading.reports.words import headline, number, submissions
 from labtools.grading.submissions import Overrides, Submission
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.submissions.overrides import WHOLE_LAB, Override
@@ -92,6 +92,12 @@ class Mark:
         if self.lab.fault:
             return "blocked"
         return "overridden" if self.override.adjust else "graded"
+
+    @property
+    def headline(self) -> str:
+        if self.is_held:
+            return f"Lab {label(self.lab.lab)}: no mark until the teacher has decided"
+        return headline(self.lab, self.score, self.judged)
 
     def for_student(self) -> LabResult:
         """Return the lab without its hidden checks, and without what other checks quote of them."""

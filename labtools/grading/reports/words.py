@@ -428,11 +428,6 @@ def headline(lab: LabResult, score: float, judged: bool = True, scope: str = "")
     return f"Lab {label(lab.lab)}: {points(score, lab.most, judged, scope)}{before}"
 
 
-def held(lab: LabResult) -> str:
-    """Return the headline of a lab whose mark is held."""
-    return f"Lab {label(lab.lab)}: no mark until the teacher has decided"
-
-
 def taken(lab: LabResult) -> str:
     """Return a sentence on what was graded; nothing where the lab's fault says it all."""
     if lab.found == lab.fault:

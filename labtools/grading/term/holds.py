@@ -17,7 +17,7 @@ from labtools.grading.reports.review import some
 from labtools.grading.reports.words import number
 from labtools.grading.submissions.tables import Row
 from labtools.grading.term import override_files
-from labtools.grading.term.override_files import name_of, normalized, quoted
+from labtools.grading.term.override_files import name_of, normalized, quoted, said
 from labtools.grading.term.record import Account, Run, Term, Work
 
 
@@ -43,7 +43,7 @@ def update(term: Term, seen: Container[Work]) -> None:
 
 def _may_be_for_later_work(row: Row) -> bool:
     # A higher number tells a row from earlier submissions. A 1 can only tell it from later ones.
-    return override_files.is_deciding(row) and normalized(row).get("work") != 1
+    return bool(said(row)) and normalized(row).get("work") != 1
 
 
 def is_unsettled(row: Row, work: Work) -> bool:

@@ -57,10 +57,6 @@ def has_points(row: Row) -> bool:
     return any(column in row for column in POINTS)
 
 
-def is_deciding(row: Row) -> bool:
-    return any(column in row for column in DECIDING)
-
-
 def is_overruled(row: Row, work: Work) -> bool:
     """Tell whether a submission's own rows decide all that a row of an earlier one does."""
     return not _without(work, [row], _subjects(work, work.rows))

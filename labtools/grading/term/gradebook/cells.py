@@ -120,6 +120,10 @@ class Cell:
         return next((past for past in reversed(self._exported) if not past.withdrawn), None)
 
     @property
+    def _last_export_date(self) -> float:
+        return self._exported[-1].date if self._exported else 0
+
+    @property
     def _shown(self) -> Exported | None:
         """The grade of ours that the cell has, if any."""
         return next((past for past in reversed(self._exported) if past.grade == self._value), None)
@@ -184,7 +188,7 @@ class Cell:
 
     def _new_overrides(self, column: str) -> list[Override]:
         """Return the overrides whose "points" or "adjust" are newer than all our grades."""
-        since = self._exported[-1].date if self._exported else 0
+        since = self._last_export_date
         overrides = (work.override for work in self._works if work.decided.get(column, 0) > since)
         return [override for override in overrides if getattr(override, column)]
 
@@ -201,7 +205,7 @@ class Cell:
         """Record that today's gradebook has our grade."""
         last = self._exported[-1] if self._exported else None
         decided = max((date for work in self._works for date in work.decided.values()), default=0)
-        is_override = decided > (last.date if last else 0)
+        is_override = decided > self._last_export_date
         downloaded = self._export.sheet.date
         if not last or last.withdrawn or last.grade != self.grade or is_override:
             last = Exported(self.grade, self._share, 0, self._export.date, self.by_hand)
