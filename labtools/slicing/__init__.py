@@ -6,6 +6,7 @@ calls its variables.
 
 statements  what the source tells of each statement
 usage       what a statement is about to read and write in the running program
+values      a value of the running program, as text
 trace       the statements that have run, and which of them has written what
 causes      goes back through a trace from the wrong step, and ranks the steps that it meets
 """

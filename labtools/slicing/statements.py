@@ -210,10 +210,14 @@ def _statement(
     )
 
 
+def without_comment(line: str) -> str:
+    return _COMMENT.sub("", line).rstrip()
+
+
 def _in_one_line(lines: list[str]) -> str:
     text = ""
     for line in lines:
-        code = _COMMENT.sub("", line).strip()
+        code = without_comment(line).strip()
         is_at_bracket = text.endswith(("(", "[", "{")) or code.startswith((")", "]", "}"))
         text += code if is_at_bracket or not text else f" {code}"
     return text

@@ -29,6 +29,7 @@ class Frame:
     caller: Step | None = None
     is_root: bool = True  # of a thread, a task or a callback, which its caller has only started
     steps: list[Step] = field(default_factory=list)
+    arguments: str = ""  # as text, as far as they are known
 
     def result(self) -> Step:
         """Return its last `return` or `yield`, or else its last step.
@@ -53,11 +54,34 @@ class Step:
     callees: list[Frame] = field(default_factory=list)  # that it has called or started
     unchanged: tuple[Place, ...] = ()  # that it has written, and that are known to be as before
     is_taken: bool = False  # of an `if`: its condition was true
+    is_unfinished: bool = False  # It has raised an exception or hangs, or its end was not seen.
+    values: dict[Access, str] = field(default_factory=dict)  # that it has set, as far as known
+    returned: str = ""  # of a `return`: the value, if it is known
 
     def go_on_with(self, statement: Statement) -> None:
         """Take the statement that its frame has come to next."""
         if self.statement.contains(statement):
             self.is_taken = self.statement.leads_to(statement)
+
+    @property
+    def outcome(self) -> str:
+        """Which way a condition has gone, or what the step has set or returned."""
+        if self.is_unfinished:
+            return ""
+        if self.statement.kind is ast.If:
+            return "yes" if self.is_taken else "no"
+        text = self.statement.text.replace('"', "'")
+        if self.returned:
+            return "" if text == f"return {self.returned}" else f"returns {self.returned}"
+        if len(self.values) == 1 == len(self.usage.writes):
+            (value,) = self.values.values()
+            return "" if text.endswith((f" = {value}", f".{value}")) else f"now {value}"
+        changes = []
+        for access in self.usage.writes:
+            name = (access.variable or access.place).key
+            if access in self.values and access.place not in self.unchanged and name != WHOLE:
+                changes.append(f"{name}={self.values[access]}")
+        return f"now {', '.join(changes)}" if changes else ""
 
     @property
     def is_telling(self) -> bool:

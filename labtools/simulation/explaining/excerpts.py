@@ -1,6 +1,5 @@
 """Steps as rows of text: the causes of a wrong step, or the two sides of a race."""
 
-import ast
 import textwrap
 from collections.abc import Iterable
 
@@ -12,7 +11,7 @@ from labtools.simulation.judging.findings import title_of
 
 _COLUMN = 29  # where the second thread's lines begin
 _NO_BREAK = "\0"  # stands for a blank at which no row ends
-_LONGEST_VALUE = 36  # characters
+_LONGEST_OUTCOME = 40  # characters
 
 
 def distinct(steps: Iterable[Step]) -> list[Step]:
@@ -137,20 +136,5 @@ def _rows_of(
 
 
 def _outcome(step: Step) -> str:
-    """Say which way a condition has gone, or which short values a step has set."""
-    if step.is_unfinished:
-        return ""
-    statement = step.statement
-    if statement.kind is ast.If:
-        return "yes" if step.is_taken else "no"
-    if len(step.values) == 1 == len(step.usage.writes):
-        (value,) = step.values.values()
-        is_obvious = statement.text.replace('"', "'").endswith((f" = {value}", f".{value}"))
-        return "" if is_obvious or len(value) > _LONGEST_VALUE else f"now {value}"
-    changes = [
-        f"{(access.variable or access.place).key}={step.values[access]}"
-        for access in step.usage.writes
-        if access in step.values and access.place not in step.unchanged
-    ]
-    values = ", ".join(changes)
-    return f"now {values}" if 0 < len(values) <= _LONGEST_VALUE else ""
+    outcome = step.outcome
+    return outcome if len(outcome) <= _LONGEST_OUTCOME else ""

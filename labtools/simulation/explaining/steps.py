@@ -63,8 +63,6 @@ class Step(trace.Step):
     turn: Turn
     locks: tuple[int, ...]  # that its thread holds
     pause: float = 0.0  # s for which its thread was paused just before it
-    is_unfinished: bool = False  # It has raised an exception, or hangs.
-    values: dict[Access, str] = field(default_factory=dict)  # that it has set, as far as known
 
     @property
     def process(self) -> Process:

@@ -5,10 +5,9 @@ servicers refer to. Reading them runs none of the program's code, so it cannot c
 """
 
 import dataclasses
-import datetime
 import enum
 import re
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
@@ -17,14 +16,11 @@ from google.protobuf.message import Message
 from labtools.simulation.world.hooks import Statement
 from labtools.simulation.world.process import Process
 from labtools.slicing.usage import attributes_of
+from labtools.slicing.values import CONTAINERS, PLAIN, Describer
 
-_DEPTH = 3  # of objects within objects, and of containers within containers
+_DEPTH = 3  # of objects within objects
 _MOST_WRITES = 12  # to a name between two updates, that are told apart; later ones get no line
-_LONGEST_INT = 10_000  # bits; Python refuses to print one that is much longer
 _INTERNAL = re.compile(r"__.*|_Thread__.*|_target|_args|_kwargs")  # Python's, and our Thread's
-_PLAIN = {type(None), bool, int, str, bytes}
-_MEASURES = {float, datetime.datetime, datetime.timedelta}
-_CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
 
 
 class Variable(NamedTuple):
@@ -42,10 +38,11 @@ class Change(NamedTuple):
     statement: Statement | None  # if it is known
 
 
-class Variables:
+class Variables(Describer):
     """`texts` has each variable as of the last `update`."""
 
     def __init__(self, process: Process) -> None:
+        super().__init__(self._own_attributes_of)
         self.texts: dict[str, str] = {}
         self.servicers: list[object] = []
         self._process = process
@@ -150,7 +147,7 @@ class Variables:
     ) -> Iterator[Variable]:
         for key, value in members.items():
             is_unassigned = key.isupper() and key not in self._assigned
-            is_constant = is_unassigned and type(value) in (*_PLAIN, float, list)
+            is_constant = is_unassigned and type(value) in (*PLAIN, float, list)
             if is_constant or _INTERNAL.fullmatch(key):
                 continue
             inner = self._namespace(value) if depth else None
@@ -162,7 +159,7 @@ class Variables:
     def _namespace(self, value: Any) -> dict[str, Any] | None:
         """Return the members of a value that only holds other variables."""
         kind = type(value)
-        if kind in _PLAIN:
+        if kind in PLAIN:
             return None
         if kind is dict:  # as with `state["term"] += 1`
             if self._assigned.isdisjoint(key for key in value if type(key) is str):
@@ -174,7 +171,7 @@ class Variables:
             if is_record or not self._process.defines(value):
                 return None
             return {name: member for name, member in vars(value).items() if name in self._assigned}
-        is_value = issubclass(kind, (enum.Enum, Message, dict, *_CONTAINERS))
+        is_value = issubclass(kind, (enum.Enum, Message, dict, *CONTAINERS))
         return attributes_of(value) if self._process.defines(kind) and not is_value else None
 
     # Values
@@ -183,79 +180,20 @@ class Variables:
         """Like `describe`, but one of the program's own objects is known only by its class."""
         kind = type(value)
         is_object = self._process.defines(kind) and not issubclass(
-            kind, (enum.Enum, *_CONTAINERS, dict)
+            kind, (enum.Enum, *CONTAINERS, dict)
         )
         return f"<{kind.__name__}>" if is_object else self.describe(value)
 
-    def describe(self, value: Any, depth: int = _DEPTH) -> str:
-        """Return a value as text; an empty one if it is no data, as a lock or a stub is not."""
-        kind = type(value)
-        if kind in _PLAIN or kind in _MEASURES:
-            return _simple(value)
-        if issubclass(kind, enum.Enum):
-            return str(value._name_)
-        if issubclass(kind, Message):
-            return self._message(value, depth)
-        if issubclass(kind, dict | frozendict):
-            return self._mapping(value, depth)
-        for container in _CONTAINERS:
-            if issubclass(kind, container):
-                return self._container(container, value, depth)
-        if self._process.defines(kind):
-            return self._record(attributes_of(value), depth)
-        if kind.__name__.startswith("Repeated"):  # Protobuf has no public class for such a field.
-            return self._container(list, list(value), depth)
-        return ""
+    def _own_attributes_of(self, value: object) -> dict[str, Any] | None:
+        return attributes_of(value) if self._process.defines(type(value)) else None
 
     def _message(self, message: Any, depth: int) -> str:
         """A log has many messages that never change, and to serialize one is faster."""
         key = type(message), message.SerializePartialToString(), depth
         if key not in self._messages:
-            self._messages[key] = self._record(_fields_of(message), depth)
+            self._messages[key] = super()._message(message, depth)
         return self._messages[key]
-
-    def _record(self, fields: dict[str, Any], depth: int) -> str:
-        if not depth:
-            return "(...)"
-        texts = {name: self.describe(value, depth - 1) for name, value in fields.items()}
-        parts = (f"{name}={text}" for name, text in texts.items() if text)
-        return f"({' '.join(parts)})"
-
-    def _mapping(self, mapping: dict | frozendict, depth: int) -> str:
-        if not depth:
-            return "{...}"
-        pairs = dict.items(mapping) if isinstance(mapping, dict) else frozendict.items(mapping)
-        parts = (f"{self._item(key, depth)}: {self._item(value, depth)}" for key, value in pairs)
-        return f"{{{', '.join(parts)}}}"
-
-    def _item(self, value: object, depth: int) -> str:
-        return self.describe(value, depth - 1) or f"<{type(value).__name__}>"
-
-    def _container(self, container: Any, items: Any, depth: int) -> str:
-        form = _CONTAINERS[container]
-        if not depth:
-            return form % "..."
-        texts = [self._item(item, depth) for item in container.__iter__(items)]
-        if container in (set, frozenset):
-            if not texts:
-                return "set()"
-            texts.sort()
-        return form % ", ".join(texts)
 
 
 def _last_part(name: str) -> str:
     return name.rpartition(".")[2]
-
-
-def _simple(value: object) -> str:
-    if isinstance(value, int) and value.bit_length() > _LONGEST_INT:
-        return f"<int of {value.bit_length()} bits>"
-    if isinstance(value, float):
-        return repr(round(value, 4))
-    return repr(value) if type(value) in _PLAIN else str(value)
-
-
-def _fields_of(message: Any) -> dict[str, Any]:
-    """Return the fields that are set. If none is, return the first, as in `term=0`."""
-    fields = [field for field, _ in message.ListFields()] or list(message.DESCRIPTOR.fields)[:1]
-    return {field.name: getattr(message, field.name) for field in fields}
