@@ -37,8 +37,8 @@ def test_state_is_known_in_the_usual_styles(line, writes):
 
 TRACING = """import runpy, sys
 from labtools.grading.sandbox import tracer
-from labtools.slicing import usage
-sys.modules["_labs_usage"] = usage
+from labtools.slicing import usage, values
+sys.modules.update(_labs_usage=usage, _labs_values=values)
 tracer.install(sys.argv[1], sys.argv[2], "server")
 runpy.run_path(sys.argv[3])
 """

@@ -134,7 +134,7 @@ class Role:
                 known.working.add(self.name)
                 return None
             failures.append(failed)
-            if failed.certain or time.monotonic() > deadline:
+            if failed.certain or failed.notes.has_connected or time.monotonic() > deadline:
                 break
         known.forms[self.name] = self.forms[0]
         known.fixed[self.name] = fixed

@@ -14,11 +14,9 @@ from textwrap import indent
 
 from labtools.catalog import HAS_SOLUTIONS, label
 from labtools.common.arguments import Parser
-from labtools.common.words import typed
 from labtools.grading.commands import cli, lab_folders
 from labtools.grading.common.examples import FailedExample
 from labtools.grading.common.results import LOST, LabResult, Test
-from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.engine import second_run
 from labtools.grading.loader import known
 from labtools.grading.submissions import Found, Unusable
@@ -220,8 +218,8 @@ def _next_steps(
             lines.append(f"{done}Next, write milestone {following} of the task.")
             lines.append(f"To check it: {_command(args, following)}")
     is_whole = len(lab.results) == len(tests)
-    if is_whole and lab.score == lab.most and args.lab in SIMULATED_LABS:
-        lines.append(f"To search for bugs of timing: {typed(['simulate', args.path])}")
+    if is_whole and _status(lab, args) == 0 and not lines:
+        lines.append(milestones.after_the_lab(args.lab, args.path))
     has_diagram = lab.trace or any(row.trace for row in lab.results)
     if has_diagram and not (_report_paths(args, lab) or _max_explained(args)):
         lines.append("For a diagram of each failed run, add: --report report.html")

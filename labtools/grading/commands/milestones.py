@@ -1,15 +1,19 @@
 """Tell a student where a run of `labs check` stands among the milestones of the task."""
 
 from collections.abc import Iterator
+from pathlib import Path
 
+from labtools.catalog import HAS_SOLUTIONS, LabId, label
 from labtools.common.todos import open_gaps
+from labtools.common.words import typed
 from labtools.grading.common.results import LabResult, Test
+from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.reports import words
 from labtools.grading.runner.imports import files_in_use
 from labtools.grading.runner.source import Sources, parse
 from labtools.grading.submissions import Found
 
-__all__ = ["following", "open_gap", "scope", "unfinished"]
+__all__ = ["after_the_lab", "following", "open_gap", "scope", "unfinished"]
 
 
 def scope(tests: list[Test], milestone: int) -> str:
@@ -24,6 +28,16 @@ def scope(tests: list[Test], milestone: int) -> str:
 def following(tests: list[Test], milestone: int) -> int | None:
     """Return the next milestone that has checks, if there is one."""
     return min((test.milestone for test in tests if test.milestone > milestone), default=None)
+
+
+def after_the_lab(lab: LabId, folder: Path) -> str:
+    """Return the next step for work that has all points."""
+    if lab in SIMULATED_LABS:
+        return f"To search for bugs of timing: {typed(['simulate', folder])}"
+    done = f"Lab {label(lab)} is done. Next, hand it in."
+    if isinstance(lab, str) or not HAS_SOLUTIONS:  # Only the teacher knows which lab follows.
+        return done
+    return f"{done}\nTo begin lab {lab + 1}: {typed(['new', lab + 1, f'lab{lab + 1}'])}"
 
 
 def open_gap(lab: LabResult, work: Found) -> str:

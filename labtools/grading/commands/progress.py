@@ -18,7 +18,7 @@ from labtools.grading.reports.examples import heading
 from labtools.grading.runner.machine import Machine
 
 STOPPED = "stopped at the first failure"
-_INTERVAL = 0.2  # s between two polls of the results
+_INTERVAL = 0.1  # s between two polls of the results
 _ERASE_ROW_ABOVE = "\x1b[F\x1b[2K"
 _CUT_LONG_ROWS = "\x1b[?7l"
 _WRAP_LONG_ROWS = "\x1b[?7h"
@@ -55,7 +55,8 @@ class Lines(Listener):
         if earlier and earlier.status == "unsafe":
             return  # No later try takes a violation back.
         if result.status not in LOST:
-            self._failed_tries.pop(key, None)
+            if result.test.test != GATE:  # It passes as soon as one of the programs works.
+                self._failed_tries.pop(key, None)
         elif not earlier or result.status == "unsafe":
             self._failed_tries[key] = result
 
@@ -92,30 +93,26 @@ class Lines(Listener):
 
     def _first(self) -> tuple[Result | None, bool]:
         """Return the failure to explain, and whether it is final."""
-        lab = self.lab
-        if lab:
-            results = [lab.gate, *lab.results]
-            final = [result for result in results if result and result.status in LOST]
-            running = [result.test.test for result in lab.results if result.status == "unjudged"]
-        else:
-            final = []
-            running = [GATE]
-        failed_tries = self._failed_tries.copy().values()
-        provisional = [result for result in failed_tries if result.test.test in running]
-        first = next(iter(simplest_first([*final, *provisional])), None)
+        results = [self.lab.gate, *self.lab.results] if self.lab else []
+        final = [result for result in results if result and result.status in LOST]
+        running = [result.test.test for result in results if result and result.status == "unjudged"]
+        failed_tries = self._failed_tries.copy()
+        provisional = [result for result in failed_tries.values() if result.test.test in running]
+        # A program that hangs in the gate stays on the screen until a check shows a failure.
+        first = next(iter(simplest_first([*final, *provisional])), failed_tries.get((GATE, 0)))
         is_final = any(first is result for result in final)
         return first, is_final
 
     def _follow(self, trace: Callable[[Result], None]) -> None:
-        tracer = threading.Thread()
-        traced = None
+        traced: list[Result] = []
         while not self._ended.wait(_INTERVAL):
             first, is_final = self._first()
             is_running = not (self.lab and self.lab.judged)
-            if first and first is not traced and is_running and not tracer.is_alive():
-                traced = first
-                tracer = threading.Thread(target=trace, args=[first])
-                tracer.start()
+            if first and is_running and not any(first is result for result in traced):
+                traced.append(
+                    first
+                )  # It does not wait for the trace of a failure that it replaces.
+                threading.Thread(target=trace, args=[first]).start()
             if self.is_live:
                 examples = suspects(self._examples, self.lab)
                 self._draw(console.so_far(self.lab, first, is_final, examples))

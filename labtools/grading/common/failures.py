@@ -32,6 +32,8 @@ class Excerpt:
     step: int = 0  # in which it ran; 0 if that is not among the failure's steps
     lines: list[int] = field(default_factory=list)
     few: list[int] = field(default_factory=list)  # those that fit on one screen
+    arguments: str = ""  # of the call whose lines these are
+    values: dict[int, str] = field(default_factory=dict)  # by line: Step.outcome, as in "now 5"
 
 
 @dataclass
@@ -48,6 +50,8 @@ class Failure:
     error: str = ""  # of a crash: the exception
     stacks: list[str] = field(default_factory=list)  # of a crash or a timeout; see runner/stacks.py
     code: list[Excerpt] = field(default_factory=list)  # from a traced run; see runner/lines.py
+    # The wrong step of that run, if it reads otherwise. The values in `code` belong to that one.
+    traced_step: str = ""
     untraced: str = ""  # why it lacks the code: "no time", or "not repeated" by the traced run
     # These tell the engine that several checks have failed by one bug.
     set_up_by: list[str] | None = None  # the checks about the failed set-up, or that it relies on

@@ -65,7 +65,7 @@ class Grader:
         # By lab and check: the job of the scenario that has decided it, and the outcome.
         self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
         self._owner = str(id(self))
-        self._second_runs = second_run.SecondRuns(machine, self._owner)
+        self._second_runs = second_run.SecondRuns(machine, self._owner, self.listener.is_live)
         self._retries = Retries(machine, self._owner, options, self._second_runs, self.listener)
 
     @property

@@ -2,6 +2,8 @@
 
 Tracing slows a program down. So such a run gives no mark. It only adds to a failure its code, and
 whether it is intermittent.
+A timeout is first traced in haste, with short waits. If that fails in another way, the program may
+only be slow, and is traced again with the check's own waits.
 An open TODO of the starter and the finding of a random test are not traced.
 """
 
@@ -12,6 +14,7 @@ from collections import defaultdict
 from dataclasses import replace
 from difflib import SequenceMatcher
 
+from labtools.grading.common.failures import Failure, Kind, summary_of
 from labtools.grading.common.jobs import Job, Outcome, outline
 from labtools.grading.common.results import LOST, Result, Test
 lazy from labtools.grading.runner.machine import Machine
@@ -24,9 +27,10 @@ _ALIKE = 0.8  # the share of what two runs expect that must be equal; each has i
 
 
 class SecondRuns:
-    """Hears of all tries, and traces some."""
+    """Hears of all tries, and traces some. `are_urgent` if a user watches the run."""
 
-    def __init__(self, machine: Machine, owner: str) -> None:
+    def __init__(self, machine: Machine, owner: str, are_urgent: bool) -> None:
+        self._are_urgent = are_urgent
         self._machine = machine
         self._owner = owner
         self._tries: dict[int, tuple[Job, Outcome]] = {}  # by the id of the outcome's failure
@@ -50,6 +54,11 @@ class SecondRuns:
             if any(_takes_code(first, traced) for traced in self._traced[key]):
                 return
             end = time.monotonic() + seconds
+            if first.failure.kind == Kind.TIMEOUT and first.seconds <= seconds:
+                hasty = self._run(replace(job, is_hasty=True), first, name, seconds)
+                if _has_seen_the_same(first, hasty) and _takes_code(first, hasty):
+                    self._traced[key].append(hasty)
+                    return
             for _ in range(_RUNS_OF_A_VIOLATION if first.status == "unsafe" else 1):
                 if first.seconds > seconds:
                     return
@@ -67,9 +76,14 @@ class SecondRuns:
         # With `expects_failure`, a walk ends at its first wrong step.
         job = replace(job, is_traced=True, findings=findings, expects_failure=True)
         job.sought = outline(first.expected)
-        whole = self._machine.run(job, (-math.inf,), False, self._owner)
+        whole = self._machine.run(job, (-math.inf,), False, self._owner, is_urgent=self._are_urgent)
         outcome = next(iter(whole.batch.values()), whole)
         return outcome.violations.get(name, outcome)
+
+
+def _has_seen_the_same(first: Outcome, second: Outcome) -> bool:
+    accounts = {outline(summary_of(run.seen, Failure())) for run in (first, second)}
+    return len(accounts) == 1
 
 
 def _takes_code(first: Outcome, second: Outcome) -> bool:
@@ -82,5 +96,13 @@ def _takes_code(first: Outcome, second: Outcome) -> bool:
         # A run may have polled more often, and then its steps have other numbers.
         code = [replace(excerpt, step=0) for excerpt in code]
     first.failure.code = code
+    if _wrong_step(second) != _wrong_step(first):
+        first.failure.traced_step = _wrong_step(second)
     first.failure.untraced = ""
     return True
+
+
+def _wrong_step(outcome: Outcome) -> str:
+    failure = outcome.failure
+    number = failure.wrong_step if failure.wrong_step > 0 else len(failure.steps)
+    return "".join(failure.steps[number - 1 : number])

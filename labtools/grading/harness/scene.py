@@ -34,6 +34,7 @@ lazy from labtools.grading.sandbox.plain import Sandbox, copy_work
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine
 PROMPT_TIME = 2.0  # s for a client to show a prompt or a greeting; some show none
+_HASTY_TIME = 1.0  # s; runner/leads.py takes a shorter wait for no timeout
 _RECENT = 30  # the last steps of a report, among which repeats are counted
 _MAX_REPEATS = 3  # of those steps may be the same
 _READ_TIME = 0.02  # s that a step waits at most until the output of the step before is read
@@ -444,8 +445,14 @@ class Scene(contextlib.ExitStack):
     # Waiting
 
     def allow(self, seconds: float) -> float:
-        """Return the given timeout, or with --attach a week, so that a debugger can stop."""
-        return 7 * 24 * 3600 if self.is_attached else seconds
+        """Return the given timeout, or with --attach a week, so that a debugger can stop.
+
+        A run that only traces a timeout, and gives no points, may get less.
+        """
+        return 7 * 24 * 3600 if self.is_attached else self._hurried(seconds)
+
+    def _hurried(self, seconds: float) -> float:
+        return min(seconds, _HASTY_TIME) if self._job.is_hasty else seconds
 
     def _keeps_waiting(self) -> bool:
         """Tell whether a `wait` continues after its timeout, as it may with --attach."""

@@ -27,6 +27,8 @@ class Notes:
     case: str = ""  # as in an Outcome, if a table has that function as a row
     has_a_reply: bool = False  # A reply came, and the check waited for a better one: no hang.
     culprit: str = ""  # the lane of the only program that can be the cause, if that is known
+    methods: frozenset[str] = frozenset()  # of a library, whose calls in that program are the cause
+    has_connected: bool = False  # The program uses all its ports, so its command line is right.
 
 
 class Failed(Exception):

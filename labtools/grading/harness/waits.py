@@ -73,6 +73,8 @@ def wait[T](  # type: ignore[misc]  # The overloads pass the limits on by name.
     # Other waits may be meant to run out, so a debugger does not prolong them.
     must_succeed = programs and (expected or IDLE_TIME <= idle < math.inf)
     attached_scene = programs[0].scene if must_succeed and programs[0].scene.is_attached else None
+    if programs and timeout is None:
+        idle = programs[0].scene._hurried(idle)
     deadline = math.inf
     measured_at = begun
     used = None  # the programs' processor time at that moment

@@ -50,6 +50,7 @@ PARTS: dict[str, tuple[str, ...]] = {
         "finger_tables_are_right",
         "nodes_ask_the_registry_every_second",
         "lookup_takes_the_farthest_finger",
+        "ring_of_one_works",
     ),
     "find_is_the_same_everywhere": ("finger_tables_are_right", "lookup_takes_the_farthest_finger"),
     # Lab 6 elects a leader, which stays.

@@ -182,7 +182,7 @@ def _explanation(result: Result, brief: bool, is_final: bool = True, is_tight: b
     """Return all about one failure: its rule, its steps, and the student's code."""
     heading = _heading(result, is_final)
     told = indent(words.explain(result, brief), " " * 2)
-    code = indent(words.lines_of(result, brief, is_tight), " " * 2)
+    code = indent(words.lines_of(result, brief, is_tight, columns() - 2), " " * 2)
     return _joined(f"{heading}\n{told}", code)
 
 
@@ -251,6 +251,8 @@ def _beside(examples: Sequence[FailedExample], result: Result) -> Result:
         excerpt.file == example.file and 0 <= example.line - excerpt.first < len(excerpt.text)
         for excerpt in failure.code
     )
+    if failure.error and failure.error not in example.seen:  # The example has not met it.
+        return result
     is_on_a_stack = any(f" in {example.name} " in row for row in failure.stacks)
     return _with(result, code=[], stacks=[]) if is_traced or is_on_a_stack else result
 

@@ -262,11 +262,13 @@ def _numbered(result: Result, brief: bool) -> Iterator[str]:
         yield from (f"     | {line}" for line in printed)
 
 
-def lines_of(result: Result, brief: bool = False, is_tight: bool = False) -> str:
+def lines_of(
+    result: Result, brief: bool = False, is_tight: bool = False, width: int = own_lines.WIDTH
+) -> str:
     """Return the student's own code behind a failure: its stack traces, and the lines that ran."""
     if result.status not in LOST:
         return ""
-    return plain("\n".join(own_lines.as_text(result.failure, brief, is_tight)))
+    return plain("\n".join(own_lines.as_text(result.failure, brief, is_tight, width)))
 
 
 def _event(event: Event) -> str:

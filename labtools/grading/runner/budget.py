@@ -1,7 +1,8 @@
 """Decide when a check may start. All checks of a machine share one budget.
 
 Checks mostly wait, but starting their programs takes processor time. So a few always run, and
-more start only while a processor is idle.
+more start only while a processor is idle. An urgent run, for which a user waits, starts at once.
+While it runs, others start only on idle processors.
 
 Earlier submissions go first, so that their marks are recorded one after another. A check that must
 run alone needs an empty machine, and later submissions would never leave it empty. So while it
@@ -110,6 +111,7 @@ class Turn:
     granted: threading.Event = field(default_factory=threading.Event)
     kind: Hashable = None  # checks of one kind take about equally long
     started: float = 0.0
+    is_urgent: bool = False
     last_awaited: tuple[float, ...] = ()  # if it runs alone: the last submission that may go first
 
     @property
@@ -189,11 +191,13 @@ class Budget:
         """Start what fits. Within a submission, the checks that run alone go first."""
         with self._lock:
             now = time.monotonic()
-            limit = min(self.most, max(self._least, len(self._running) + extra))
+            has_urgent = any(turn.is_urgent for turn in (*self._running, *self._waiting))
+            least = 1 if has_urgent else self._least
+            limit = min(self.most, max(least, len(self._running) + extra))
             self._waiting.sort(key=lambda turn: (turn.submission, not turn.alone, turn.rank))
             next_alone = next((turn for turn in self._waiting if turn.alone), None)
             for turn in list(self._waiting):
-                if len(self._running) >= limit:
+                if len(self._running) >= (self.most if turn.is_urgent else limit):
                     break
                 if not all(map(turn.fits, self._running)):
                     continue

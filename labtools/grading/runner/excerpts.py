@@ -51,13 +51,18 @@ def excerpts_of(
         steps += [step for step in few if step not in steps]
 
     excerpts: dict[Hashable, Excerpt] = {}
+    calls: dict[Hashable, Frame] = {}  # The values of an excerpt are all from one call.
     nearest_first = sorted(steps[1:], key=lambda step: causes.of[step].distance)
     for step in answer, *nearest_first:
         part = part_of(step.frame)
         if part not in excerpts:
             number = step_at(step.time, spans)
             excerpts[part] = _new_excerpt(causes.of[step], answer, number, wrong_step)
+            excerpts[part].arguments = step.frame.arguments
+            calls[part] = step.frame
         excerpt = excerpts[part]
+        if step.frame is calls[part] and step.outcome:
+            excerpt.values[step.statement.numbers[-1]] = step.outcome
         excerpt.lines = sorted({*excerpt.lines, *step.statement.numbers})
         if step in few:
             excerpt.few = sorted({*excerpt.few, *step.statement.numbers})

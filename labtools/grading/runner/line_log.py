@@ -1,10 +1,12 @@
 """The trace of the programs of a check, as sandbox/tracer.py logs it."""
 
+import ast
 import bisect
 import contextlib
 import json
 import operator
 import re
+from collections.abc import Callable
 from typing import IO, Any
 
 from labtools.grading.runner.source import Sources
@@ -16,6 +18,7 @@ _MAX_LOG = 128 << 20  # bytes
 _TIME = operator.attrgetter("time")
 _TALKS = re.compile(r"send.*|recv.*|input")
 _WRAPPER = 10  # lines that a decorator may run before it calls the handler
+_HasTargets = ast.For | ast.AsyncFor | ast.With | ast.AsyncWith
 
 
 class LineLog(Trace):
@@ -30,17 +33,25 @@ class LineLog(Trace):
         self._file = file
         self._frames: dict[str, Frame] = {}
         self._usages: dict[tuple[str, Statement], Usage] = {}  # the last of each, by process
+        self._forgotten: dict[str, int] = {}  # by frame: its steps up to its last skipped one
         self._talking: set[str] = set()  # the processes that have begun to send or receive
 
     def read(self) -> bool:
         """Take in the new rows; tell whether the log was short enough to read them all."""
+        takers: dict[str, Callable[..., None]] = {
+            "step": self._take_step,
+            "end": self._take_end,
+            "returned": self._take_result,
+            "skipped": self._forget_rounds,
+        }
         for row in self._file.read(_MAX_LOG - self._file.tell()).splitlines():
             # A program can write anything into the log.
             with contextlib.suppress(ValueError, TypeError, KeyError):
-                self._take(*row.decode().split("\t"))
+                kind, *fields = row.decode().split("\t")
+                takers[kind](*fields)
         return self._file.tell() < _MAX_LOG
 
-    def _take(
+    def _take_step(
         self,
         time: str,
         line: str,
@@ -60,10 +71,37 @@ class LineLog(Trace):
         frame = self._frames.get(name) or self._new_frame(lane, caller, start)
         is_start = self._is_start(statement, process)
         step = Step(statement, frame, float(time), self._usages[process, statement], is_start)
+        step.is_unfinished = True  # until a later row tells its end
         if frame.is_root and not frame.steps:
             self.roots.append(frame)
         self._frames[name] = frame
         self.add(step)
+
+    def _take_end(self, name: str, next_line: str, values: str) -> None:
+        step = self._frames[name].steps[-1]
+        statement = step.statement
+        following = self._sources.at(statement.function.file, int(next_line))
+        if following:
+            step.go_on_with(following)
+        is_inside = following and statement.contains(following)
+        if isinstance(statement.node, _HasTargets) and not is_inside:
+            return  # Its loop or its block is over, so it has stored nothing this time.
+        step.is_unfinished = False
+        texts = zip(step.usage.writes, json.loads(values), strict=True)
+        step.values = {access: str(text) for access, text in texts if text}
+
+    def _take_result(self, name: str, value: str) -> None:
+        step = self._frames[name].result()
+        if step.statement.kind is ast.Return and step.statement.gives_result:
+            step.is_unfinished = False
+            step.returned = str(json.loads(value))
+
+    def _forget_rounds(self, name: str) -> None:
+        """Drop the values of a loop's logged rounds, which would pass for those of its last."""
+        steps = self._frames[name].steps
+        for step in steps[self._forgotten.get(name, 0) :]:
+            step.is_unfinished |= bool(step.statement.loop) or step.statement.kind is ast.For
+        self._forgotten[name] = len(steps)
 
     def _is_start(self, statement: Statement, process: str) -> bool:
         """A script may do all its work outside of functions. Its first message ends its start."""
@@ -73,11 +111,13 @@ class LineLog(Trace):
         return statement.is_start and (is_constructor or process not in self._talking)
 
     def _new_frame(self, lane: str, caller: str, start: str) -> Frame:
-        code, arguments = json.loads(start or "[0, []]")
+        code, objects, arguments = json.loads(start) if start else (0, [], "")
+        frame = Frame(lane, int(code), arguments=str(arguments))
         if caller in self._frames:
-            return Frame(lane, int(code), self._frames[caller].steps[-1], is_root=False)
-        frame = Frame(lane, int(code))
-        self.find_caller(frame, arguments)
+            frame.caller = self._frames[caller].steps[-1]
+            frame.is_root = False
+        else:
+            self.find_caller(frame, objects)
         return frame
 
     def before(self, lane: str, time: float) -> list[Step]:

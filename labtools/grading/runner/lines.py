@@ -43,7 +43,9 @@ def behind(
     span = replace(span, ended=min(span.ended, time.perf_counter()))
     suspect = _suspect(failure, scene, span)
     is_missing = False
-    if scene.history.of(Call):
+    if answers := _calling(failure.notes.methods, suspect, span, log):
+        span = Span(answers[-1].time, span.ended)
+    elif scene.history.of(Call):
         polls = _polls(scene, spans)
         log.polls = {frame for call in polls for frame in _handlers(log, call)}
         calls = [call for call in _own_calls(scene) if call not in polls]
@@ -68,9 +70,9 @@ def behind(
     answers.sort(key=lambda step: step.frame.lane != suspect)
     if not answers:
         suspect = suspect or named_program(scene, failure)
-        answers = _last_steps(suspect, span, log)
-        if marked == NO_STEP and not suspect:  # Nothing ties an idle program to this failure.
-            answers = [step for step in answers if step.time > span.began]
+        # Without a marked step or a suspect, nothing ties an idle program to this failure.
+        since = span.began if marked == NO_STEP and not suspect else -math.inf
+        answers = [step for step in _last_steps(suspect, span, log) if step.time > since]
     if not answers:
         return []
     causes = _causes(answers, span, spans, log, is_missing)
@@ -110,6 +112,11 @@ def _causes(
     candidates = caused if last_source else work  # If nothing was written, any thread may be why.
     since = [step for step in candidates if step_at(step.time, spans) > last_source]
     return Causes(log, starts, Focus(), [*in_step, *since])
+
+
+def _calling(methods: frozenset[str], lane: str, span: Span, log: LineLog) -> list[Step]:
+    """Return the steps in which a program has called one of these methods, the latest first."""
+    return [step for step in log.before(lane, span.ended) if step.statement.calls & methods]
 
 
 def _span_of(step: Step, spans: dict[int, Span], default: Span) -> Span:

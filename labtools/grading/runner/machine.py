@@ -169,15 +169,17 @@ class Machine(contextlib.ExitStack):
         *,
         is_needed: Callable[[], bool] = lambda: True,
         tell: _Tell | None = None,
+        is_urgent: bool = False,
     ) -> Outcome:
         """Wait for a job's turn, and run it if it is still needed then.
 
         Args:
             owner: stands for the submission.
             tell: may get the checks of a batch one by one, before the batch has ended.
+            is_urgent: a user waits for it; see budget.py.
         """
         kind = job.lab, job.test, job.scenario, job.is_traced, *job.batch
-        turn = Turn(rank, alone, kind=kind)
+        turn = Turn(rank, alone, kind=kind, is_urgent=is_urgent)
         shares_network = self.isolation != sandbox.NAMESPACES
         if shares_network:
             turn.party = owner

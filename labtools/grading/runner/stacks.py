@@ -31,6 +31,7 @@ _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Pytho
 _HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many checks give up at 3
 _MAX_LOG = 4 << 20  # bytes
 _FRAMES = 3  # that are shown of a stack
+_OWN_CALLS = 3  # to itself, which the grader does not see, and which are not yet a circle
 _STACKS = 8  # that are shown of a program
 _WIDTH = 200  # characters that are shown of a line
 _NO_SYNTAX = re.compile(
@@ -137,7 +138,8 @@ class Stacks:
         shown = (escaped or faults or [last])[0]
         crash = Crash(shown.error[:_WIDTH], shown.time)
         frames = self._frames(shown.places)[: _FRAMES + 1]
-        if not frames:
+        if not frames:  # No stack trace will name the program.
+            crash.error = f"in {program.title}: {crash.error}"
             return crash
         innermost, *callers = frames
         first_place = self._place(faults[0]) if faults else None
@@ -190,9 +192,21 @@ class Stacks:
             if stacks[lane] or remark:
                 rows.append(f"Stack trace of {name(lane)}{remark}:")
                 rows += _in_words(stacks[lane], rpc)
-            for _kind, frames in stacks[lane]:
-                is_inside |= any(frame.function.name == rpc for frame in frames)
+            is_inside |= self._hangs_in(rpc, lane, stacks[lane])
         return rows, is_inside
+
+    def _hangs_in(self, rpc: str, lane: str, stacks: Counter[_Stack]) -> bool:
+        """Tell whether a program's stacks show why it does not answer an RPC.
+
+        With more handlers than it has got calls, it passes a request to itself again and again.
+        The cause is then in the lines that have chosen the receiver.
+        """
+        handlers = 0
+        for (_kind, frames), count in stacks.items():
+            if any(frame.function.name == rpc for frame in frames):
+                handlers += count
+        calls = (call for call in self._scene.history.of(Call) if call.receiver == lane)
+        return 0 < handlers <= sum(call.method.name == rpc for call in calls) + _OWN_CALLS
 
     def _take(self, programs: list[Program]) -> dict[str, Counter[_Stack]]:
         found = defaultdict[str, Counter[_Stack]](Counter)

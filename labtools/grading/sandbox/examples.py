@@ -2,30 +2,90 @@
 
 It prints a line of JSON for each docstring that fails, or one on why it could not run them. Start
 it outside FOLDER, or a student's code.py would replace the standard module that doctest imports.
+
+The starters' examples are written for plain functions. If a student has made one `async`, as for
+grpc.aio, a call in an example waits for its result.
 """
 
+import ast
+import contextlib
 import doctest
+import functools
+import inspect
 import json
 import os
 import pkgutil
+import re
 import sys
 import threading
 import time
 import traceback
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from importlib import import_module
 from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any, NoReturn
+lazy import asyncio
 
 IMPORT_TIME = 5.0  # s to import the file, and for an example to reach the student's code
 CALL_TIME = 1.0  # s for an example from then on
 _POLL = 0.05  # s
 _MAX_TEXT = 500  # characters of an error, or of a line of a result
 _MAX_LINES = 3  # of a result
+_NOT_ASYNC = re.compile(r"can't be awaited|requires an object with __aiter__")
 
 _Place = tuple[str, int]  # a student's file, and a line of it
+
+
+class BlockingCalls(ast.NodeTransformer):
+    """Rewrites each `f(x)` of an example as `blocking(f)(x)`."""
+
+    NAME = "_labs_blocking"
+
+    def visit_Call(self, call: ast.Call) -> ast.Call:
+        self.generic_visit(call)
+        call.func = ast.Call(ast.Name(self.NAME), [call.func])
+        return call
+
+    def apply(self, test: doctest.DocTest) -> None:
+        sources = [example.source for example in test.examples]
+        if any("asyncio" in source for source in sources):  # It runs its coroutines itself.
+            return
+        test.globs[self.NAME] = blocking
+        for example in test.examples:
+            with contextlib.suppress(SyntaxError):  # doctest reports it.
+                example.source = ast.unparse(self.visit(ast.parse(example.source))) + "\n"
+
+
+def blocking(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a plain function for an async one, and a generator for an async generator."""
+    is_generator = inspect.isasyncgenfunction(function)
+    if not is_generator and not inspect.iscoroutinefunction(function):
+        return function
+
+    def call(*arguments: object, **named: object) -> object:
+        passed = [_stream(value) if isinstance(value, Iterator) else value for value in arguments]
+        result = function(*passed, **named)
+        return _items_of(result) if is_generator else _loop().run_until_complete(result)
+
+    return call
+
+
+@functools.cache
+def _loop() -> asyncio.AbstractEventLoop:
+    return asyncio.new_event_loop()
+
+
+async def _stream(items: Iterator[object]) -> AsyncIterator[object]:
+    for item in items:
+        yield item
+
+
+def _items_of(stream: AsyncIterator[object]) -> Iterator[object]:
+    with contextlib.suppress(StopAsyncIteration):
+        while True:
+            yield _loop().run_until_complete(anext(stream))
 
 
 class Checker(doctest.OutputChecker):
@@ -62,6 +122,7 @@ class Runner(doctest.DocTestRunner):
         os.dup2(nowhere, 1)
         os.dup2(nowhere, 2)
         self._ran = defaultdict[str, set[int]](set)  # by file, for the docstring so far
+        self._ends: dict[int, int] = {}  # of each example in its docstring, by its first line
         self._running: tuple[doctest.DocTest, doctest.Example] | None = None
         self._deadline = time.monotonic() + IMPORT_TIME
         threading.Thread(target=self._end_at_deadline, daemon=True).start()
@@ -79,6 +140,8 @@ class Runner(doctest.DocTestRunner):
             self._give_up(_describe(error), [])
         for test in tests:
             self._ran.clear()
+            self._ends = {example.lineno: _end_of(example) for example in test.examples}
+            BlockingCalls().apply(test)
             self.run(test)
         self._end()
 
@@ -116,7 +179,11 @@ class Runner(doctest.DocTestRunner):
         self, out: object, test: doctest.DocTest, example: doctest.Example, exc_info: Any
     ) -> None:
         _, error, stack = exc_info
-        if not isinstance(error, NotImplementedError):  # That is an open gap of the starter.
+        is_open_gap = isinstance(error, NotImplementedError)
+        # An example's stand-ins for a stub or a context are made for plain calls.
+        has_mocks = "unittest.mock" in sys.modules
+        awaits_a_mock = has_mocks and _NOT_ASYNC.search(_describe(error))
+        if not is_open_gap and not awaits_a_mock:
             self._tell_failure(_describe(error), self._own(traceback.walk_tb(stack)))
 
     def _trace(self, frame: FrameType, event: str, argument: object) -> Any:
@@ -153,7 +220,7 @@ class Runner(doctest.DocTestRunner):
     ) -> None:
         assert self._running
         test, example = self._running
-        above = (test.docstring or "").split("\n")[: example.lineno + example.source.count("\n")]
+        above = (test.docstring or "").split("\n")[: self._ends[example.lineno]]
         self._tell(
             name=test.name.rpartition(".")[2],
             docstring_line=None if test.lineno is None else test.lineno + 1,
@@ -178,6 +245,10 @@ class Runner(doctest.DocTestRunner):
 
     def _end(self) -> NoReturn:
         os._exit(0)  # Threads of the student's code must not keep the process alive.
+
+
+def _end_of(example: doctest.Example) -> int:
+    return example.lineno + example.source.count("\n")
 
 
 def _main_stack() -> list[tuple[FrameType, int]]:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import IO
 
 from labtools.grading.sandbox.helpers import semaphore_prefix
-from labtools.slicing import usage
+from labtools.slicing import usage, values
 
 # The modules of pyzmq, grpcio, grpcio-tools and protobuf, and what grpcio imports.
 OFFERED = "zmq", "grpc", "grpc_tools", "google.protobuf", "typing_extensions"
@@ -81,6 +81,7 @@ def add_probe(name: str, variables: dict[str, str]) -> IO[bytes]:
     shutil.copyfile(Path(__file__).with_name(f"{name}.py"), module)
     if name == "tracer":
         shutil.copyfile(usage.__file__, module.with_name("_labs_usage.py"))
+        shutil.copyfile(values.__file__, module.with_name("_labs_values.py"))
     log = module.with_suffix(".log")
     variables[f"LABS_{name.upper()}"] = str(log)
     return log.open("w+b", buffering=0)

@@ -189,13 +189,24 @@ class Run:
         is_served = len(exchanges) > 6 or self.results().count(None) < 6
         is_echo = all(request == reply for request, reply in exchanges)
         if min(sent, got) < 6 or not is_served or is_echo:
-            turns = [f"{request[:60]!r} -> {reply[:60]!r}" for request, reply in exchanges[-3:]]
-            if len(exchanges) > 3:
-                turns.insert(0, "...")
-            seen = "; ".join(turns)
-            seen = f"the client sends {seen}, and no more" if turns else "the client sends nothing"
-            raise self.failure("the client sends its numbers, and the server its verdicts", seen)
+            raise self._broken_off(exchanges)
         return self
+
+    def _broken_off(self, exchanges: list[tuple[bytes, bytes]]) -> Failed:
+        expected = "the client sends its numbers, and the server its verdicts"
+        if not exchanges:
+            return self.failure(expected, "the client sends nothing")
+        turns = ["..."] if len(exchanges) > 3 else []
+        for request, reply in exchanges[-3:]:
+            turns.append(f"{request[:60]!r} -> {reply[:60]!r}" if reply else repr(request[:60]))
+        sent = f"the client sends {'; '.join(turns)}"
+        _, last_reply = exchanges[-1]
+        if last_reply:
+            return self.failure(expected, f"{sent}, and no more")
+        failed = self.failure(expected, f"{sent}, and the server does not answer")
+        if not self.server.dialect:  # It has not answered the grader's own client either.
+            failed.lane = self.server.program.lane
+        return failed
 
     def failure(self, expected: str, seen: str = "") -> Failed:
         return failure(expected, seen, self.client, self.server.program)

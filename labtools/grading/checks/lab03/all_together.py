@@ -7,7 +7,7 @@ from labtools.author import Failed, Program, Scene, check, failure, relying_on, 
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, Habits
-from labtools.grading.checks.lab03.systems import Together, right_answer, working
+from labtools.grading.checks.lab03.systems import Together, right_answer, workers_to_judge
 
 _PER_CLIENT = 3  # commands of each client at the same time
 _ONE_CLIENT_ONLY = 5  # commands of one client, while nothing is typed in the other
@@ -101,7 +101,7 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
     """Together the programs answer every command of two clients. Each client prints all these
     answers, at the latest when its next line is typed.
     """
-    workers = working(scene, PRIME, GCD)
+    workers = workers_to_judge(scene)
     # On a client's screen, only its numbers tell which command an answer belongs to.
     named = [worker for worker in workers if worker.name not in scene.known(Habits).terse]
     if not named and GCD in workers:

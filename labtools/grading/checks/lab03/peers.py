@@ -4,11 +4,14 @@ The gate tries many command lines, so these waits end when a program is idle, an
 fixed time of a ZmqPeer's own.
 """
 
+import contextlib
 import re
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from labtools.author import Failed, Program, Scene, ZmqPeer, listening_ports, wait
+from labtools.common.words import listed
 from labtools.grading.checks.habits import Role
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
@@ -36,6 +39,7 @@ NUDGE_ANSWER = "2 is prime"
 JOIN_TIME = 0.1  # s from a handshake until the grader's own subscription has arrived
 POLL_TIME = 4.0  # s for which a program may wait on one socket before it looks at the other
 _RESULT_TIME = 0.2  # s to listen to a worker after a line that needs no answer
+_SUBSCRIBING = frozenset({"subscribe", "setsockopt", "setsockopt_string", "set", "set_string"})
 _BUSY_TIME = 2.0  # s for which a client may wait for answers before it reads the next line
 
 
@@ -85,6 +89,21 @@ class _Link:
         self.await_subscription(POLL_TIME)
         self.peer.post(text.encode("latin-1"))
 
+    @contextlib.contextmanager
+    def awaiting_effect(self, text: str, output: _Link) -> Iterator[None]:
+        """Mark the wait for what a program does with a published message, for its report."""
+        try:
+            yield
+        except Failed as failed:
+            topics = [topic.decode("latin-1") for topic in self.peer.subscriptions()]
+            failed.notes.has_connected = bool(topics) and output.is_connected()
+            if topics and not text.startswith(tuple(topics)):
+                quoted = listed([f'"{topic}"' for topic in topics])
+                why = f"{self.program.title} has not got `{text}`: it subscribes only to {quoted}"
+                failed.seen = f"{why}\n{failed.seen}"
+                failed.notes.methods = _SUBSCRIBING
+            raise
+
     def await_subscription(self, idle: float = 2.0) -> None:
         """Raise Failed unless the program subscribes to anything, if the grader publishes."""
         if self._awaits_subscription:
@@ -131,7 +150,8 @@ class Worker:
         self.tell(command, 0)
         expected = f"{self.program.title} answers `{command}` on worker_outputs"
         try:
-            return wait(self.outputs.take, self.program, expected=expected)[0]
+            with self.inputs.awaiting_effect(command, self.outputs):
+                return wait(self.outputs.take, self.program, expected=expected)[0]
         except Failed as failed:
             self.blame(failed)
             raise
@@ -192,6 +212,12 @@ class Server:
         self.scene.note_step(f"send to client_inputs: {line}")
         self.client_inputs.send(line)
 
+    def pass_on(self, answer: str) -> None:
+        """Send an answer as a worker, and wait until it comes to the clients."""
+        self.worker_outputs.send(answer)
+        with self.worker_outputs.awaiting_effect(answer, self.client_outputs):
+            self.client_outputs.expect(answer)
+
     def confirmation(self) -> str:
         """Return its reply to the last line, which may be any text."""
         expected = "the server replies to each line on client_inputs"
@@ -233,7 +259,8 @@ class Client:
             self._confirm()
             return bool(screen.find(re.escape(answer.strip())))
 
-        wait(is_printed, self.program, idle=POLL_TIME, expected=f"the client prints `{answer}`")
+        with self.outputs.awaiting_effect(answer, self.inputs):
+            wait(is_printed, self.program, idle=POLL_TIME, expected=f"the client prints `{answer}`")
 
 
 class Screen:

@@ -89,8 +89,7 @@ class Bench:
         if self.server:
             self.server.submit(command)
             self.server.worker_inputs.expect(command)
-            self.server.worker_outputs.send(answer)
-            self.server.client_outputs.expect(answer)
+            self.server.pass_on(answer)
             confirmation = self.server.confirmation()
             self.scene.known(Habits).confirmation = confirmation.replace(command, "{}")
         receivers = self.clients if everywhere else self.clients[client : client + 1]
@@ -205,6 +204,19 @@ def working(scene: Scene, *roles: Role) -> list[Role]:
     """Return those of the roles that the gate has seen at work; all, if it has seen none."""
     together = scene.known(Habits).together
     return [role for role in roles if role.works(scene) or role.name in together] or list(roles)
+
+
+def workers_to_judge(scene: Scene) -> list[Role]:
+    """Return the `working` ones for a check of both workers, whose pass then does not say "ok"."""
+    workers = working(scene, PRIME, GCD)
+    for worker in WORKERS.values():
+        if worker not in workers and worker.name in scene.command_lines:
+            script = scene.scripts.get(worker.name, f"{worker.name}.py")
+            scene.remark(
+                f"{script} does not answer yet, so the checks of both workers leave it out."
+            )
+            scene._is_excused = True
+    return workers
 
 
 def system(scene: Scene, *roles: Role, workers_last: bool = False) -> Bench | Together:

@@ -18,7 +18,7 @@ from labtools.grading.checks.lab03.systems import (
     right_answer,
     some_command,
     system,
-    working,
+    workers_to_judge,
 )
 
 
@@ -84,7 +84,7 @@ def one_is_not_prime(scene: Scene) -> None:
 @check(points=4, requirement="R3", milestone=2, name="The answers have the task's words")
 def answers_have_the_given_words(scene: Scene) -> None:
     """The answers read N is prime, N is not prime and gcd for A B is C."""
-    workers = working(scene, PRIME, GCD)
+    workers = workers_to_judge(scene)
     programs = system(scene, *workers)
     # In a client's output, a prompt or a label may stand beside the answer.
     fits = re.fullmatch if isinstance(programs, Bench) else re.search
@@ -184,7 +184,7 @@ def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[
 @check(points=5, requirement="R4", milestone=2, name="Lines of another format do not stop a worker")
 def other_lines_change_nothing(scene: Scene) -> None:
     """A worker gives no result for any other line, and goes on working."""
-    workers = working(scene, PRIME, GCD)
+    workers = workers_to_judge(scene)
     lines = ["isprime abc", "gcd 5", "isprime 5 7 x", "gcd 4 6 8", "gcd a b", "isprime", "hello"]
 
     def trial(scene: Scene) -> None:
@@ -207,7 +207,7 @@ def other_lines_change_nothing(scene: Scene) -> None:
 )
 def each_worker_keeps_to_its_own(scene: Scene) -> None:
     """A worker gives no result for any other line, and goes on working."""
-    for worker in working(scene, PRIME, GCD):
+    for worker in workers_to_judge(scene):
         foreign = some_command(scene, GCD if worker is PRIME else PRIME)
         _check_ignores(system(scene, worker), [worker], [foreign])
 
@@ -218,5 +218,5 @@ def workers_work_with_the_reference(scene: Scene) -> None:
     they work with those of other authors.
     """
     insist_on_who_binds(scene)
-    for worker in working(scene, PRIME, GCD):
+    for worker in workers_to_judge(scene):
         check_alone(worker, scene)

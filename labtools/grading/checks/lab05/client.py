@@ -159,11 +159,12 @@ class Client:
         caller = self._callers[relay.target]
         values = ", ".join(str(value) for _, value in request.ListFields())
         scene.note_step(f"call {method.name}({values}) at the {relay.receiver}")
+        timeout = scene._hurried(ANSWER_TIME)
         try:
             if method.server_streaming:
-                list(caller.stream(method, iter([request]), ANSWER_TIME))
+                list(caller.stream(method, iter([request]), timeout))
             else:
-                caller.send(method, request, ANSWER_TIME)
+                caller.send(method, request, timeout)
         except grpc.RpcError as failure:
             error = status_of(failure).partition("\n")[0][:200]
         records = (call for call in reversed(scene.history.of(Call)) if call.request is request)

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from labtools.author import Call, Scene, require, setting_up, wait
 from labtools.grading.checks.lab05 import steps, traffic
+from labtools.grading.checks.lab05.answers import peers_in, replied
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import LEAVE_TIME, Cluster, M, Node, Refused
 from labtools.grading.checks.lab05.departure import Departure
@@ -23,6 +24,12 @@ _FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
 def _setting_up(m: int, check: str) -> AbstractContextManager[None]:
     # If not even the example's ring can be built, the checks that need a ring earn nothing.
     return setting_up() if m == M else setting_up(check)
+
+
+def _has_in_order(call: Call, peers: list[tuple[int, int]]) -> bool:
+    """Tell whether a reply names these ids and ports in this order, perhaps among others."""
+    named = iter(peers_in(replied(call)))
+    return all(peer in named for peer in peers)
 
 
 class Driver:
@@ -102,7 +109,11 @@ class Driver:
         if any(finger not in ports for finger, _ in peers):  # Such a number may be no id at all.
             words += f", as read from the reply: {result.wire}"
         predecessors, reply = cluster.told_predecessors(node)
-        return Table(node_id, ids, predecessors, words, node.polls(0)[-1:], reply)
+        source = node.polls(0)[-1:]
+        table = Table(node_id, ids, predecessors, words, source, reply)
+        if any(_has_in_order(call, peers) for call in source):
+            table.sender = self._scene.scripts["registry"]
+        return table
 
     def join(self, keys: list[Key]) -> Change:
         before = self.topology

@@ -66,7 +66,11 @@ def _learn_syntax(client: Client, relay: GrpcRelay) -> None:
         habits.quotes = quotes
         client.separator = separator
         client.quotes = quotes
-        if has_key(client.type(relay, "save", "first", _TEXT).call, "first"):
+        call = client.type(relay, "save", "first", _TEXT).call
+        if call and has_key(call, "first"):
+            if not call.done:  # Each further command may time out too, so tell the student now.
+                expected = "the only node of a ring answers a save"
+                client.scene._on_row_failure(Failed(expected, "no answer", relay.receiver))
             return
     habits.separator = ":"
     habits.quotes = QUOTES[0]

@@ -20,7 +20,12 @@ _of_six = functools.partial(_of_keys, batch="six nodes")
 _of_three = functools.partial(_of_keys, batch="three nodes")
 
 
-@_of_six(points=9, requirement="R9", name="save stores a key on its owner, whichever node is asked")
+@_of_six(
+    points=9,
+    requirement="R9",
+    name="save stores a key on its owner, whichever node is asked",
+    starts_early=True,
+)
 def save_goes_to_the_owner(scene: Scene) -> None:
     """A key belongs to the successor of its id, adler32(key) mod 2^m."""
     ring = Ring(scene, nodes=6)

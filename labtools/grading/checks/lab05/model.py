@@ -3,6 +3,7 @@
 Each `judge_` function looks at one part of what was seen, and raises Failed if the task forbids it.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from labtools.author import Failed, Unobservable, Unsafe, require
@@ -83,7 +84,9 @@ def judge_owner(ring: Topology, answer: Answer) -> None:
         raise _wrong(answer, f"{command(answer)}: True and node {owner}")
 
 
-def judge_hops(ring: Topology, answer: Answer, certain: bool) -> None:
+def judge_hops(
+    ring: Topology, answer: Answer, table_of: Callable[[int], Table], certain: bool
+) -> None:
     """R10: each hop goes to the farthest finger that does not pass the key's id."""
     k = answer.step.key.id
     for sender, receiver in answer.hops:
@@ -91,10 +94,20 @@ def judge_hops(ring: Topology, answer: Answer, certain: bool) -> None:
         if right and receiver not in right:
             best = k if k in right else right[0]
             expected = f"node {sender} passes a request for the id {k} to its finger {best}"
-            # The node's own table may differ from this one, if only in its order.
-            table = ring.fingers(sender)
-            seen = f"it chose node {receiver}; the right finger table, nearest first, is {table}"
+            seen = f"it chose node {receiver}; {_about_fingers(ring, table_of(sender))}"
             raise Failed(expected, seen, certain=certain)
+
+
+def _about_fingers(ring: Topology, table: Table) -> str:
+    """Compare a node's table with the right one. The task leaves the order open."""
+    wanted = ring.fingers(table.node)
+    if table.ids == wanted:
+        return f"its finger table is right: {wanted}"
+    right = f"the right finger table, nearest first, is {wanted}"
+    if not table.ids:
+        return right
+    origin = f", in the order in which {table.sender} has sent them" if table.sender else ""
+    return f"{right}\nIts own fingers are {table.words}{origin}."
 
 
 def judge_arrival(ring: Topology, answer: Answer) -> None:

@@ -70,6 +70,7 @@ class Table:
     words: str = ""  # for a report
     source: list[Call] = field(default_factory=list)  # its last call to the registry
     predecessor_reply: str = ""  # from which `predecessors` was read, for a report
+    sender: str = ""  # the registry's script, if its last reply has the fingers in this order
 
 
 @dataclass(eq=False)

@@ -173,7 +173,8 @@ class Ring:
     def judge_route(self, answer: Answer) -> None:
         """Each hop must be right. A node may avoid a peer that was slow, so that allows a retry."""
         with self.judging(answer):
-            model.judge_hops(self.topology, answer, certain=not self._driver.had_a_timeout())
+            certain = not self._driver.had_a_timeout()
+            model.judge_hops(self.topology, answer, self._driver.table, certain)
             expected = f"{wording.command(answer)}: an answer"
             require(not self._driver.has_hung, expected, wording.outcome(answer), certain=True)
 

@@ -1,7 +1,7 @@
 """Lab 6c, a Raft store with a disk, safe retries and fresh reads. It builds on lab 6b.
 
-The checks are in disk, writes and reads, in the task's order. labtools/rules/specs/lab6c.py says
-what clients may see, and driver/ has the steps that the scenarios take.
+The checks are in disk, indexes, writes and reads, in the task's order. driver/ has the steps that
+the scenarios take, and labtools/rules/specs/lab6c.py says what clients may see.
 """
 
 from labtools.author import Lab

@@ -33,10 +33,10 @@ class Additions:
 class LoneServer(Servers):
     """Server 1. Its peer 0 leads `term`, and has `log`."""
 
-    def __init__(self, scene: Scene) -> None:
+    def __init__(self, scene: Scene, size: int = 3) -> None:
         if why := scene.known(Additions).obstacle:
             raise Unobservable(why)
-        super().__init__(scene, down=[0, 2])
+        super().__init__(scene, down=[0, *range(2, size)], size=size)
         self.term = _LEAP
         self.log: list[dict[str, Any]] = []
         self._is_electing = False
