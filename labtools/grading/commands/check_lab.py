@@ -98,6 +98,8 @@ def _command(args: argparse.Namespace, milestone: int | None) -> str:
 
 def check(args: argparse.Namespace) -> int:
     """Check one lab folder and print the report; return the exit status."""
+    if not args.list:  # Programs read stdout as one row for each check.
+        print(f"Checking lab {label(args.lab)} ...", file=sys.stderr, flush=True)
     options = cli.read_options(args, [args.lab])
     chosen = select(options.tests(args.lab), args.milestone, args.only)
     if args.list:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from labtools.author import Failed, Program, Scene, ZmqPeer, listening_ports, wait
 from labtools.common.words import listed
 from labtools.grading.checks.habits import Role
+from labtools.grading.common.jobs import GATE
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
 SERVER_FORMS = (
@@ -102,6 +103,8 @@ class _Link:
                 why = f"{self.program.title} has not got `{text}`: it subscribes only to {quoted}"
                 failed.seen = f"{why}\n{failed.seen}"
                 failed.notes.methods = _SUBSCRIBING
+                # The gate has yet to see whether the student's own server adds that topic.
+                failed.certain |= self.scene._job.test != GATE
             raise
 
     def await_subscription(self, idle: float = 2.0) -> None:

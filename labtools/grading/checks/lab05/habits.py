@@ -68,7 +68,8 @@ def _learn_syntax(client: Client, relay: GrpcRelay) -> None:
         client.quotes = quotes
         call = client.type(relay, "save", "first", _TEXT).call
         if call and has_key(call, "first"):
-            if not call.done:  # Each further command may time out too, so tell the student now.
+            has_timed_out = not call.done or call.error.startswith(("DEADLINE", "CANCELLED"))
+            if has_timed_out:  # Each further command may time out too, so tell the student now.
                 expected = "the only node of a ring answers a save"
                 client.scene._on_row_failure(Failed(expected, "no answer", relay.receiver))
             return
