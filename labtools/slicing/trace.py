@@ -76,12 +76,12 @@ class Step:
         if len(self.values) == 1 == len(self.usage.writes):
             (value,) = self.values.values()
             return "" if text.endswith((f" = {value}", f".{value}")) else f"now {value}"
-        changes = []
+        changes: dict[Key, str] = {}
         for access in self.usage.writes:
             name = (access.variable or access.place).key
             if access in self.values and access.place not in self.unchanged and name != WHOLE:
-                changes.append(f"{name}={self.values[access]}")
-        return f"now {', '.join(changes)}" if changes else ""
+                changes.setdefault(name, f"{name}={self.values[access]}")
+        return f"now {', '.join(changes.values())}" if changes else ""
 
     @property
     def is_telling(self) -> bool:

@@ -9,8 +9,6 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tqdm import tqdm
-
 from labtools.catalog import LabId, label
 from labtools.common import bars
 from labtools.grading import reports
@@ -99,7 +97,7 @@ def _count_off(lines: Iterable[str], total: int) -> None:
     form = "{n} of {total} |{bar}| {remaining} left"
     bars.leave_nothing_running()
     disable = None if total else True  # With None, only a terminal gets the bar.
-    with tqdm(total=total, disable=disable, leave=False, smoothing=0, bar_format=form) as bar:
+    with bars.passing(form, total=total, disable=disable, smoothing=0) as bar:
         for done, line in enumerate(lines, 1):
             bar.update()
             bar.write(reports.plain(f"{done} of {total}: {line}"), sys.stderr)

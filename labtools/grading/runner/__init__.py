@@ -6,6 +6,7 @@ judge       runs the check in a sandbox; stray_imports, stubs and building prepa
 leads       finds the student's code behind a failure, by stacks or lines; source parses it
 stacks      gets the stack traces of a crash or a timeout
 lines       finds the wrong step of a traced run; line_log reads that, and excerpts shows its causes
+routine     tells the steps that only log or connect, which a screen leaves out
 given_lines tells the student's statements from the starter's, for excerpts
 examples    runs the doctests of a student's files for `labs check`, in place of a check
 imports     finds the files that the programs use

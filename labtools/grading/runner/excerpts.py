@@ -18,13 +18,19 @@ _MAX_FUNCTIONS = 5
 
 
 def excerpts_of(
-    answer: Step, causes: Causes, spans: dict[int, Span], wrong_step: int, given: set[Line]
+    answer: Step,
+    causes: Causes,
+    spans: dict[int, Span],
+    wrong_step: int,
+    given: set[Line],
+    is_noise: Callable[[Step], bool],
 ) -> list[Excerpt]:
     """Return an excerpt for each call of a function, first for that which has made the answer.
 
     Args:
         given: the lines that the work has from a starter. If there are any, the student's own come
             first, and the calls of a function in one step of the check share an excerpt.
+        is_noise: tells the steps that are not worth a row, unless they have made the answer.
     """
 
     def part_of(frame: Frame) -> Hashable:
@@ -36,7 +42,8 @@ def excerpts_of(
     def fits(steps: list[Step]) -> bool:
         return _fit_one_screen(steps, part_of)
 
-    ranked = _best_steps(answer, causes, spans)
+    best = _best_steps(answer, causes, spans)
+    ranked = [step for step in best if step is answer or not is_noise(step)]
     steps = ranked[:_MAX_STATEMENTS]
     few = fitting(steps, fits)
     own = _own_steps(ranked, given, part_of) if given else []

@@ -9,6 +9,7 @@ import re
 import time
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 
 from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
 from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
@@ -18,6 +19,7 @@ from labtools.grading.harness.verdicts import Failed
 from labtools.grading.runner.excerpts import excerpts_of
 from labtools.grading.runner.given_lines import Line
 from labtools.grading.runner.line_log import LineLog
+from labtools.grading.runner.routine import is_routine
 from labtools.records.calls import Call
 from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus
 from labtools.slicing.statements import Function
@@ -76,7 +78,13 @@ def behind(
     if not answers:
         return []
     causes = _causes(answers, span, spans, log, is_missing)
-    return excerpts_of(answers[0], causes, spans, number, given)
+    return excerpts_of(answers[0], causes, spans, number, given, partial(_is_noise, failure, scene))
+
+
+def _is_noise(failure: Failed, scene: Scene, step: Step) -> bool:
+    """What a client prints, and where it connects to, is its very job."""
+    clients = (program.lane for program in scene.programs if program.role == "client")
+    return step.frame.lane not in clients and "print" not in failure.expected and is_routine(step)
 
 
 def _causes(

@@ -12,8 +12,6 @@ import textwrap
 from functools import partial
 from pathlib import Path
 
-from tqdm import tqdm
-
 from labtools.catalog import plain_folder
 from labtools.common import bars, system, temporary
 from labtools.common.processors import cores
@@ -62,7 +60,7 @@ def _find(search: Search, args: argparse.Namespace, trial: Trial | None = None) 
     stopwatch = Stopwatch()
     form = "{desc} |{bar}| {n:.0f} of {total:g} s"
     title = f"Lab {search.habits.lab}"
-    with tqdm(desc=title, total=args.seconds, disable=None, leave=False, bar_format=form) as bar:
+    with bars.passing(form, desc=title, total=args.seconds) as bar:
 
         def goes_on() -> bool:
             seconds = stopwatch.read()
@@ -76,17 +74,12 @@ def _find(search: Search, args: argparse.Namespace, trial: Trial | None = None) 
 def _find_in_runs(search: Search, args: argparse.Namespace) -> Result | None:
     form = "{desc} |{bar}| {n} of {total} runs"
     title = f"Lab {search.habits.lab}"
-    with tqdm(desc=title, total=args.runs, disable=None, leave=False, bar_format=form) as bar:
+    with bars.passing(form, desc=title, total=args.runs) as bar:
 
         def show_progress() -> None:
             bar.update(search.tally.runs - bar.n)
 
         return fixed_search.find(search, args.start, args.runs, show_progress)
-
-
-def _status(text: str) -> tqdm:
-    """A context in which a terminal shows this line."""
-    return tqdm(disable=None, leave=False, bar_format=text)
 
 
 def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
@@ -106,7 +99,7 @@ def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
             with Trial(search.lab, search.habits, spare, delay) as trial:
                 if not (found := _find(search, args, trial)):
                     return _conclude(search, trial, args)
-        with _status("Found a bug. Taking away the faults that it does not need..."):
+        with bars.passing("Found a bug. Taking away the faults that it does not need..."):
             simple = fixed_search.shrink(search, found) if args.runs else simplify(search, found)
     except KeyboardInterrupt:
         print(f"Stopped after {_tried(search.tally)}.")
@@ -122,7 +115,7 @@ def _search(search: Search, args: argparse.Namespace, spare: Path) -> int:
 
 def _conclude(search: Search, trial: Trial, args: argparse.Namespace) -> int:
     """End a search that has found nothing."""
-    with _status("Waiting for three real servers..."):
+    with bars.passing("Waiting for three real servers..."):
         failure = trial.failure()
     if failure:
         _print_failure(failure, args)
@@ -278,13 +271,15 @@ def _worker_class(args: argparse.Namespace) -> type[Runner]:
 
 def _simulate(args: argparse.Namespace, spare: Path) -> int:
     is_fitted = args.seed.is_fitted if args.seed else not args.watch
-    lab = prepare(args.folder or plain_folder(args.lab or 6), spare, args.lab, is_fitted)
+    with bars.passing("Reading your program..."):
+        lab = prepare(args.folder or plain_folder(args.lab or 6), spare, args.lab, is_fitted)
     if args.folder and lab.home / lab.script != args.folder.resolve() / "server.py":
         print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
     is_timed_search = args.seed is None and not (args.watch or args.runs)
     count = max(1, round(cores())) if is_timed_search else 1
     with Workers(count, spare, partial(_worker_class(args), lab)) as workers:
-        search = Search(workers, lab, args.ignore)
+        with bars.passing("Running it without faults, to learn how it works..."):
+            search = Search(workers, lab, args.ignore)
         _print_ignored(args.ignore, search.habits.lab)
         if args.watch:
             return _watch(search, workers, args, spare)
