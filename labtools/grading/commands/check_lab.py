@@ -125,8 +125,6 @@ def check(args: argparse.Namespace) -> int:
             _say(reports.plain(f"Taken for this lab: {submissions.describe(found, top)}"))
         options.failed_cases = last_failures.failed_cases(top, args.lab)
         lines = Lines(machine, args.exitfirst)
-        if lines.is_live:
-            machine.budget.finish_sooner()
         grader = Grader(machine, options, None if args.repeat else lines)
         examples = grader.run_examples(found)
         lines.show_examples(examples.examples, will_show_the_run=not args.repeat)

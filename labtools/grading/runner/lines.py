@@ -65,9 +65,10 @@ def behind(
         elif not active:  # What is missing should have come of the last input, whenever that was.
             span = Span(_last_input(scene, span), span.ended)
             answers = [step for step in answers if step.time > span.began]
-            lanes = {step.frame.lane for step in answers}
-            if not answers or (suspect in log.runs and suspect not in lanes):
-                answers += _last_work(suspect, span, log)
+            is_missing = True
+        lanes = {step.frame.lane for step in answers}
+        if not answers or (suspect in log.runs and suspect not in lanes):
+            answers += _last_work(suspect, span, log)
             is_missing = True
     answers.sort(key=lambda step: step.frame.lane != suspect)
     if not answers:

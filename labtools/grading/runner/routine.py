@@ -1,4 +1,4 @@
-"""Tell the steps of a server that only log, or only keep a connection. They make no answer wrong."""
+"""Tell the steps that only log, or only keep a connection. They seldom make an answer wrong."""
 
 import ast
 

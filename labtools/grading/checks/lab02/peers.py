@@ -203,10 +203,10 @@ class Run:
         _, last_reply = exchanges[-1]
         if last_reply:
             return self.failure(expected, f"{sent}, and no more")
-        failed = self.failure(expected, f"{sent}, and the server does not answer")
-        if not self.server.dialect:  # It has not answered the grader's own client either.
-            failed.lane = self.server.program.lane
-        return failed
+        seen = f"{sent}, and the server does not answer"
+        if self.server.dialect:  # It has answered the grader's own client.
+            return self.failure(expected, seen)
+        return failure(expected, seen, self.server.program, self.client)
 
     def failure(self, expected: str, seen: str = "") -> Failed:
         return failure(expected, seen, self.client, self.server.program)
