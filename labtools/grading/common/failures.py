@@ -32,6 +32,7 @@ class Excerpt:
     step: int = 0  # in which it ran; 0 if that is not among the failure's steps
     lines: list[int] = field(default_factory=list)
     few: list[int] = field(default_factory=list)  # those that fit on one screen
+    ranks: dict[int, int] = field(default_factory=dict)  # of `few`; a small screen keeps the lowest
     arguments: str = ""  # of the call whose lines these are
     values: dict[int, str] = field(default_factory=dict)  # by line: Step.outcome, as in "now 5"
 

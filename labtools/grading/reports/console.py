@@ -163,7 +163,7 @@ def so_far(
     progress = "Starting your programs ..."
     if first:
         shown = _with(first, untraced="running" if first.failure.untraced else "")
-        rows += [_explanation(_beside(examples, shown), brief=True, is_final=is_final), ""]
+        rows += [_fitted(_beside(examples, shown), is_final, sum(map(height, rows)) + 3), ""]
     if lab:
         judged = [result for result in lab.results if result.status != "unjudged"]
         ended = replace(lab, results=judged)
@@ -172,6 +172,15 @@ def so_far(
     room = max(shutil.get_terminal_size().lines - 2, 0)
     wrapped = [part for row in rows for part in wrap(row).split("\n")]
     return [*wrapped[:room], progress]
+
+
+def _fitted(result: Result, is_final: bool, other_rows: int) -> str:
+    """Explain a failure briefly, with as much of its code as fits on the screen."""
+    for shorter, is_tight in _with_less_code(result):
+        text = _explanation(shorter, brief=True, is_final=is_final, is_tight=is_tight)
+        if _fits(text, other_rows):
+            break
+    return text
 
 
 def _joined(*blocks: str) -> str:
@@ -202,17 +211,17 @@ def _one_screen(
 def _cuts(examples: Sequence[FailedExample], result: Result | None) -> Iterator[tuple[str, str]]:
     """Yield the texts of an example and a failure, each time with one more thing left out.
 
-    In this order: the failure's lines; the example's docstring and the lines that have not run; the
-    failure's steps; the middle of the function; the stack trace; all but the failure's heading.
+    In this order: the failure's picture and its lines; the example's docstring and the lines that
+    have not run; the failure's steps; the middle of the function; the stack trace; all but the
+    failure's heading.
     """
     lead = next(example_texts.longest_first(examples))
     explanation = ""
     if result:
-        yield lead, _explanation(result, brief=True)
-        for code in _ever_less(result.failure.code):
-            result = _with(result, code=code)
-            explanation = _explanation(result, brief=True, is_tight=True)
+        for shorter, is_tight in _with_less_code(result):
+            explanation = _explanation(shorter, brief=True, is_tight=is_tight)
             yield lead, explanation
+        result = shorter
     for lead in example_texts.longest_first(examples):
         yield lead, explanation
     if result:
@@ -231,14 +240,32 @@ def _without_steps(result: Result) -> Result:
     return replace(_with(result, steps=[]), tried=[], picture={})
 
 
+def _with_less_code(result: Result) -> Iterator[tuple[Result, bool]]:
+    """Yield ever shorter forms of a failure, each with whether to print its lines tightly."""
+    yield result, False
+    yield result, True
+    picture = {} if result.failure.code else result.picture
+    for code in _ever_less(result.failure.code):
+        yield replace(_with(result, code=code), picture=picture), True
+
+
 def _ever_less(code: list[Excerpt]) -> Iterator[list[Excerpt]]:
-    """Drop the last excerpts, and then the lines that are farthest from the first one's answer."""
+    """Drop lines by their ranks, then the last excerpts, and then the first one's upper lines."""
+    ranks = {rank for excerpt in code for rank in excerpt.ranks.values()}
+    for worst in sorted(ranks, reverse=True):
+        code = [_up_to_rank(excerpt, worst) for excerpt in code]
+        yield code
     for count in range(len(code), 0, -1):
         yield code[:count]
     for excerpt in code[:1]:
         for count in range(1, len(excerpt.few)):
             yield [replace(excerpt, few=excerpt.few[count:])]
     yield []
+
+
+def _up_to_rank(excerpt: Excerpt, worst: int) -> Excerpt:
+    few = [number for number in excerpt.few if excerpt.ranks.get(number, 0) <= worst]
+    return replace(excerpt, few=few)
 
 
 def _beside(examples: Sequence[FailedExample], result: Result) -> Result:

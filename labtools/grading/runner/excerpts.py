@@ -46,6 +46,7 @@ def excerpts_of(
     ranked = [step for step in best if step is answer or not is_noise(step)]
     steps = ranked[:_MAX_STATEMENTS]
     few = fitting(steps, fits)
+    by_rank = steps
     own = _own_steps(ranked, given, part_of) if given else []
     leading_parts = dict.fromkeys(part_of(step.frame) for step in [answer, *own])
     if own:
@@ -55,6 +56,7 @@ def excerpts_of(
         others = [step for step in steps if part_of(step.frame) not in leading_parts]
         candidates = dict.fromkeys([answer, *kept, *own, *others])
         few = fitting(candidates, fits)
+        by_rank = [answer, *own, *others]
         steps += [step for step in few if step not in steps]
 
     excerpts: dict[Hashable, Excerpt] = {}
@@ -73,6 +75,7 @@ def excerpts_of(
         excerpt.lines = sorted({*excerpt.lines, *step.statement.numbers})
         if step in few:
             excerpt.few = sorted({*excerpt.few, *step.statement.numbers})
+            excerpt.ranks |= dict.fromkeys(step.statement.numbers, by_rank.index(step))
     order = dict.fromkeys([*leading_parts, *excerpts])
     return [excerpts[part] for part in order if part in excerpts]
 

@@ -73,6 +73,7 @@ def gate(scene: Scene) -> None:
         if workers:
             habits.together = [role.name for role in (SERVER, CLIENT, *workers)]
     note_broken(scene, [role for role in ROLES if role.name not in habits.together])
+    habits.is_complete = True
 
 
 def agree_on_another_order(scene: Scene) -> bool:

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 from labtools.author import Failed, Program, Scene, ZmqPeer, listening_ports, wait
 from labtools.common.words import listed
 from labtools.grading.checks.habits import Role
-from labtools.grading.common.jobs import GATE
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
 SERVER_FORMS = (
@@ -48,6 +47,7 @@ _BUSY_TIME = 2.0  # s for which a client may wait for answers before it reads th
 class Habits:
     """What the gate has seen of the four programs."""
 
+    is_complete: bool = False  # The gate has ended.
     server_listens: bool = False
     unbound: list[str] = field(default_factory=list)  # sockets that the server has not bound
     # By role, the socket that it binds where it should connect, or the reverse.
@@ -104,7 +104,7 @@ class _Link:
                 failed.seen = f"{why}\n{failed.seen}"
                 failed.notes.methods = _SUBSCRIBING
                 # The gate has yet to see whether the student's own server adds that topic.
-                failed.certain |= self.scene._job.test != GATE
+                failed.certain |= self.scene.known(Habits).is_complete
             raise
 
     def await_subscription(self, idle: float = 2.0) -> None:

@@ -106,7 +106,7 @@ def _about_fingers(ring: Topology, table: Table) -> str:
     right = f"the right finger table, nearest first, is {wanted}"
     if not table.ids:
         return right
-    origin = f", in the order in which {table.sender} has sent them" if table.sender else ""
+    origin = f", as {table.sender} has sent them" if table.sender else ""
     return f"{right}\nIts own fingers are {table.words}{origin}."
 
 
