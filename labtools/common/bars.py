@@ -11,8 +11,8 @@ def passing(form: str, **options: Any) -> tqdm:
     """Return a bar that only a terminal shows, and only while it is open."""
     # tqdm would show nothing in a terminal that does not tell its size, as in some containers.
     columns, rows = shutil.get_terminal_size()
-    settings = {"disable": None, "leave": False, "ncols": columns - 1, "nrows": rows}
-    return tqdm(bar_format=form, **settings | options)
+    options.setdefault("disable", None)
+    return tqdm(bar_format=form, leave=False, ncols=columns - 1, nrows=rows, **options)
 
 
 def leave_nothing_running() -> None:
