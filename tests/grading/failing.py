@@ -1,11 +1,16 @@
 """Programs that fail a check, and a failed outcome, for the tests of what a failure shows."""
 
 import re
+import subprocess
+import sys
 from dataclasses import replace
 
-from labtools.catalog import plain_folder
+from labtools.catalog import ROOT, plain_folder
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Outcome
+from labtools.grading.runner.line_log import LineLog
+from labtools.grading.runner.source import Sources
+from tests.grading.samples import put
 from tests.support.edits import change, copy_to_edit
 
 CHECKS = """
@@ -56,6 +61,13 @@ async def main():
 asyncio.run(main())
 """
 THREADS = re.sub(r"async |await |\.aio|asyncio.run", "", ASYNCIO).replace("asyncio.", "time.")
+TRACING = """import runpy, sys
+from labtools.grading.sandbox import tracer
+from labtools.slicing import usage, values
+sys.modules.update(_labs_usage=usage, _labs_values=values)
+tracer.install(sys.argv[1], sys.argv[2], "server")
+runpy.run_path(sys.argv[3])
+"""
 
 
 def failed(expected="new", steps=("Get",), **fields):
@@ -67,3 +79,15 @@ def planted(folder, lab, name, right, wrong):
     path = copy_to_edit(plain_folder(lab), folder / "planted") / name
     change(path, right, wrong)
     return path.parent
+
+
+def traced(folder, program):
+    """Return the steps of a program, and what it has printed."""
+    put(folder, {"copy/server.py": program, "log": ""})
+    paths = folder / "log", folder, folder / "copy/server.py"
+    command = [sys.executable, "-c", TRACING, *paths]
+    done = subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True)
+    with open(folder / "log", "rb") as file:
+        log = LineLog(file, Sources(folder / "copy"), set())
+        log.read()
+    return log.steps, done.stdout

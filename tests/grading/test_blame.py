@@ -146,3 +146,52 @@ def test_a_workers_crash_among_all_programs_shows_no_lines_of_the_client(unhurri
     work = planted(tmp_path, 3, "gcd.py", "    while b:", "    assert a < 1000\n    while b:")
     out = unhurried(3, work, "--only", "own_programs_answer_two_clients")
     assert "Stack trace of gcd" in out and "What client.py ran" not in out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "right, wrong, words",
+    [
+        ("=work, args=(connections, stopping)", "=work(connections, stopping)", "target=work(conn"),
+        ("connection.sendall(", "(", "What server.py ran"),
+        (
+            "connections.put(listener.accept())",
+            "with (pair := listener.accept())[0]: connections.put(pair)",
+            "in server.py: OSError",
+        ),
+    ],
+)
+def test_a_silent_tcp_server_is_blamed_and_not_its_client(unhurried, tmp_path, right, wrong, words):
+    work = planted(tmp_path, 2, "server.py", right, wrong)
+    screen = unhurried(2, work, "--only", "client_prints_all").rpartition("In short:")[2]
+    assert words in screen and "the server does not answer" in screen and "b''," not in screen
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "script, right, check",
+    [
+        ("gcd.py", '"gcd")', "gcd_is_answered"),
+        ("server.py", '"")', "server_passes_messages_on"),
+        ("client.py", '"")', "client_sends_and_prints"),
+    ],
+)
+def test_a_wrong_subscription_is_named_and_shown(unhurried, tmp_path, script, right, check):
+    work = planted(tmp_path, 3, script, f"subscribe({right}", 'subscribe("news")')
+    out = unhurried(3, work, "--only", check)
+    assert 'subscribes only to "news"' in out and '.subscribe("news")' in out
+
+
+@pytest.mark.slow
+def test_a_check_that_has_left_a_worker_out_is_not_ok(unhurried, tmp_path):
+    work = planted(tmp_path, 3, "gcd.py", 'subscribe("gcd")', 'subscribe("news")')
+    out = unhurried(3, work, "--only", "own_programs_answer_two", "--only", "gcd_is_answered")
+    assert "6/6  The four programs" in out and "ok " not in out[:200]
+    assert "gcd.py does not answer yet" in out
+
+
+@pytest.mark.slow
+def test_a_node_that_calls_itself_for_ever_shows_why(unhurried, tmp_path):
+    work = planted(tmp_path, 5, "Node.py", "k > a or k <= b", "k > a and k <= b")
+    change(work / "Node.py", ">>> ", "")
+    assert "k > a and k <= b  # returns False" in unhurried(5, work, "--only", "ring_of_one")

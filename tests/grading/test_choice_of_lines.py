@@ -1,7 +1,6 @@
 """Which of the student's lines a failed check shows."""
 
 import re
-import subprocess
 import sys
 from dataclasses import replace
 
@@ -12,8 +11,8 @@ from labtools.course.starter import starter
 from labtools.grading.loader import known
 from labtools.grading.runner import source
 from labtools.grading.runner.given_lines import given_lines, starter_lines
-from labtools.grading.runner.line_log import LineLog
-from tests.grading.failing import THREADS, planted
+from labtools.grading.runner.routine import is_routine
+from tests.grading.failing import THREADS, planted, traced
 from tests.grading.samples import put
 from tests.grading.scripted import python
 from tests.grading.zoo import specimens
@@ -35,13 +34,6 @@ def test_state_is_known_in_the_usual_styles(line, writes):
     assert source.statements(code, "a.py")[3].writes == set(writes)
 
 
-TRACING = """import runpy, sys
-from labtools.grading.sandbox import tracer
-from labtools.slicing import usage, values
-sys.modules.update(_labs_usage=usage, _labs_values=values)
-tracer.install(sys.argv[1], sys.argv[2], "server")
-runpy.run_path(sys.argv[3])
-"""
 FORKING = """import multiprocessing
 def work():
     pass
@@ -55,13 +47,33 @@ for _ in range(2):
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot fork")
 def test_a_forked_worker_logs_the_lines_that_its_parent_has_run_too(tmp_path):
-    put(tmp_path, {"copy/server.py": FORKING, "log": ""})
-    paths = tmp_path / "log", tmp_path, tmp_path / "copy/server.py"
-    subprocess.run([sys.executable, "-c", TRACING, *paths], cwd=ROOT, check=True)
-    with open(tmp_path / "log", "rb") as file:
-        log = LineLog(file, source.Sources(tmp_path / "copy"), set())
-        log.read()
-    assert [step.statement.text for step in log.steps].count("pass") == 3
+    steps, _ = traced(tmp_path, FORKING)
+    assert [step.statement.text for step in steps].count("pass") == 3
+
+
+CHATTY = """import logging, types
+stubs, rpc = {}, types.SimpleNamespace(NodeStub=lambda address: logging.root)
+def log(text):
+    logging.debug(text)
+def stub_of(address):
+    if address not in stubs:
+        stubs[address] = rpc.NodeStub(address)
+    return stubs[address]
+def key_id(key):
+    print("hashing", key)
+    return len(key) % 2 ^ 5
+def save(key):
+    log(f"saving {key}")
+    return stub_of(key_id(key)).getChild(key)
+save("a"), save("a")
+"""
+
+
+def test_logs_and_cached_stubs_are_routine_and_arithmetic_is_not(tmp_path):
+    steps, _ = traced(tmp_path, CHATTY)
+    in_functions = (step for step in steps if step.statement.function.name != "<module>")
+    telling = {step.statement.text for step in in_functions if not is_routine(step)}
+    assert telling == {"return len(key) % 2 ^ 5", "return stub_of(key_id(key)).getChild(key)"}
 
 
 INDIRECT = """import queue, threading

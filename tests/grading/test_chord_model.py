@@ -6,7 +6,7 @@ import pytest
 
 from labtools.author import Failed, Unsafe
 from labtools.grading.checks.lab05 import concurrency, fingers, handoffs, keys, model, traffic
-from labtools.grading.checks.lab05.steps import Answer, Ask, Key
+from labtools.grading.checks.lab05.steps import Answer, Ask, Key, Table
 from labtools.grading.checks.lab05.topology import Topology
 from tests.grading.memory_chord import Ring, changed, failures
 from tests.support.marks import next_stage, one_now
@@ -57,11 +57,20 @@ def test_the_example_of_the_task_has_its_fingers_and_its_route():
     assert EXAMPLE.arc(2) == [0, 1, 2] and len(Topology(5, (24,)).arc(24)) == 32
 
 
-def test_a_wrong_hop_does_not_pass_the_right_table_off_as_that_of_the_node():
+@pytest.mark.parametrize(
+    "ids, words",
+    [
+        ([25, 26, 31, 2, 16], "its finger table is right: [25, 26, 31, 2, 16]"),
+        ([], "the right finger table, nearest first, is [25, 26, 31, 2, 16]"),
+        ([2, 16, 25, 26, 31], "Its own fingers are [2, 16, 25, 26, 31], as Registry.py has sent"),
+    ],
+)
+def test_a_wrong_hop_tells_the_right_table_from_that_of_the_node(ids, words):
+    table = Table(24, ids, words=str(ids), sender="Registry.py")
     answer = SimpleNamespace(step=SimpleNamespace(key=Key(3, 0)), hops=[(24, 25)])
     with pytest.raises(Failed) as raised:
-        model.judge_hops(EXAMPLE, answer, certain=True)
-    assert "the right finger table, nearest first, is [25, 26, 31, 2, 16]" in raised.value.seen
+        model.judge_hops(EXAMPLE, answer, {24: table}.get, certain=True)
+    assert words in raised.value.seen
 
 
 @pytest.mark.parametrize("read", ["get", "find"])

@@ -72,6 +72,44 @@ def test_no_example_fails_at_any_milestone_of_right_work(examples_in, tmp_path, 
         assert (outcome.status, outcome.examples, outcome.notes) == ("passed", [], []), milestone
 
 
+def on_asyncio(folder, lab, script, names):
+    """Return a copy of a plain solution in which these functions are async."""
+    work = planted(folder, lab, script, "import sys\n", "import sys\n\n")
+    for name in names:
+        change_once(work / script, f"def {name}(", f"async def {name}(")
+    return work
+
+
+def test_examples_wait_for_async_methods_and_feed_them_a_stream(examples_in, tmp_path):
+    work = on_asyncio(tmp_path, 4, "server.py", ["reverse", "split", "isprime"])
+    change_once(work / "server.py", "for request in requests:", "async for request in requests:")
+    assert not examples_in(work, 4).examples
+    change_once(work / "server.py", "text.split(request.delim)", "text.split()")
+    (example,) = examples_in(work, 4).examples
+    assert example.seen == "(4, ['one,', ',', 'two', '2'])"
+    assert example.text[-1].endswith(">>> reply.number, list(reply.parts)")
+
+
+def test_an_example_whose_mock_cannot_be_awaited_is_left_out(examples_in, tmp_path):
+    work = on_asyncio(tmp_path, 5, "Node.py", ["poll"])
+    change_once(work / "Node.py", "reply = self.registry.pop", "reply = await self.registry.pop")
+    assert not examples_in(work, 5).examples
+
+
+def test_an_example_may_run_its_coroutine_itself(examples_in, tmp_path):
+    server = HALF.format("return n // 2").replace("half(4)", "asyncio.run(half(4))")
+    outcome = examples_in(put(tmp_path, {"server.py": f"import asyncio\nasync {server}"}))
+    assert (outcome.examples, outcome.notes) == ([], [])
+
+
+@pytest.mark.parametrize("seen, is_kept", [("4", True), ("KeyError: 1", False)])
+def test_an_example_replaces_only_the_stack_trace_of_its_own_exception(seen, is_kept):
+    crash = Failure(Kind.CRASH, error="KeyError: 1", stacks=["  > server.py:6 in half  return n"])
+    checked = lab(result("acks", "failed", failure=crash))
+    screen = reports.terminal(checked, 1, examples=[replace(FAILED, seen=seen)])
+    assert ("server.py:6 in half" in screen) == is_kept
+
+
 def test_a_function_is_judged_while_it_has_a_gap_of_a_later_milestone(examples_in, tmp_path):
     write_missing(starter(5, 4), tmp_path)
     change_once(tmp_path / "Node.py", "self.texts.pop(key) for", "self.texts[key] for")

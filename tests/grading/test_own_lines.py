@@ -20,15 +20,15 @@ from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python
 
 LINES = """\
-What server.py ran for step 4:
+What server.py ran for step 4:  # with request=(text='')
     8  {0}def Get(self, request, context):
     9      breakpoint()
    10      {1}.sleep(0.1)
-   11      if not values:
+   11      if not values:  # no
   ...
-   13      return store_pb2.Text(text=values["<k>"])
-`values` comes from Put(), in step 3:
-    6  values.setdefault("<k>", request.text)
+   13      return store_pb2.Text(text=values["<k>"])  # returns (text='old')
+`values` comes from Put(), in step 3:  # with request=(text='new')
+    6  values.setdefault("<k>", request.text)  # now {{'<k>': 'old'}}
 """
 CODE = Excerpt("a.py", 1, ["secret"], step=1, lines=[1], few=[1])
 
@@ -100,6 +100,22 @@ def test_the_second_run_changes_only_the_lines_and_only_if_it_is_alike(graded, s
 def test_other_keys_do_not_make_the_second_run_another(graded):
     first, second = (f"get of the key {key} returns the saved text" for key in ("abcde", "vwxyz"))
     assert graded(failed(first), traced(expected=second))[0].results[0].failure.code
+
+
+def test_values_of_another_input_say_so(graded):
+    with_values = failed(steps=["Get(b)"], code=[replace(CODE, values={1: "now 'b'"})])
+    for first, is_said in (failed(steps=["Get(a)"]), True), (failed(steps=["Get(b)"]), False):
+        lab, _ = graded(first, with_values)
+        for report in reports.terminal(lab, 1), reports.html("ann", [lab]):
+            assert ("second run, where that step was: Get(b)" in report) == is_said
+
+
+@pytest.mark.parametrize("hasty_seen, runs", [("old", 1), ("no answer yet", 2)])
+def test_a_timeout_is_traced_in_haste_unless_that_fails_in_another_way(graded, hasty_seen, runs):
+    hasty = replace(failed(code=[replace(CODE, file="hasty.py")]), seen=hasty_seen)
+    lab, are_traced = graded(failed(kind="timeout"), hasty, traced())
+    assert are_traced == [False] + [True] * runs
+    assert lab.results[0].failure.code[0].file == ("hasty.py" if runs == 1 else "a.py")
 
 
 @pytest.mark.parametrize("seconds, hurried", [(0, True), (20, False)])

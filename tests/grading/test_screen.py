@@ -11,6 +11,7 @@ from labtools.common.waiting import wait_until
 from labtools.grading import reports
 from labtools.grading.commands.progress import Lines
 from labtools.grading.common.failures import Excerpt, Failure
+from labtools.grading.engine.options import gate_of
 from labtools.grading.reports import console
 from tests.grading.failing import planted
 from tests.grading.samples import lab, result
@@ -44,7 +45,7 @@ def test_one_bug_leaves_its_step_its_function_the_mark_and_one_command(spawn, tm
     check = spawn(*command, interpreter=(), cwd=ROOT, tty=True, env=env)
     assert check.wait(100) == 1
     screen = replayed(check.out)
-    parts = r"\AFAIL  .*\n  > ?\d+\. .*Expected: .*Seen: .*def reverse.*\[:0:-1\].* pass.* --only "
+    parts = r"\AChecking lab 4 \.\.\.\nFAIL  .*\n  > ?\d+\. .*Expected: .*Seen: .*def reverse.*\[:0:-1\].* pass.* --only "
     assert re.search(parts, screen, re.S) and screen.count("\n") < 30
     assert screen.count("Expected:") == screen.count("--only") == 1 and "to go" not in screen
 
@@ -68,6 +69,19 @@ def test_a_failure_shows_at_once_makes_way_for_a_simpler_one_and_goes_if_a_retry
             lines.tried(replace(failure, status="passed"), 0)
         wait_until(lambda: screen() == "0 checks pass, 2 to go ...\n")
     assert screen() == ""
+
+
+def test_a_hang_in_the_gate_stays_until_a_check_has_failed():
+    hang = replace(LATE, test=gate_of(1))
+    lines = Lines(ScriptedMachine(), False)
+    for attempt in hang, replace(hang, status="passed"):
+        lines.tried(attempt, 0)
+    lines.changed(WAITING)
+    traced = []
+    with lines.showing(traced.append):
+        wait_until(lambda: traced)
+        lines.tried(WRONG, 0)
+        wait_until(lambda: traced == [hang, WRONG])
 
 
 def test_a_violation_is_shown_and_traced_at_once_and_stays_if_another_try_passes():
@@ -177,3 +191,14 @@ def test_an_only_excerpt_that_is_too_long_keeps_its_last_lines(monkeypatch):
     code = Excerpt("a.py", 1, [f"line {k}" for k in numbers], lines=numbers, few=numbers)
     text = reports.terminal(lab(replace(WRONG, failure=Failure("wrong", code=[code]))), 1)
     assert len(text.splitlines()) == 19 and "line 17" in text and "line 1\n" not in text
+
+
+def test_a_small_screen_keeps_the_best_lines_whichever_function_has_them(monkeypatch):
+    monkeypatch.setenv("LINES", "18")
+    numbers = list(range(1, 13))
+    ranks = dict(zip(numbers, [0, *range(2, 13)], strict=True))
+    near = Excerpt("a.py", 1, ["near"] * 12, lines=numbers, few=numbers, ranks=ranks)
+    far = Excerpt("a.py", 20, ["far"], "It also ran g()", lines=[20], few=[20], ranks={20: 1})
+    failed = replace(WRONG, failure=replace(WRONG.failure, code=[near, far]))
+    screen = reports.terminal(lab(failed), 1)
+    assert " 1  near" in screen and "20  far" in screen and "12  near" not in screen

@@ -98,8 +98,6 @@ def _command(args: argparse.Namespace, milestone: int | None) -> str:
 
 def check(args: argparse.Namespace) -> int:
     """Check one lab folder and print the report; return the exit status."""
-    if not args.list:  # Programs read stdout as one row for each check.
-        print(f"Checking lab {label(args.lab)} ...", file=sys.stderr, flush=True)
     options = cli.read_options(args, [args.lab])
     chosen = select(options.tests(args.lab), args.milestone, args.only)
     if args.list:
@@ -108,6 +106,8 @@ def check(args: argparse.Namespace) -> int:
         return 0
     found = submissions.find_lab(args.path, args.lab)
     top = args.path.resolve()
+    # It goes to stderr, since programs read stdout as one row for each check.
+    print(f"Checking lab {label(args.lab)} ...", file=sys.stderr, flush=True)
     if warning := lost_caps(args.rubric, options.tests(args.lab)):
         print(warning, file=sys.stderr)
     if args.milestone:  # A rubric may number the milestones in its own way.

@@ -48,9 +48,10 @@ def behind(
     if answers := _calling(failure.notes.methods, suspect, span, log):
         span = Span(answers[-1].time, span.ended)
     elif scene.history.of(Call):
-        polls = _polls(scene, spans)
+        own_calls = _own_calls(scene)
+        polls = _polls(own_calls, spans)
         log.polls = {frame for call in polls for frame in _handlers(log, call)}
-        calls = [call for call in _own_calls(scene) if call not in polls]
+        calls = [call for call in own_calls if call not in polls]
         answers = _of_calls(failure, steps[number - 1], span, scene, log, calls)
         if has_timed_out and answers and answers[0].time < span.began:
             # That call is an old one. What has changed since may be why no new one comes.
@@ -258,10 +259,10 @@ def _own_calls(scene: Scene) -> list[Call]:
     return [call for call in history if call.sender not in servers]
 
 
-def _polls(scene: Scene, spans: dict[int, Span]) -> set[Call]:
+def _polls(own: list[Call], spans: dict[int, Span]) -> set[Call]:
     """Return the calls by which the check has only looked. One without a reply may be the cause."""
     waits = {number: span for number, span in spans.items() if span.has_polls}
-    return {call for call in _own_calls(scene) if call.replies and step_at(call.began, waits)}
+    return {call for call in own if call.replies and step_at(call.began, waits)}
 
 
 def _deciding(own: list[Call], failure: Failed, step: str, span: Span) -> list[Call]:

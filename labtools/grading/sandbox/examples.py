@@ -55,7 +55,8 @@ class BlockingCalls(ast.NodeTransformer):
         test.globs[self.NAME] = blocking
         for example in test.examples:
             with contextlib.suppress(SyntaxError):  # doctest reports it.
-                example.source = ast.unparse(self.visit(ast.parse(example.source))) + "\n"
+                statements = self.visit(ast.parse(example.source)).body
+                example.source = "; ".join(map(ast.unparse, statements)) + "\n"
 
 
 def blocking(function: Callable[..., Any]) -> Callable[..., Any]:
