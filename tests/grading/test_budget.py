@@ -85,7 +85,7 @@ def test_more_tests_start_only_while_a_processor_is_idle_and_the_lowest_rank_fir
 
 
 def test_an_urgent_run_starts_at_once_and_others_then_need_an_idle_processor(turns):
-    first, second, waiting = turns(), turns(), turns()
+    first, second, waiting = turns(rank=ANN), turns(rank=ANN), turns(rank=ANN)
     urgent = turns(rank=(-1,), is_urgent=True)
     assert started(urgent, waiting) == [True, False]
     first.end()

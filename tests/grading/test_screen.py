@@ -44,8 +44,9 @@ def test_one_bug_leaves_its_step_its_function_the_mark_and_one_command(spawn, tm
     env = {"TERM": "xterm", "COLUMNS": "200", "LINES": "40", "XDG_CACHE_HOME": str(tmp_path)}
     check = spawn(*command, interpreter=(), cwd=ROOT, tty=True, env=env)
     assert check.wait(100) == 1
-    screen = replayed(check.out)
-    parts = r"\AChecking lab 4 \.\.\.\nFAIL  .*\n  > ?\d+\. .*Expected: .*Seen: .*def reverse.*\[:0:-1\].* pass.* --only "
+    first_line, _, screen = replayed(check.out).partition("\n")
+    assert first_line == "Checking lab 4 ..."
+    parts = r"\AFAIL  .*\n  > ?\d+\. .*Expected: .*Seen: .*def reverse.*\[:0:-1\].* pass.* --only "
     assert re.search(parts, screen, re.S) and screen.count("\n") < 30
     assert screen.count("Expected:") == screen.count("--only") == 1 and "to go" not in screen
 
