@@ -70,6 +70,13 @@ def test_the_command_after_a_milestone_checks_the_next_with_the_same_rubric(scre
     assert "--milestone 2 --rubric" in command and rubric.name in command
 
 
+@pytest.mark.parametrize("options", [[], ["--milestone", "3"]])
+def test_all_points_lead_to_the_next_lab(screen, options):
+    *_, done, command = screen(*options).splitlines()
+    assert done == "Lab 1 is done. Next, hand it in."
+    assert command == "To begin lab 2: labs new 2 lab2"
+
+
 def test_a_failed_milestone_is_not_done(screen, machine):
     machine.outcomes["start_is_acked"] = [FAILURE]
     text = screen("--milestone", "1")

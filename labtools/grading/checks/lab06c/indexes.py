@@ -3,7 +3,16 @@
 from functools import partial
 from typing import Any
 
-from labtools.author import Failed, GrpcPeer, Scene, Unobservable, fill, pass_time, scenario_of
+from labtools.author import (
+    Failed,
+    GrpcPeer,
+    Scene,
+    Unobservable,
+    fill,
+    pass_time,
+    require,
+    scenario_of,
+)
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06c.disk import writes_survive_a_kill_of_all
 from labtools.grading.checks.lab06c.driver.lone import LoneServer
@@ -49,10 +58,12 @@ def each_election_resets_the_indexes(scene: Scene) -> None:
         server = _OneOfFive(scene)
         server.write(*"abcd")
         server.lead_with(follower=2)
-    except Failed, Unobservable:  # Other checks, or those of lab 6b, are about that.
-        scene.remark("A leader of five servers was not tested, since your server did not lead.")
+        pass_time(3 * HEARTBEAT)  # It reads the replies while it still leads.
+        reply = server.grader.call("GetVal", key="a")
+        require(not reply.success, "two of five servers commit nothing", "they do")
+    except (Failed, Unobservable) as obstacle:  # The checks of labs 6 and 6b are about that.
+        scene.remark(f"R1 was not tested with five servers, since this step failed: {obstacle}")
         return
-    pass_time(3 * HEARTBEAT)  # It reads the replies while it still leads.
     scene.note_step("the next leader replaces its whole log by one entry")
     server.next_term()
     server.log.clear()
