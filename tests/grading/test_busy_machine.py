@@ -14,6 +14,7 @@ from labtools.grading.common import results
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Findings, Job, Outcome
 from labtools.grading.engine import grade
+from labtools.grading.engine.listener import Listener
 from labtools.grading.harness import delays
 from labtools.grading.runner import budget
 from labtools.grading.runner.machine import Machine
@@ -172,3 +173,21 @@ def test_a_try_that_runs_out_of_time_counts_as_delayed(monkeypatch, tmp_path):
 @pytest.mark.parametrize("late, waited, matter", [(0, 0.1, False), (0.1, 0, True), (0, 2, True)])
 def test_stalls_and_long_waits_for_a_processor_count_as_load(late, waited, matter):
     assert delays.too_much(late, waited, seconds=5) == matter
+
+
+@pytest.mark.parametrize(
+    "first_try, is_shown",
+    [
+        (LATE, False),
+        (replace(LATE, starved=False), True),
+        (replace(LATE, has_own_load=True), True),
+    ],
+)
+def test_a_try_that_fails_in_a_stall_is_not_shown_before_its_retry(first_try, is_shown):
+    statuses = []
+    listener = Listener()
+    listener.tried = lambda result, scenario: statuses.append(result.status)
+    machine = ScriptedMachine(gate=[first_try])
+    grader = grade.Grader(machine, grade.Options([1], []), listener)
+    assert grader.attempt(Job(1, "gate", ""), "It starts", 0).status == "passed"
+    assert ("failed" in statuses) == is_shown

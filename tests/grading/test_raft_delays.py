@@ -135,3 +135,25 @@ def test_a_slow_election_on_an_idle_machine_is_repeated_without_a_doubt(in_time)
     with mock.patch.object(reads, "_depose", side_effect=in_time) as depose:
         reads._is_deposed(SimpleNamespace(scene=scene), "old replies")
     assert (depose.call_count, scene.is_in_doubt) == (len(in_time), False)
+
+
+def test_a_stall_of_the_grader_is_no_gap_in_the_heartbeats_but_one_of_the_server_is():
+    class Stalling(MemoryLink):
+        def __init__(self, kind, scene, size):
+            super().__init__(kind, scene, size)
+            self.scene = scene
+            self.has_stalled = False
+
+        def receive(self, timeout):
+            if "no reply from" in self.scene.tried[-1] and not self.has_stalled:
+                self.has_stalled = True
+                self.time += 0.4
+            return super().receive(timeout)
+
+    def run(scene):
+        leader.heartbeats_go_on_beside_absent_peers(scene)
+        return "in doubt" if scene.is_in_doubt else "passed"
+
+    assert failure_of(run, RIGHT, link=Stalling) == "in doubt"
+    scenario = leader.heartbeats_go_on_beside_absent_peers
+    assert ending_of(scenario, step="no reply from", seconds=0.4) == "failed"

@@ -40,6 +40,12 @@ def a_delay_explains(tries: list[Outcome]) -> bool:
     return bool(earlier) and _finding(last) not in earlier
 
 
+def is_likely_a_stall(outcome: Outcome) -> bool:
+    """Tell whether a try has failed while the machine held it up for longer than a Raft timer."""
+    is_suspect = outcome.status == "failed" and outcome.delayed and not outcome.certain
+    return is_suspect and outcome.starved and not outcome.has_own_load
+
+
 def _finding(outcome: Outcome) -> tuple[str, str]:
     """Return what a try has expected and seen, without the programs' output."""
     seen, _output = split_off_output(outcome.seen)

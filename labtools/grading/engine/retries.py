@@ -13,6 +13,7 @@ from functools import partial
 from labtools.grading.common.jobs import BUILD, GATE, Job, Outcome
 from labtools.grading.engine.failed_first import FailedFirst
 from labtools.grading.engine.listener import Listener
+from labtools.grading.engine.load import is_likely_a_stall
 from labtools.grading.engine.options import Options, gate_of
 from labtools.grading.engine.scoring import scored
 from labtools.grading.engine.second_run import SecondRuns
@@ -150,9 +151,10 @@ class Retries:
         by_check = {name: outcome} | outcome.violations
         single = replace(job, batch=[name]) if job.batch else job  # repeats only this check
         for test in gate_of(job.lab), *self._options.tests(job.lab):
-            if test.test in by_check:
-                self._second_runs.note(test, single, by_check[test.test])
-                self._listener.tried(scored(test, by_check[test.test]), job.scenario)
+            if found := by_check.get(test.test):
+                self._second_runs.note(test, single, found)
+                if not is_likely_a_stall(found):  # Right programs fail so too, until the retry.
+                    self._listener.tried(scored(test, found), job.scenario)
 
 
 def _still_in_try(pending: Pending, number: int) -> list[str]:

@@ -52,6 +52,12 @@ class Peers:
         """Return the seconds of the grader's stalls that have ended after this moment."""
         return sum(seconds for end, seconds in self._stalls.items() if end > moment)
 
+    def stalled_between(self, earlier: float, later: float) -> float:
+        """Return for how many of the seconds between two moments the grader has stalled."""
+        stalls = self._stalls.items()
+        overlaps = (min(end, later) - max(end - seconds, earlier) for end, seconds in stalls)
+        return sum(overlap for overlap in overlaps if overlap > 0)
+
     def ballots_of(self, term: int) -> list[PeerCall]:
         return [call for call in self.ballots if call.request.term == term]
 

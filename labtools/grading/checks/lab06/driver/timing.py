@@ -134,7 +134,11 @@ def judge_heartbeats(
         arrivals = [call.time for call in beats if call.time > began]
         found.append(arrivals)
         moments = [began, *arrivals, began + seconds]
-        gap = max(later - earlier for earlier, later in itertools.pairwise(moments))
+        gap = 0.0
+        for earlier, later in itertools.pairwise(moments):
+            # A call has the time at which a fake peer takes it, which is late if the grader stalls.
+            gap = max(gap, later - earlier - server.peers.stalled_between(earlier, later))
+            server.scene.is_in_doubt |= later - earlier > server.times.longest
         if gap > server.times.longest:
             expected = f"a heartbeat to server {peer} every {in_ms([server.times.heartbeat])}"
             hint = f": {BLOCKS}" if silent else ""
