@@ -79,7 +79,8 @@ class Step:
         changes: dict[Key, str] = {}
         for access in self.usage.writes:
             name = (access.variable or access.place).key
-            if access in self.values and access.place not in self.unchanged and name != WHOLE:
+            has_changed = access in self.values and access.place not in self.unchanged
+            if has_changed and name not in (WHOLE, "_"):
                 changes.setdefault(name, f"{name}={self.values[access]}")
         return f"now {', '.join(changes.values())}" if changes else ""
 

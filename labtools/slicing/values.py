@@ -17,7 +17,7 @@ from typing import Any
 PLAIN = {type(None), bool, int, str, bytes}
 CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
 LONGEST = 72  # characters of a summary
-_MEASURES = {float, datetime.datetime, datetime.timedelta}
+_OTHER_SIMPLE = {float, datetime.datetime, datetime.timedelta, bytearray}
 _DEPTH = 3  # of containers within containers
 _LONGEST_INT = 10_000  # bits; Python refuses to print one that is much longer
 _SUMMARY_ITEMS = 10  # of one container
@@ -43,7 +43,7 @@ class Describer:
     def describe(self, value: Any, depth: int = _DEPTH) -> str:
         """Return a value as text; an empty one if it is no data, as a lock or a stub is not."""
         kind = type(value)
-        if kind in PLAIN or kind in _MEASURES:
+        if kind in PLAIN or kind in _OTHER_SIMPLE:
             return self._simple(value)
         if issubclass(kind, enum.Enum):
             return str(object.__getattribute__(value, "_name_"))
@@ -119,7 +119,7 @@ class Summarizer(Describer):
         return text if len(text) <= LONGEST else f"{text[: LONGEST - 3]}..."
 
     def _simple(self, value: Any) -> str:
-        if type(value) in (str, bytes) and len(value) > LONGEST:
+        if type(value) in (str, bytes, bytearray) and len(value) > LONGEST:
             return f"{value[:LONGEST]!r}..."
         return super()._simple(value)
 
