@@ -64,7 +64,7 @@ def key_id(key):
     return len(key) % 2 ^ 5
 def save(key):
     log(f"saving {key}")
-    return stub_of(key_id(key)).getChild(key)
+    stub_of(key_id(key)).getChild(key)
 save("a"), save("a")
 """
 
@@ -73,7 +73,7 @@ def test_logs_and_cached_stubs_are_routine_and_arithmetic_is_not(tmp_path):
     steps, _ = traced(tmp_path, CHATTY)
     in_functions = (step for step in steps if step.statement.function.name != "<module>")
     telling = {step.statement.text for step in in_functions if not is_routine(step)}
-    assert telling == {"return len(key) % 2 ^ 5", "return stub_of(key_id(key)).getChild(key)"}
+    assert telling == {"return len(key) % 2 ^ 5", "stub_of(key_id(key)).getChild(key)"}
 
 
 INDIRECT = """import queue, threading
@@ -122,6 +122,7 @@ def test_a_wrong_datagram_shows_the_lines_before_it_was_sent(unhurried, tmp_path
     "lab, name, check, right, wrong",
     [
         (2, "server.py", "other_numbers_are_right", "isqrt(n) + 1", "isqrt(n) - 1"),
+        (3, "gcd.py", "gcd_is_answered", "worker_outputs.send_string(f", "print(f"),
         (5, "Registry.py", "finger_tables_are_right", "id + 2**i", "id + 3**i"),
         ("6b", "server.py", "value_is_set_and_read", "[-self.majority]", "[0] * 0"),
         ("6c", "server.py", "retry_gets_the_first", "sequence <= sequence", "sequence < sequence"),

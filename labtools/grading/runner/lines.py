@@ -80,13 +80,16 @@ def behind(
     if not answers:
         return []
     causes = _causes(answers, span, spans, log, is_missing)
-    return excerpts_of(answers[0], causes, spans, number, given, partial(_is_noise, failure, scene))
+    # A program may print what it should have sent.
+    do_prints_matter = is_missing or "print" in failure.expected
+    is_noise = partial(_is_noise, scene, do_prints_matter)
+    return excerpts_of(answers[0], causes, spans, number, given, is_noise)
 
 
-def _is_noise(failure: Failed, scene: Scene, step: Step) -> bool:
+def _is_noise(scene: Scene, do_prints_matter: bool, step: Step) -> bool:
     """What a client prints, and where it connects to, is its very job."""
     clients = (program.lane for program in scene.programs if program.role == "client")
-    return step.frame.lane not in clients and "print" not in failure.expected and is_routine(step)
+    return not do_prints_matter and step.frame.lane not in clients and is_routine(step)
 
 
 def _causes(

@@ -11,9 +11,11 @@ def is_routine(step: Step) -> bool:
     statement = step.statement
     if _only_logs_or_connects(statement.node):
         return True
-    if statement.kind is ast.Expr and step.callees:  # as of the student's own `log`
-        called = (inner for frame in step.callees for inner in frame.steps)
-        return all(_only_logs_or_connects(inner.statement.node) for inner in called)
+    if isinstance(statement.node, ast.Expr) and isinstance(statement.node.value, ast.Call):
+        name = _name_of(statement.node.value)  # It may be the student's own `log`.
+        called = [inner.statement for frame in step.callees for inner in frame.steps]
+        body = [inner.node for inner in called if inner.function.name == name]
+        return bool(body) and all(map(_only_logs_or_connects, body))
     # A function that keeps connections ends with `return stubs[address]`, which is no data.
     gives_no_data = statement.gives_result and not (step.returned or step.is_unfinished)
     return gives_no_data and any(_connects(other.statement.node) for other in step.frame.steps)
