@@ -23,7 +23,7 @@ class ScriptedMachine:
     warning = ""
     isolation = "namespaces"
     obstacles = {}
-    budget = SimpleNamespace(most=1, finish_sooner=lambda: None)
+    budget = SimpleNamespace(most=1)
 
     def __init__(self, **outcomes):
         self.outcomes = defaultdict(list, outcomes)

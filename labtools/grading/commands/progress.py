@@ -35,8 +35,6 @@ class Lines(Listener):
         self._machine = machine
         self._stop_at_failure = stop_at_failure
         self.is_live = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
-        if self.is_live:
-            machine.budget.finish_sooner()
         self._ended = threading.Event()
         self.lab: LabResult | None = None  # once its gate has ended
         self.has_stopped_a_check = False  # before all of its test cases have ended

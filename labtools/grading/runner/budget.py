@@ -173,10 +173,6 @@ class Budget:
                 self._durations.note(turn, time.monotonic() - turn.started)
             self._admit()
 
-    def finish_sooner(self) -> None:
-        """Start fewer checks at once, for a user who waits for the first failure."""
-        self._least = math.ceil(cores())
-
     def close(self) -> None:
         self._closed.set()
 
