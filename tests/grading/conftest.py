@@ -74,7 +74,7 @@ def folders(tmp_path, monkeypatch):
 @pytest.fixture
 def unhurried(monkeypatch, capsys):
     """Return the output of `labs check`, whose traced run gets all the time that it needs."""
-    monkeypatch.setattr(check_lab, "_LAST_TIME", 600.0)
+    monkeypatch.setattr(check_lab, "_TRACE_TIME", 600.0)
     monkeypatch.setenv("COLUMNS", "300")
 
     def check(*words):

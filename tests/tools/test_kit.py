@@ -123,7 +123,7 @@ def test_a_kit_checks_a_solution_from_its_own_folder(kit):
 # `labs check`, whose traced run gets all the time that it needs.
 UNHURRIED = """import sys
 from labtools.grading.commands import check_lab
-check_lab._LAST_TIME = 600.0
+check_lab._TRACE_TIME = 600.0
 sys.exit(check_lab.main(sys.argv[1:]))
 """
 

@@ -31,8 +31,7 @@ lazy from labtools.grading.reports import console, words
 lazy from labtools.grading.reports import examples as example_texts
 
 EXPLAINED = 1  # failures of a plain run; the others get a row each
-_EARLY_TIME = 15.0  # s for a traced run while the checks still run
-_LAST_TIME = second_run.LONG_TIME  # s for a traced run after the checks
+_TRACE_TIME = second_run.LONG_TIME  # s for a traced run
 
 
 def _say(text: str) -> None:
@@ -234,7 +233,7 @@ def _run_once(
     """Run the checks, and show their progress."""
     top = args.path.resolve()
     try:
-        with lines.showing(lambda failure: grader.add_lines([failure], _EARLY_TIME)):
+        with lines.showing(lambda failure: grader.add_lines([failure], _TRACE_TIME)):
             result = grader.grade_lab(args.lab, found, top, chosen)
             _add_lines(args, grader, result)
     except KeyboardInterrupt:  # Many a student stops as soon as a failure shows.
@@ -269,7 +268,7 @@ def _add_lines(args: argparse.Namespace, grader: Grader, lab: LabResult) -> None
     failures = [lab.gate] if lab.gate else words.by_urgency(lab)
     if not args.report:
         failures = failures[: _max_explained(args)]
-    grader.add_lines(failures, _LAST_TIME)
+    grader.add_lines(failures, _TRACE_TIME)
 
 
 def _report_paths(args: argparse.Namespace, lab: LabResult) -> list[Path]:

@@ -69,7 +69,7 @@ class Job:
     is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
     # Of a traced run: the `outline` of `expected` in the failure that it is to reproduce.
     sought: str = field(default="", kw_only=True)
-    is_hasty: bool = field(default=False, kw_only=True)  # of a traced run: see Scene.allow
+    is_hasty: bool = field(default=False, kw_only=True)  # see engine/second_run.py
     runs: int = field(default=0, kw_only=True)  # of the SIMULATION
     ignored: list[str] = field(default_factory=list, kw_only=True)  # rules of the SIMULATION
     rows: list[str] = field(default_factory=list, kw_only=True)  # RowPaths.chosen

@@ -2,8 +2,8 @@
 
 Tracing slows a program down. So such a run gives no mark. It only adds to a failure its code, and
 whether it is intermittent.
-A timeout is first traced in haste, with short waits. If that fails in another way, the program may
-only be slow, and is traced again with the check's own waits.
+A failure that takes long to reach is first traced in haste: waits are short, and a ring's nodes
+start at once. If that fails in another way, it is traced again at the check's own pace.
 An open TODO of the starter and the finding of a random test are not traced.
 """
 
@@ -23,6 +23,7 @@ MOST = 3  # failures of a lab that get one
 TIME = 8.0  # s for each, as they run side by side
 LONG_TIME = 30.0  # s in its place, in a capped lab, or if no other submission waits
 _RUNS_OF_A_VIOLATION = 4  # at most, within that time, since a race shows only in some runs
+_FEW_SERVERS = 3  # that are quick to start
 _ALIKE = 0.8  # the share of what two runs expect that must be equal; each has its own random keys
 
 
@@ -54,7 +55,8 @@ class SecondRuns:
             if any(_takes_code(first, traced) for traced in self._traced[key]):
                 return
             end = time.monotonic() + seconds
-            if first.failure.kind == Kind.TIMEOUT and first.seconds <= seconds:
+            takes_long = first.failure.kind == Kind.TIMEOUT or first.servers > _FEW_SERVERS
+            if takes_long and first.seconds <= seconds:
                 hasty = self._run(replace(job, is_hasty=True), first, name, seconds)
                 if _has_seen_the_same(first, hasty) and _takes_code(first, hasty):
                     self._traced[key].append(hasty)

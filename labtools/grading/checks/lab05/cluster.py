@@ -1,6 +1,7 @@
 """A registry and its nodes: start them, let them join and leave, and wait until all know."""
 
 import contextlib
+import functools
 import math
 import time
 from collections.abc import Callable, Mapping
@@ -70,6 +71,10 @@ class Node:
         )
 
 
+def _is_sent_by(lane: str, call: Call) -> bool:
+    return call.sender == lane
+
+
 def _agree(call: Call) -> Message:
     reply: Message = author.fill(call.method.output_type, [True])
     return reply
@@ -96,8 +101,11 @@ class Cluster:
         self.registry = self._all.join("registry", self.port)
         self._all.await_port(self.registry)
         self.front = self._relay("client", _REGISTRY)
-        for _ in range(count):
-            self.join()
+        if scene._job.is_hasty:
+            self._join_in_haste(count)
+        else:
+            for _ in range(count):
+                self.join()
         if count:
             self.learn()
             self.settle()
@@ -282,6 +290,18 @@ class Cluster:
     def join(self) -> Node:
         """Start a node, and wait until it listens and has registered."""
         return self.admit(self.start_node())
+
+    def _join_in_haste(self, count: int) -> None:
+        """Start all nodes at once, which is most of the time, but let them register in turn."""
+        waiting = []
+        for _ in range(count):
+            node = self.start_node()
+            is_its_call = functools.partial(_is_sent_by, node.lane)
+            held = self.scene.network.hold(is_its_call, f"the {node.lane} waits for its turn")
+            waiting.append((node, held))
+        for node, held in waiting:
+            held.lift()
+            self.admit(node)
 
     def learn(self) -> None:
         """Learn the nodes' ids from the registry's list, or else from its replies to them."""
