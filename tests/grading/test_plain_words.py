@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from labtools.common.words import typed
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading import reports
@@ -71,10 +72,10 @@ def test_the_command_after_a_milestone_checks_the_next_with_the_same_rubric(scre
 
 
 @pytest.mark.parametrize("options", [[], ["--milestone", "3"]])
-def test_all_points_lead_to_the_next_lab(screen, options):
+def test_all_points_lead_to_the_next_lab(screen, folder, options):
     *_, done, command = screen(*options).splitlines()
     assert done == "Lab 1 is done. Next, hand it in."
-    assert command == "To begin lab 2: labs new 2 lab2"
+    assert command == f"To begin lab 2: {typed(['new', 2, folder.parent / 'lab2'])}"
 
 
 def test_a_failed_milestone_is_not_done(screen, machine):

@@ -1,5 +1,6 @@
 """Tell a student where a run of `labs check` stands among the milestones of the task."""
 
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -37,7 +38,8 @@ def after_the_lab(lab: LabId, folder: Path) -> str:
     done = f"Lab {label(lab)} is done. Next, hand it in."
     if isinstance(lab, str) or not HAS_SOLUTIONS:  # Only the teacher knows which lab follows.
         return done
-    return f"{done}\nTo begin lab {lab + 1}: {typed(['new', lab + 1, f'lab{lab + 1}'])}"
+    beside_it = os.path.normpath(folder / ".." / f"lab{lab + 1}")
+    return f"{done}\nTo begin lab {lab + 1}: {typed(['new', lab + 1, beside_it])}"
 
 
 def open_gap(lab: LabResult, work: Found) -> str:

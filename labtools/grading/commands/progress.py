@@ -109,9 +109,8 @@ class Lines(Listener):
             first, is_final = self._first()
             is_running = not (self.lab and self.lab.judged)
             if first and is_running and not any(first is result for result in traced):
-                traced.append(
-                    first
-                )  # It does not wait for the trace of a failure that it replaces.
+                # It does not wait for the trace of a failure that it replaces.
+                traced.append(first)
                 threading.Thread(target=trace, args=[first]).start()
             if self.is_live:
                 examples = suspects(self._examples, self.lab)

@@ -2,6 +2,7 @@
 
 Tracing slows a program down. So such a run gives no mark. It only adds to a failure its code, and
 whether it is intermittent.
+
 A failure that takes long to reach is first traced in haste: waits are short, and a ring's nodes
 start at once. If that fails in another way, it is traced again at the check's own pace.
 An open TODO of the starter and the finding of a random test are not traced.
@@ -61,6 +62,7 @@ class SecondRuns:
                 if _has_seen_the_same(first, hasty) and _takes_code(first, hasty):
                     self._traced[key].append(hasty)
                     return
+                seconds = end - time.monotonic()
             for _ in range(_RUNS_OF_A_VIOLATION if first.status == "unsafe" else 1):
                 if first.seconds > seconds:
                     return

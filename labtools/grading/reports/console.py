@@ -274,12 +274,12 @@ def _beside(examples: Sequence[FailedExample], result: Result) -> Result:
         return result
     example = examples[0]
     failure = result.failure
+    if failure.error and failure.error not in example.seen:  # The example has not met it.
+        return result
     is_traced = any(
         excerpt.file == example.file and 0 <= example.line - excerpt.first < len(excerpt.text)
         for excerpt in failure.code
     )
-    if failure.error and failure.error not in example.seen:  # The example has not met it.
-        return result
     is_on_a_stack = any(f" in {example.name} " in row for row in failure.stacks)
     return _with(result, code=[], stacks=[]) if is_traced or is_on_a_stack else result
 
