@@ -1,5 +1,6 @@
 """A report marks the step that went wrong, or none, and calls no reply a timeout."""
 
+import re
 import time
 from types import SimpleNamespace
 
@@ -195,3 +196,12 @@ def test_a_node_that_calls_itself_for_ever_shows_why(unhurried, tmp_path):
     work = planted(tmp_path, 5, "Node.py", "k > a or k <= b", "k > a and k <= b")
     change(work / "Node.py", ">>> ", "")
     assert "k > a and k <= b  # returns False" in unhurried(5, work, "--only", "ring_of_one")
+
+
+@pytest.mark.slow
+def test_the_values_are_those_of_the_number_with_the_wrong_verdict(unhurried, tmp_path):
+    work = planted(tmp_path, 2, "server.py", "math.isqrt(n) + 1", "math.isqrt(n)")
+    out = unhurried(2, work, "--only", "other_numbers_are_right")
+    first_wrong = re.search(r"another answer for \[(\d+)", out)[1]
+    assert f"calls is_prime():  # with n={first_wrong}\n" in out
+    assert not re.search(r"if not data:  # no\n +\d+ +return", out)

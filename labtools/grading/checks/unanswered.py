@@ -1,8 +1,11 @@
 """What a report may say of a typed command for which a client has not made its call."""
 
+import re
+
 from labtools.author import Failed, Program
 
 _MAX_QUOTE = 120  # characters
+_PROMPT = re.compile(r"(?m)^[ >]+")
 
 
 def reaction(program: Program, printed: str) -> str:
@@ -11,7 +14,7 @@ def reaction(program: Program, printed: str) -> str:
     if not program.running:
         error = f" with {_shortened(tracebacks[-1].error)}" if tracebacks else ""
         return f"the client has ended{error}"
-    text = " ".join(printed.strip(" >\n").split())
+    text = " ".join(_PROMPT.sub("", printed).split())
     return f'the client printed "{_shortened(text)}"' if text else "the client printed nothing"
 
 

@@ -56,7 +56,7 @@ def excerpts_of(
         others = [step for step in steps if part_of(step.frame) not in leading_parts]
         candidates = dict.fromkeys([answer, *kept, *own, *others])
         few = fitting(candidates, fits)
-        by_rank = [answer, *own, *others]
+        by_rank = [answer, *sorted(own, key=ranked.index), *others]
         steps += [step for step in few if step not in steps]
 
     excerpts: dict[Hashable, Excerpt] = {}
@@ -70,7 +70,7 @@ def excerpts_of(
             excerpts[part].arguments = step.frame.arguments
             calls[part] = step.frame
         excerpt = excerpts[part]
-        if step.frame is calls[part] and step.outcome:
+        if step.frame is calls[part] and step.outcome and not _seems_wrong(step, steps):
             excerpt.values[step.statement.numbers[-1]] = step.outcome
         excerpt.lines = sorted({*excerpt.lines, *step.statement.numbers})
         if step in few:
@@ -78,6 +78,11 @@ def excerpts_of(
             excerpt.ranks |= dict.fromkeys(step.statement.numbers, by_rank.index(step))
     order = dict.fromkeys([*leading_parts, *excerpts])
     return [excerpts[part] for part in order if part in excerpts]
+
+
+def _seems_wrong(step: Step, shown: list[Step]) -> bool:
+    """Tell whether it is a false `if`, whose block is shown since it has run at another time."""
+    return not step.is_taken and any(step.statement.leads_to(other.statement) for other in shown)
 
 
 def _best_steps(answer: Step, causes: Causes, spans: dict[int, Span]) -> list[Step]:

@@ -64,7 +64,8 @@ def client_prints_all_results(scene: Scene) -> None:
     wrong = wrong_among(primes.TWELVE, run.results())
     if wrong or run.client.running:
         seen = f"wrong or missing for {wrong}" if wrong else "the client does not end"
-        raise run.failure("the right result for each of the twelve numbers, then the end", seen)
+        failed = run.failure("the right result for each of the twelve numbers, then the end", seen)
+        raise server.blame_for(wrong[0], failed) if wrong else failed
     replies = {reply for _, reply in run.relay.exchanges()[:12]}
     if len(replies) == 1 and not scene.known(Habits).sends_one_message:
         raise run.failure("the server decides", f"it always answers {show_bytes(replies.pop())}")
@@ -129,7 +130,8 @@ def ask_others(scene: Scene, numbers: list[int]) -> None:
         expected = "; ".join(map(primes.sentence, wrong))
         seen = f"another answer for {wrong}"
         answers = [answer for answer in scene.history.of(Answer) if answer.number == wrong[0]]
-        raise Failed(expected, seen, server.program.lane, bool(server.dialect), evidence=answers)
+        failed = Failed(expected, seen, server.program.lane, bool(server.dialect), evidence=answers)
+        raise server.blame_for(wrong[0], failed)
 
 
 @check(

@@ -1,6 +1,7 @@
 """Lab 2: start server and client, read the client's results, and ask as it does."""
 
 import contextlib
+import itertools
 import re
 import select
 import socket
@@ -14,6 +15,7 @@ from labtools.author import (
     Program,
     Record,
     Scene,
+    Segment,
     TcpRelay,
     Unobservable,
     failure,
@@ -121,6 +123,19 @@ class Server:
         if run.numbers != numbers:
             raise Unobservable("the messages are of an unknown kind, and no source has the numbers")
         return run.results()
+
+    def blame_for(self, number: int, failed: Failed) -> Failed:
+        """If it has sent its client a wrong verdict on this number, show the lines behind that."""
+        lane = self.program.lane
+        wrong_verdict = not primes.is_prime(number)
+        for request, reply in itertools.pairwise(self.scene.history.of(Segment)):
+            is_asked = request.receiver == lane and re.search(rb"\b%d\b" % number, request.data)
+            verdict = primes.verdict(reply.data.decode("latin-1"))
+            if is_asked and reply.sender == lane and verdict is wrong_verdict:
+                failed.evidence = [request, reply]
+                failed.lane = lane
+                failed.notes.culprit = lane
+        return failed
 
     def check_serves(self) -> None:
         """Raise Failed unless it answers a client, rightly or wrongly."""
