@@ -6,6 +6,7 @@ from collections.abc import Callable, Hashable
 from labtools.grading.common.failures import Excerpt
 from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.runner.given_lines import Line, line_of
+from labtools.grading.runner.routine import is_routine
 from labtools.slicing.causes import Cause, Causes, Link, fitting
 from labtools.slicing.statements import Function, Statement
 from labtools.slicing.trace import Frame, Step
@@ -23,14 +24,14 @@ def excerpts_of(
     spans: dict[int, Span],
     wrong_step: int,
     given: set[Line],
-    is_noise: Callable[[Step], bool],
+    terse_lanes: set[str],
 ) -> list[Excerpt]:
     """Return an excerpt for each call of a function, first for that which has made the answer.
 
     Args:
         given: the lines that the work has from a starter. If there are any, the student's own come
             first, and the calls of a function in one step of the check share an excerpt.
-        is_noise: tells the steps that are not worth a row, unless they have made the answer.
+        terse_lanes: whose routine steps are left out, unless one has made the answer.
     """
 
     def part_of(frame: Frame) -> Hashable:
@@ -42,8 +43,10 @@ def excerpts_of(
     def fits(steps: list[Step]) -> bool:
         return _fit_one_screen(steps, part_of)
 
-    best = _best_steps(answer, causes, spans)
-    ranked = [step for step in best if step is answer or not is_noise(step)]
+    def is_left_out(step: Step) -> bool:
+        return step is not answer and step.frame.lane in terse_lanes and is_routine(step)
+
+    ranked = [step for step in _best_steps(answer, causes, spans) if not is_left_out(step)]
     steps = ranked[:_MAX_STATEMENTS]
     few = fitting(steps, fits)
     by_rank = steps

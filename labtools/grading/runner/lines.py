@@ -9,7 +9,6 @@ import re
 import time
 from collections import Counter
 from dataclasses import replace
-from functools import partial
 
 from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
 from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
@@ -19,7 +18,6 @@ from labtools.grading.harness.verdicts import Failed
 from labtools.grading.runner.excerpts import excerpts_of
 from labtools.grading.runner.given_lines import Line
 from labtools.grading.runner.line_log import LineLog
-from labtools.grading.runner.routine import is_routine
 from labtools.records.calls import Call
 from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus
 from labtools.slicing.statements import Function
@@ -80,16 +78,11 @@ def behind(
     if not answers:
         return []
     causes = _causes(answers, span, spans, log, is_missing)
-    # A program may print what it should have sent.
+    # To print and to connect is a client's very job. A server may print what it should have sent.
+    clients = {program.lane for program in scene.programs if program.role == "client"}
     do_prints_matter = is_missing or "print" in failure.expected
-    is_noise = partial(_is_noise, scene, do_prints_matter)
-    return excerpts_of(answers[0], causes, spans, number, given, is_noise)
-
-
-def _is_noise(scene: Scene, do_prints_matter: bool, step: Step) -> bool:
-    """What a client prints, and where it connects to, is its very job."""
-    clients = (program.lane for program in scene.programs if program.role == "client")
-    return not do_prints_matter and step.frame.lane not in clients and is_routine(step)
+    terse_lanes = set() if do_prints_matter else log.runs.keys() - clients
+    return excerpts_of(answers[0], causes, spans, number, given, terse_lanes)
 
 
 def _causes(
