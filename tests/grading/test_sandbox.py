@@ -359,8 +359,11 @@ def test_programs_end_when_the_grader_is_killed(site, before, tmp_path):
         site / "subs/eve", f"import os; os.execl('/bin/sh', 'sh', '-c', 'kill -STOP $$', '{mark}')"
     )
     command = [*before, sys.executable, "-m", "labtools", *ARGUMENTS]
-    with subprocess.Popen(command, cwd=site, env=os.environ | {"TMPDIR": str(tmp_path)}) as grader:
+    variables = os.environ | {"TMPDIR": str(tmp_path)}
+    with subprocess.Popen(command, cwd=site, env=variables, stderr=subprocess.PIPE) as grader:
         try:
+            # Root first copies Python into a chroot, which takes a minute on a busy disk.
+            assert any(b"1 submission to grade" in line for line in grader.stderr)
             wait_until(lambda: running(mark), "the program runs", 60)
         finally:
             grader.kill()
