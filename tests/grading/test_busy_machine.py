@@ -178,9 +178,10 @@ def test_stalls_and_long_waits_for_a_processor_count_as_load(late, waited, matte
 @pytest.mark.parametrize(
     "first_try, is_shown",
     [
-        (LATE, False),
-        (replace(LATE, starved=False), True),
-        (replace(LATE, has_own_load=True), True),
+        (WRONG_SUM, False),
+        (replace(WRONG_SUM, starved=False), True),
+        (replace(WRONG_SUM, has_own_load=True), True),
+        (LATE, True),
     ],
 )
 def test_a_try_that_fails_in_a_stall_is_not_shown_before_its_retry(first_try, is_shown):

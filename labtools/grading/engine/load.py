@@ -42,6 +42,8 @@ def a_delay_explains(tries: list[Outcome]) -> bool:
 
 def is_likely_a_stall(outcome: Outcome) -> bool:
     """Tell whether a try has failed while the machine held it up for longer than a Raft timer."""
+    if outcome.failure.kind == Kind.TIMEOUT:
+        return False  # It has waited for seconds, and a server that spins looks starved too.
     is_suspect = outcome.status == "failed" and outcome.delayed and not outcome.certain
     return is_suspect and outcome.starved and not outcome.has_own_load
 
