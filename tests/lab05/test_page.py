@@ -12,6 +12,12 @@ from tests.support import chromium
 from tests.support.chromium import texts
 from tests.support.live_page import HOSTILE
 
+HOLDS_REQUESTS = """
+const send = window.fetch;
+window.held = [];
+window.fetch = (...request) => new Promise((done) => held.push(() => done(send(...request))));
+"""
+
 
 def places(browser):
     """Return {id: the degrees, clockwise from the top, at which a node is drawn}."""
@@ -108,6 +114,21 @@ def test_the_page_draws_the_ring_and_the_walk_to_a_key(spawn, browser):
     wait_until(
         lambda: places(browser) == pytest.approx({i: i / 32 * 360 for i in CLOCKWISE}, abs=0.1)
     )
+
+
+@chromium.needs_browser()
+@pytest.mark.ci
+def test_a_second_enter_does_not_save_again_while_the_first_is_under_way(spawn, browser):
+    from selenium.webdriver import Keys
+
+    page = Page(spawn, Ring(spawn, 1).address)
+    browser.get(page.url)
+    wait_until(lambda: kinds(browser) == {24: "in-sync"})
+    browser.execute_script(HOLDS_REQUESTS)
+    browser.find_element("id", "key").send_keys("Kazan")
+    browser.find_element("id", "text").send_keys("a city", Keys.ENTER, Keys.ENTER)
+    assert browser.execute_script("return held.map((send) => send()).length") == 1
+    assert answer(browser) == "True, Kazan is saved in node 24"
 
 
 @chromium.needs_browser()

@@ -82,7 +82,7 @@ $("form").addEventListener("submit", async (event) => {
 $("text").addEventListener("keydown", (event) => {
   if (event.key !== "Enter") return;
   event.preventDefault(); // else the first button is taken, which finds
-  $("form").requestSubmit($("save"));
+  $("save").click(); // which does nothing while the button is disabled
 });
 
 $("key").addEventListener("input", () => {
