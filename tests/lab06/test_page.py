@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.common.waiting import wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.page import watch
 from tests.support import chromium
 from tests.support.live_page import HOSTILE
@@ -27,8 +27,11 @@ HAS_ALL_OF_THE_ELECTION = """
 import("./history.js").then(({ election }) => arguments[0](election.latest >= election.won + 1));
 """
 FIVE_MINUTES_PASS = """
-import("./history.js").then(({ latest, remember }) =>
-  arguments[0](remember({ now: latest + 300, servers: [], marks: [], messages: [] })));
+Promise.all([import("./history.js"), import("./view.js")]).then(([history, view]) => {
+  const now = history.latest + 300;
+  view.keepPicture(now);
+  arguments[0](history.remember({ now, servers: [], marks: [], messages: [] }));
+});
 """
 # Server 7 reports last at 100 s; messages from it arrive at the given times. Returns its end.
 END_OF_A_SERVER = """
@@ -197,6 +200,37 @@ def test_one_click_shows_the_last_election_also_after_minutes(with_page, browser
     browser.find_element("id", "election").click()
     wait_until(lambda: ": yes" in shown(browser, "#arrows .vote title"), "the votes again")
     assert count(browser, "#bands .candidate") and float(shown(browser, "#when").split()[0]) > 290
+
+
+@chromium.needs_browser()
+@pytest.mark.ci
+def test_a_paused_picture_stays_and_a_forgotten_moment_says_so(with_page, browser):
+    cluster, script, port = with_page()
+    chromium.look(browser, 1280, 800)
+    browser.get(f"http://127.0.0.1:{port}/")
+    wait_until(lambda: "leader" in card(browser, cluster.leader()))
+    pass_time(5)  # The next event is not part of the last election.
+    _, (follower, _) = cluster.roles()
+    cluster.servers[follower].kill()
+    wait_until(lambda: "✕ not running" in card(browser, follower))
+    pass_time(2)  # By then all messages of that moment are known.
+    script.kill()
+    wait_until(lambda: shown(browser, "#link.lost"))
+    line = chromium.texts(browser, "#story li span")[0]
+    browser.execute_script("scrollTo(0, document.body.scrollHeight)")
+    assert show_moment(browser, line)
+    assert browser.execute_script("return plot.getBoundingClientRect().top") >= 0
+    wait_until(lambda: "ago" in shown(browser, "#when"))
+    picture = shown(browser, "#ticks text, #bands text, #arrows title")
+    assert "AppendEntries" in picture
+    browser.execute_async_script(FIVE_MINUTES_PASS)
+    wait_until(lambda: float(shown(browser, "#when").split()[0]) > 290)
+    assert shown(browser, "#ticks text, #bands text, #arrows title") == picture
+    browser.find_element("id", "pause").click()
+    wait_until(lambda: shown(browser, "#when") == "now")
+    assert show_moment(browser, line)
+    assert f"{line} (this moment is no longer kept)" in shown(browser, "#story li")
+    assert shown(browser, "#pause") == "Pause"
 
 
 @chromium.needs_browser()

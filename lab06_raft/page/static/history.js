@@ -28,6 +28,14 @@ export function clock(time, digits = 0) {
   return digits ? `${text}.${hundredths}` : text;
 }
 
+/** Return what is known now, in the form that an election has. */
+export function copyOfLastMinute() {
+  const marks = [...lanes].flatMap(([server, lane]) =>
+    lane.marks.map((mark) => ({ ...mark, server })),
+  );
+  return { oldest: live() - MEMORY, latest, marks, messages: [...messages] };
+}
+
 /** Take an event, see Timeline.event in page/timeline.py. */
 export function remember(event, isFirst) {
   if (isFirst) forgetFrom(event.now);

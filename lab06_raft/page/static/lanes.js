@@ -3,7 +3,7 @@
 import { recorded } from "./connection.js";
 import { $, make, setText } from "./elements.js";
 import { clock, lanes, latest, live, messages } from "./history.js";
-import { oldElection, pausedAt, rightEdge, span } from "./view.js";
+import { kept, pausedAt, rightEdge, span } from "./view.js";
 
 const TOP = 24; // px above the first lane
 const BAND = 20; // px, the height of a lane
@@ -89,7 +89,7 @@ function drawBands(edge) {
 
 /** Return the visible times in which a server was in one state. */
 function pieces(id, edge) {
-  const marks = oldElection()?.marks.filter(({ server }) => server === id) ?? lanes.get(id).marks;
+  const marks = kept?.marks.filter(({ server }) => server === id) ?? lanes.get(id).marks;
   return marks
     .map((mark, i) => ({ ...mark, end: marks[i + 1]?.time ?? latest }))
     .filter(({ time, end }) => end > edge - span() && time < edge + 1 && end > time);
@@ -123,7 +123,7 @@ export function classOf({ status, role }) {
 // --- Messages ---
 
 function drawArrows(edge) {
-  const known = oldElection()?.messages ?? messages;
+  const known = kept?.messages ?? messages;
   const shown = new Set(known.filter((message) => isVisible(message, edge)));
   for (const [message, arrow] of arrows) {
     if (shown.has(message)) continue;

@@ -1,7 +1,7 @@
 // The list of what happened, the latest first.
 
 import { recorded } from "./connection.js";
-import { $, make } from "./elements.js";
+import { $, make, setText } from "./elements.js";
 import { clock } from "./history.js";
 import { look } from "./view.js";
 
@@ -18,8 +18,11 @@ export function tell(event, isFirst) {
 function add(note) {
   const text = make("time", {}, clock(note.time, 2));
   const button = make("button", { type: "button", title: "Show this moment" }, text);
-  button.onclick = () => look(note.time);
-  note.item = make("li", {}, button, make("span", {}, note.text));
+  const words = make("span", {}, note.text);
+  button.onclick = () => {
+    if (!look(note.time)) setText(words, `${note.text} (this moment is no longer kept)`);
+  };
+  note.item = make("li", {}, button, words);
   // What shows late, such as a silence, stands where it began.
   const place = notes.findLastIndex((other) => other.time <= note.time) + 1;
   if (place < notes.length) notes[place].item.after(note.item);

@@ -2,42 +2,51 @@
 
 import { recorded } from "./connection.js";
 import { $, setText } from "./elements.js";
-import { election, live, MEMORY } from "./history.js";
+import { copyOfLastMinute, election, live, MEMORY } from "./history.js";
+
+const MOMENT = 0.5; // s that are shown around an event of the list
 
 export let pausedAt = null; // the time at the right edge while the picture stands still
-let visited = null; // the election that the user has gone to
+export let kept = null; // what a paused picture is drawn from, once the history forgets its time
 
 /** Return how many seconds are in the picture. */
 export const span = () => Number($("span").value);
 
-/** Return the election in the picture if all else of its time is forgotten, or null. */
-export function oldElection() {
-  if (visited && visited.won === election.won) visited = election; // it may have grown
-  const isOld = visited && !recorded && visited.oldest < live() - MEMORY;
-  return isOld && pausedAt <= visited.latest ? visited : null;
+const covers = (past, time) => past?.oldest <= time && time <= past.latest;
+const isForgotten = (time) => !recorded && time < live() - MEMORY;
+
+/** Save a paused picture from being forgotten; call this before the history takes an event. */
+export function keepPicture(now) {
+  if (pausedAt === null || kept || pausedAt - span() >= now - MEMORY) return;
+  pausedAt = rightEdge();
+  kept = copyOfLastMinute();
 }
 
 /** Return the time at the right edge. */
 export function rightEdge() {
   if (pausedAt === null) return live();
-  return oldElection() ? pausedAt : Math.max(pausedAt, live() - MEMORY + span());
+  return kept ? pausedAt : Math.max(pausedAt, live() - MEMORY + span());
 }
 
 /** Let the picture stand still with this time at its right edge; null: let it go on. */
 export function pause(time) {
   pausedAt = time;
+  if (time === null || !covers(kept, time)) kept = null;
   $("pause").setAttribute("aria-pressed", time !== null);
   setText($("pause"), time === null ? "Pause" : "Go on, live");
-  if (time !== null) return;
-  $("back").value = 0;
-  visited = null;
+  if (time === null) $("back").value = 0;
 }
 
-/** Show what happened at a time: of an election, which takes some ms, half a second. */
+/** Show half a second around a time, as an election takes some ms. Return false if it is gone. */
 export function look(time) {
-  visited = time >= election?.oldest ? election : null;
-  $("span").value = "0.5";
-  pause(Math.min(live(), time + span() / 2));
+  const isOld = isForgotten(time - MOMENT / 2);
+  const past = isOld ? [kept, election].find((each) => covers(each, time)) : null;
+  if (isOld && !past) return false;
+  kept = past;
+  $("span").value = MOMENT;
+  pause(Math.min(past?.latest ?? live(), time + MOMENT / 2));
+  $("plot").parentElement.scrollIntoView({ block: "nearest" });
+  return true;
 }
 
 /** Show the last election, from the old leader's last heartbeat to the new one's first. */
@@ -45,12 +54,12 @@ function showElection() {
   const end = election.won + 0.12;
   const spans = [...$("span").options].map((option) => option.value);
   $("span").value = spans.find((seconds) => seconds >= end - election.began) ?? spans.at(-1);
-  visited = election;
-  pause(end);
+  kept = isForgotten(end - span()) ? election : null;
+  pause(Math.min(kept?.latest ?? end, end));
 }
 
 function move(seconds) {
-  const { oldest, latest } = oldElection() ?? { oldest: live() - MEMORY, latest: live() };
+  const { oldest, latest } = kept ?? { oldest: live() - MEMORY, latest: live() };
   pause(Math.min(latest, Math.max(oldest + span(), rightEdge() + seconds)));
 }
 
@@ -63,7 +72,7 @@ $("pause").onclick = () => pause(pausedAt === null ? rightEdge() : null);
 $("election").onclick = showElection;
 $("back").oninput = () => {
   const seconds = Number($("back").value);
-  pause(seconds < 0 ? live() + seconds : null);
+  pause(seconds < 0 ? live() + Math.max(seconds, span() - MEMORY) : null);
 };
 
 const plot = $("plot");

@@ -7,7 +7,7 @@ import { election, latest, MEMORY, remember } from "./history.js";
 import { drawLanes } from "./lanes.js";
 import "./legend.js";
 import { tell } from "./story.js";
-import { pause, span } from "./view.js";
+import { keepPicture, pause, span } from "./view.js";
 
 const REDUCED = matchMedia("(prefers-reduced-motion: reduce)");
 let isLost = null; // unknown before the first event
@@ -15,6 +15,7 @@ let lastFrame = 0; // ms
 let shown = 0; // the time of the event that the cards show
 
 function take(event, isFirst) {
+  keepPicture(event.now);
   remember(event, isFirst);
   tell(event, isFirst);
   $("election").disabled = !election;
