@@ -71,9 +71,9 @@ def test_a_wrong_reply_shows_prints_and_lines_in_a_teachers_lab(folders, tmp_pat
         assert indent(LINES.format(*words), margin) in report and report.count("| got old") == 1
         assert "The breakpoint() at server.py:9 was ignored" in report
     shown, _, folded = page.read_text().partition("More of your code")
-    assert re.findall(r"<span> +(\d+)  ", shown) == ["8", "9", "10", "11", "13"]
+    assert re.findall(r"<span> +(\d+)  ", shown) == ["8", "9", "10", "11", "13", "6"]
     assert shown.index('class="diagram') < shown.index("def Get") and "def Put" in folded
-    assert "  12              return request<" in shown and "<k>" not in shown + folded
+    assert "  12              return request<" in folded and "<k>" not in shown + folded
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 import pytest
 
+from labtools.grading.common.failures import Excerpt, Failure
 from labtools.grading.common.simulations import Simulation
 from labtools.records.trace import Event
 from tests.grading.failures import logs, routing_loop
@@ -86,6 +87,23 @@ def test_many_lanes_and_long_lines_do_not_widen_the_page(browser, tmp_path):
     browser.get((tmp_path / "ann/report.html").as_uri())
     assert fits_the_window(browser)
     assert element(browser, ".lanes b").rect["width"] > 80
+
+
+def test_the_lines_of_the_terminal_are_open_and_whole_functions_are_folded(browser, tmp_path):
+    handler = ["def find(key):", '    """A long', '    docstring."""', "    return owner(key)"]
+    code = [
+        Excerpt("Node.py", 1, handler, lines=[1, 4], few=[1, 4]),
+        Excerpt("Node.py", 10, ["def log(key):", "    print(key)"], lines=[11]),
+        Excerpt("Node.py", 20, ["def key_id(key):", "    return key ^ m"], lines=[21], few=[21]),
+    ]
+    failed = result("finds", "failed", failure=Failure(code=code))
+    write_reports(tmp_path, {"ann": [lab(failed)]})
+    browser.get((tmp_path / "ann/report.html").as_uri())
+    seen = element(browser, ".test").text
+    assert "return owner(key)" in seen and "return key ^ m" in seen
+    assert "docstring" not in seen and "print(key)" not in seen
+    element(browser, ".more:has(.source) > summary").click()
+    assert "docstring" in element(browser, ".test").text
 
 
 def test_on_a_phone_the_cause_is_in_view_and_the_whole_run_opens(browser, tmp_path):

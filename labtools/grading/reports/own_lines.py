@@ -69,11 +69,16 @@ def as_text(failure: Failure, brief: bool, is_tight: bool, width: int) -> Iterat
         yield UNTRACED[failure.untraced]
 
 
+def with_lines_between(excerpt: Excerpt, numbers: list[int]) -> list[int]:
+    """Add each single line that ran between two of these: it takes no more room than a gap."""
+    between = [number for number in excerpt.lines if {number - 1, number + 1} <= set(numbers)]
+    return sorted({*numbers, *between})
+
+
 def _numbered(excerpt: Excerpt, numbers: list[int], is_tight: bool, width: int) -> Iterator[str]:
     """Yield these lines of a function, and a mark wherever lines between them are left out."""
-    if not is_tight:  # A single line takes no more room than its mark.
-        between = [number for number in excerpt.lines if {number - 1, number + 1} <= set(numbers)]
-        numbers = sorted({*numbers, *between})
+    if not is_tight:
+        numbers = with_lines_between(excerpt, numbers)
     code = "\n".join(excerpt.text[number - excerpt.first] for number in numbers)
     for number, line in zip(numbers, textwrap.dedent(code).split("\n"), strict=True):
         follows_a_gap = number > numbers[0] and number - 1 not in numbers
