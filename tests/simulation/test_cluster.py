@@ -196,6 +196,15 @@ def test_a_restart_of_lab_6c_keeps_term_and_vote_and_a_dead_server_takes_no_call
 
 
 @slow
+@pytest.mark.ci
+def test_a_printed_cluster_words_a_delete_as_the_page_does():
+    with Cluster(plain_folder("6c")) as cluster:
+        elect(cluster, 0)
+        cluster.call(0, "CompareAndSet", key="x", expected="1")
+        assert "(1, 'delete x if 1')" in str(cluster)
+
+
+@slow
 @pytest.mark.parametrize("timer", OTHER_TIMERS)
 def test_time_out_works_with_any_timer_and_leaves_the_others_alone(tmp_path, timer):
     with Cluster(edited(tmp_path, 6, ("server.py", POLLING, OTHER_TIMERS[timer]))) as cluster:

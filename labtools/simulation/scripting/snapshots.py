@@ -54,9 +54,11 @@ class Snapshot(NamedTuple):
             parts.append(f"term {server.term}")
         if server.vote:
             parts.append(f"voted for {server.vote}")
-        entries, commit = self.logs[lane]
+        entries, commit, words = self.logs[lane]
         if entries:
-            last = list(entries.items())[-_ENTRIES:]
-            texts = (f"{index}: ({term}, {cut(text, _TEXT)!r})" for index, (term, text) in last)
+            texts = [
+                f"{index}: ({term}, {cut(words[index], _TEXT)!r})"
+                for index, (term, _) in list(entries.items())[-_ENTRIES:]
+            ]
             parts += [f"commit index {commit}", f"log {{{', '.join(texts)}}}"]
         return ", ".join(parts)

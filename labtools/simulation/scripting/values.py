@@ -74,12 +74,12 @@ def update_server(server: Server, lane: str, snapshot: Snapshot) -> None:
         server.role = None
         return
     view = snapshot.servers[lane]
-    entries, commit = snapshot.logs[lane]
+    log = snapshot.logs[lane]
     server.role = view.role or None
     server.term = max(view.term, 0)
     server.voted_for = number_of(view.vote) if view.vote else None
-    server.log = {index: Entry(term, text) for index, (term, text) in entries.items()}
-    server.commit_index = commit
+    server.log = {index: Entry(term, text) for index, (term, text) in log.entries.items()}
+    server.commit_index = log.commit
 
 
 def update_call(call: Call, method: MethodDescriptor, outcome: Outcome | None) -> None:

@@ -58,6 +58,7 @@ class Log(NamedTuple):
 
     entries: dict[int, tuple[int, str]]  # by index: the term, and the texts, as in "x 1"
     commit: int
+    words: dict[int, str]  # by index: how the last entries are shown, as in "delete x if 1"
 
 
 class IndexesView(NamedTuple):

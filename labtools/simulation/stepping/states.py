@@ -136,15 +136,8 @@ class States:
         logs = {lane: self._log_of(lane, _SHOWN) for lane in self._lanes}
         if not any(logs.values()):
             return self._inferred.logs(_SHOWN)
-        rows = {lane: self._as_boxes(lane, log or Log({}, 0)) for lane, log in logs.items()}
+        rows = {lane: _as_boxes(log or Log({}, 0, {})) for lane, log in logs.items()}
         return side_by_side(rows, _SHOWN, _CAPTION, blank="")
-
-    def _as_boxes(self, lane: str, log: Log) -> LogView:
-        boxes = {}
-        for index, (term, text) in log.entries.items():
-            swap = self._swap_at(lane, index, term)
-            boxes[index] = entry_box(term, swap or text, is_committed=index <= log.commit)
-        return LogView(boxes, log.commit)
 
     def _swap_at(self, lane: str, index: int, term: int) -> str:
         """Describe the entry of a CompareAndSet. In a message, its fields have the task's names."""
@@ -162,8 +155,10 @@ class States:
 
     def _inferred_log(self, lane: str) -> Log:
         server = self._inferred.by_lane[lane]
-        entries = reversed(list(server.last.back_to(0))) if server.last else ()
-        return Log({entry.index: (entry.term, entry.text) for entry in entries}, server.commit)
+        entries = list(server.last.back_to(0))[::-1] if server.last else []
+        by_index = {entry.index: (entry.term, entry.text) for entry in entries}
+        words = {entry.index: entry.swap or entry.text for entry in entries[-_SHOWN:]}
+        return Log(by_index, server.commit, words)
 
     def indexes(self, servers: dict[str, ServerView]) -> IndexesView | None:
         """Return those of the running leader with the highest term."""
@@ -215,7 +210,19 @@ class States:
             if type(term) is not int:
                 return None
             by_index[index] = term, " ".join(_texts_in(entry))
-        return Log(by_index, commit)
+        words = {
+            index: self._swap_at(lane, index, term) or text
+            for index, (term, text) in deque(by_index.items(), maxlen=_SHOWN)
+        }
+        return Log(by_index, commit, words)
+
+
+def _as_boxes(log: Log) -> LogView:
+    boxes = {
+        index: entry_box(term, log.words[index], is_committed=index <= log.commit)
+        for index, (term, _) in log.entries.items()
+    }
+    return LogView(boxes, log.commit)
 
 
 def _texts_in(entry: object) -> Iterator[str]:
