@@ -263,12 +263,12 @@ def test_a_write_in_flight_may_be_overtaken_by_its_client_s_next(call):
 
 
 def begin(keys, call):
-    keys.begin(call, Ask(call.method.name, Key(2, 0), 24), call.request.key, is_steady=True)
+    keys.begin(call, Ask(call.method.name, Key(2, 0), 24), call.request.key, doubt="")
 
 
 def answer(keys, call):
     begin(keys, call)
-    return [failure.seen for failure in keys.end(call, True, call.returned)]
+    return [failure.seen for failure in keys.end(call, "", call.returned)]
 
 
 def test_a_node_may_call_a_key_stored_only_if_it_is(call):
@@ -287,4 +287,4 @@ def test_a_node_may_take_quotes_off_a_key_and_other_keys_are_still_judged(call, 
     begin(keys, call("save", {"key": key}, success=True))
     assert not answer(keys, call("find", {"key": "a"}, success=True))
     assert answer(keys, call("find", {"key": "b"}, success=True))
-    assert "no longer judged: a." in next(keys.notes())
+    assert "around its key, these keys are no longer judged: a." in next(keys.notes())

@@ -136,7 +136,7 @@ def test_a_key_may_be_lost_in_a_crash_but_not_in_a_leave(watch, tmp_path, button
     if button == "leave":
         run.shows("findings", 'R11 is broken: find a .* False .* earlier: save "a" river')
     else:
-        run.shows("verdict", "find of a was not judged")
+        run.shows("verdict", "find of a was not judged, since the task does not cover a crash")
         assert not run.text("findings")
 
 
@@ -152,7 +152,7 @@ def test_a_dropped_node_owns_no_key_until_it_is_back(watch, fault):
         run.do("press", button=fault, lane=owner)
     wait_until(lambda: "node_id=26" in run.send(entry, "find", key="Kazan"))
     run.shows("state", "its owner is node 26.* route 2 → 26")
-    run.shows("verdict", "The registry has dropped node 24")
+    run.shows("verdict", "drawn without node 24")
     if fault == "kill":
         return
 
@@ -190,4 +190,4 @@ def test_a_dead_node_stays_the_owner_while_the_registry_lists_it(watch, tmp_path
     pass_time(4)  # Silence alone must not take it off the ring.
     run.send(f"node on {run.port + 3}", "find", key="Kazan")
     run.shows("state", "its owner is node 24")
-    assert "dropped" not in run.text("verdict")
+    assert "drawn without" not in run.text("verdict")

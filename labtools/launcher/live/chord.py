@@ -111,8 +111,8 @@ class Chord:
         for lane in self.programs.lanes[2:]:
             if lane not in self.programs.names:
                 yield f"The {lane} has not registered."
-            elif lane in self.state.dropped:
-                yield f"The registry has dropped {self.programs.name(lane)}, so it owns no keys."
+        if dropped := ", ".join(map(self.programs.name, self.state.dropped)):
+            yield f"The ring is drawn without {dropped}, which the registry no longer lists."
         for old_id in self.state.old_ids:
             yield (
                 f"The registry still lists node {old_id}, which was restarted and got another id."

@@ -17,58 +17,63 @@ from labtools.grading.checks.lab05.steps import Answer, Ask
 
 _WRITES = "save", "remove"
 _NAMED = 5  # keys in a note
+_QUOTED = "a request had quotes or blanks around its key"
 
 
 class Keys:
-    """The requests of all clients, by key."""
+    """The requests of all clients, by key.
+
+    A `doubt` says why something cannot be judged, in words that follow "since". It is "" if it can.
+    """
 
     def __init__(self) -> None:
         self._answers: dict[str, dict[Call, Answer]] = defaultdict(dict)
-        self._in_flight: dict[Call, Answer] = {}
-        self._unknown: dict[str, None] = {}  # keys that are no longer judged, the latest last
+        self._in_flight: dict[Call, tuple[Answer, str]] = {}  # with the doubt at its start
+        self._unknown: dict[str, str] = {}  # by key, the latest last: why it is no longer judged
         self._broken: set[str] = set()
-        self._skipped = ""  # the latest request, if it was a read that could not be judged
+        self._skipped = ""  # a note on the latest request, if it was a read with a doubt
         self._is_readable = True
 
     def notes(self) -> Iterator[str]:
         if not self._is_readable:
             yield "Answers are not judged: save must get the key and the text in two fields."
-        elif self._unknown:
-            keys = ", ".join(cut(key, 20) for key in list(self._unknown)[-_NAMED:])
-            if len(self._unknown) > _NAMED:
-                keys = f"…, {keys}"
-            yield (
-                f"Keys that are no longer judged: {keys}. "
-                "They were written or moved before the ring had settled, or a write had quotes or "
-                "blanks around its key, or got no clear True or False. Use new keys."
-            )
+            return
+        keys_by_doubt = defaultdict(list)
+        for key, doubt in self._unknown.items():
+            keys_by_doubt[doubt].append(key)
+        for doubt, keys in keys_by_doubt.items():
+            names = [cut(key, 20) for key in keys[-_NAMED:]]
+            if len(keys) > _NAMED:
+                names.insert(0, "…")
+            yield f"Since {doubt}, these keys are no longer judged: {', '.join(names)}."
         if self._skipped:
-            why = "the ring had not settled, no answer came, or quotes or blanks are around the key"
-            yield f"{self._skipped} was not judged: {why}."
+            yield self._skipped
 
-    def forget(self, *keys: str) -> None:
-        for key in filter(None, keys):
-            self._unknown[key] = None
+    def forget(self, key: str, doubt: str) -> None:
+        if key:
+            self._unknown.setdefault(key, doubt)
             self._answers.pop(key, None)
 
-    def forget_all(self) -> None:
-        self.forget(*self._answers)
+    def forget_all(self, doubt: str) -> None:
+        for key in list(self._answers):
+            self.forget(key, doubt)
 
-    def begin(self, call: Call, step: Ask, key: str, is_steady: bool) -> None:
+    def begin(self, call: Call, step: Ask, key: str, doubt: str) -> None:
         text = ""
         if step.command == "save":
             texts = [value for value in answers.asked(call) if isinstance(value, str)]
             self._is_readable &= len(texts) > 1
             other_texts = (value for value in texts[:2] if value != key)
             text = _bare(next(other_texts, key))
-        if step.command in _WRITES and key != _bare(key):  # It may write the bare key, or not.
-            self.forget(_bare(key))
-        is_proof = is_steady and key == _bare(key)
-        self._in_flight[call] = Answer(step, key, None, text, is_proof=is_proof, called=call.began)
+        if key != _bare(key):
+            doubt = doubt or _QUOTED
+            if step.command in _WRITES:  # It may write the bare key, or not.
+                self.forget(_bare(key), doubt)
+        self._in_flight[call] = Answer(step, key, None, text, called=call.began), doubt
 
-    def end(self, call: Call, is_certain: bool, now: float) -> Iterator[Unsafe]:
+    def end(self, call: Call, doubt: str, now: float) -> Iterator[Unsafe]:
         """Take a call that has ended, and judge its key unless other calls for it are in flight."""
-        answer = self._in_flight.pop(call, None)
+        answer, first_doubt = self._in_flight.pop(call, (None, ""))
         if not answer or not self._is_readable:
             return
         key = answer.key
@@ -82,13 +87,14 @@ class Keys:
         self._skipped = ""
         if key in self._unknown or key in self._broken:
             return
-        if is_certain and answer.is_proof and answer.success is not None:
+        doubt = first_doubt or doubt
+        if not doubt:
             self._answers[key][call] = answer
         elif command in _WRITES:
-            self.forget(_bare(key))
+            self.forget(_bare(key), doubt)
         else:
-            self._skipped = f"The last {command} of {cut(key, 20)}"
-        if all(other.key != key for other in self._in_flight.values()):
+            self._skipped = f"The last {command} of {cut(key, 20)} was not judged, since {doubt}."
+        if all(other.key != key for other, _ in self._in_flight.values()):
             yield from self._judge(key)
 
     def _judge(self, key: str) -> Iterator[Unsafe]:

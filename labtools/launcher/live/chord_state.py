@@ -26,6 +26,11 @@ _TIMEOUT = 0.9  # s after which a False may mean that a node has given up on a c
 _SILENCE = 1.5  # s without a call to the registry, after which it may have dropped a node
 _COMMANDS = "save", "find", "remove", "get"
 _MAX_CALLS = 200  # of one request; a loop goes on for thousands
+_DOUBTS = {  # by the cause of a change, the gravest first: see Keys
+    "restart": "the task does not cover a restart",
+    "crash": "the task does not cover a crash",
+    "fault": "a pause or a fault of the network had disturbed the ring",
+}
 _RPCS = {  # by the task's name: what a submission's name for it contains
     "deregister": "(de|un)regist|^leave",
     "register": "(?<!de)(?<!un)regist(?!ry)|^join",
@@ -150,15 +155,24 @@ class Ring:
     # The ring
 
     def restart(self, lane: str) -> None:
+        """A restarted registry lists no node, until its replies to the polls show otherwise."""
         self._restarted.add(lane)
+        if lane == "registry":
+            self.dropped |= dict.fromkeys(self.ids, time.perf_counter())
+            self.ids.clear()
+            self.old_ids.clear()
+            self._request = None
+            self._route = None
 
     def _change(self, cause: str) -> None:
         """Keys must outlast one join, one leave or faults of the network, but not two at once."""
         if self.is_steady(time.perf_counter()):
             self._causes.clear()
         self._causes.add(cause)
-        if len(self._causes) > 1 or not self.ids:
-            self.keys.forget_all()
+        if len(self._causes) > 1:
+            self.keys.forget_all(self._gravest_doubt() or "nodes have joined or left at once")
+        elif not self.ids:
+            self.keys.forget_all(self._gravest_doubt() or "the last node has left")
         self._changed = time.perf_counter()
         self._polls = Counter()
         if self._request:
@@ -167,6 +181,15 @@ class Ring:
     def is_steady(self, when: float) -> bool:
         have_polled = all(self._polls[lane] >= 2 for lane in self.ids)
         return when > self._changed + (0 if have_polled else _SLOWEST_POLL)
+
+    def _gravest_doubt(self) -> str:
+        return next((doubt for cause, doubt in _DOUBTS.items() if cause in self._causes), "")
+
+    def _doubt_at(self, when: float) -> str:
+        """Return why a request of that time cannot be judged, or "" if the ring was steady."""
+        if self.is_steady(when):
+            return ""
+        return self._gravest_doubt() or "the ring had not settled after a join or a leave"
 
     def _read_registry(self, call: Call) -> _Findings:
         name = _name(call)
@@ -185,8 +208,8 @@ class Ring:
         else:
             if call.began > self._changed:
                 self._polls[lane] += 1
-            if name == "populate_finger_table" and lane in self.ids:
-                if self.is_steady(call.began):
+            if name == "populate_finger_table":
+                if self.is_steady(call.began) and lane in self.ids:
                     yield from self._judge_fingers(call, text)
                 elif self._is_disturbed:
                     self._read_members(call, text)
@@ -206,10 +229,7 @@ class Ring:
             self.old_ids[old_id] = lane
 
     def _read_members(self, poll: Call, text: str) -> None:
-        """Follow a registry that drops silent nodes, which no call announces.
-
-        The reply to a poll names the node's successor, so the silent nodes before that are out.
-        """
+        """Follow a registry that drops silent nodes, or takes them back: no call announces that."""
         peers = answers.peers_in(text)
         ports = {port for _, port in peers}
         listed = {lane for lane in self._ports if self._ports[lane] & ports}
@@ -220,12 +240,20 @@ class Ring:
             if poll.began > self.dropped[lane]:
                 del self.dropped[lane]
                 self.ids[lane] = self.last_ids[lane]
+        if poll.sender in self.ids:
+            self._drop_skipped(poll, listed, {node for node, _ in peers})
+        if self._ring != before:
+            self._redraw(poll.began - _SILENCE)
+
+    def _drop_skipped(self, poll: Call, listed: set[str], listed_ids: set[int]) -> None:
+        """The reply to a poll names the node's successor, so silent nodes before that are out."""
+        ring = self._ring
         others = [(node, lane) for lane, node in self.ids.items() if lane != poll.sender]
         others += self.old_ids.items()
-        others.sort(key=lambda other: before.distance(self.ids[poll.sender], other[0]))
+        others.sort(key=lambda other: ring.distance(self.ids[poll.sender], other[0]))
         for node, lane in others:
             if node in self.old_ids:  # Its port tells nothing, since the new id has it too.
-                if node in dict(peers):
+                if node in listed_ids:
                     break
                 del self.old_ids[node]
             elif lane in listed or poll.began < self._heard[lane] + _SILENCE:
@@ -233,8 +261,6 @@ class Ring:
             else:
                 del self.ids[lane]
                 self.dropped[lane] = poll.returned
-        if self._ring != before:
-            self._redraw(poll.began - _SILENCE)
 
     def _judge_fingers(self, poll: Call, text: str) -> _Findings:
         node = self.ids[poll.sender]
@@ -257,17 +283,18 @@ class Ring:
         key = _key_of(call)
         command = _name(call)
         if not key or command not in _COMMANDS or call.receiver not in self.ids:
-            self.keys.forget(key)  # It may write that key.
+            # It may write that key.
+            self.keys.forget(key, self._doubt_at(call.began) or "the page cannot follow a request")
             return
         last = self._request
         is_last_over = last is not None and 0 < last.call.answered < call.began
         yield from self._follow(is_last_over)
-        is_steady = self.is_steady(call.began)
+        doubt = self._doubt_at(call.began)
         is_bare = key == key.strip() and not re.search("[\"'“”]", key)  # Else its id is not sure.
-        self._request = _Request(call, key, self._ring, is_steady and is_bare)
+        self._request = _Request(call, key, self._ring, is_bare and not doubt)
         self._last_request = self._request
         step = Ask(command, Key(self._request.id, 0), self.ids[call.receiver])
-        self.keys.begin(call, step, key, is_steady)
+        self.keys.begin(call, step, key, doubt)
 
     def _judge_answers(self, ended: list[Call]) -> _Findings:
         now = time.perf_counter()
@@ -276,11 +303,16 @@ class Ring:
                 self._failed = now
         of_clients = [call for call in ended if call.sender == CLIENT]
         for call in of_clients:
-            # A node may answer False because a call of its own has failed.
-            is_undisturbed = self._failed < call.began and call.answered < call.began + _TIMEOUT
-            is_clear = is_undisturbed or bool(answers.Result("", call).flag)
-            for failure in self.keys.end(call, is_clear and self.is_steady(call.began), now):
+            doubt = self._doubt_at(call.began) or self._doubt_about_answer(call)
+            for failure in self.keys.end(call, doubt, now):
                 yield "R11", failure
+
+    def _doubt_about_answer(self, call: Call) -> str:
+        flag = answers.Result("", call).flag
+        if flag is None:
+            return "a request got neither True nor False"
+        is_undisturbed = self._failed < call.began and call.answered < call.began + _TIMEOUT
+        return "" if flag or is_undisturbed else "a False may have come from a failed or slow call"
 
     def _follow(self, is_over: bool) -> _Findings:
         """Draw the route of the request so far, and judge it."""
