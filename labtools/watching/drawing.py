@@ -4,9 +4,11 @@ import contextlib
 import functools
 import threading
 import time
+import uuid
+import weakref
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, override
 
 import jinja2
 
@@ -50,7 +52,7 @@ class Page:
 
     template: str  # the name of its file
     is_stepped = False  # The user moves its time.
-    is_live = True  # Its parts have buttons.
+    is_live = True  # It follows the run, and has buttons. Otherwise it is a saved file.
 
     def __init__(self, title: str) -> None:
         self.title = title
@@ -74,21 +76,60 @@ class Page:
     def parts(self, names: Iterable[str]) -> dict[str, str]:
         return {name: plain(self.part(name)) for name in names}
 
-    def html(self, is_live: bool, **values: object) -> str:
-        """Return the page that follows the run, or else a file with the run so far."""
+    def html(self, **values: object) -> str:
         template = _templates().get_template(self.template)
-        return plain(template.render(values, run=self, is_live=is_live, now=time.time()))
+        return plain(template.render(values, run=self, is_live=self.is_live, now=time.time()))
+
+
+class _LastFile(web_server.Feed):
+    """Its only event is the saved file of the whole run, which each open page gets at the end.
+
+    A page cannot poll for that: the browser slows down its timers while the terminal covers it.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(keep=1)
+        self._readers: weakref.WeakSet[threading.Thread] = weakref.WeakSet()
+
+    @override
+    def read(self, seen: int, timeout: float) -> tuple[int, bytes]:
+        if seen:
+            raise ConnectionAbortedError("the stream has no further event")
+        self._readers.add(threading.current_thread())
+        return super().read(seen, timeout)
+
+    def hand_over(self, save: web_server.Action) -> None:
+        """Make the file if a page is open, and wait until it is sent."""
+        if self._readers:
+            self.publish(save({}))
+        for reader in self._readers.copy():
+            reader.join()  # A write of the server has a timeout.
+
+
+def _of_this_run(run_id: str, action: web_server.Action, request: dict[str, Any]) -> dict[str, Any]:
+    """Refuse a page that is left from an earlier run on the same port."""
+    if request.get("run", run_id) != run_id:
+        raise ValueError("this page shows an earlier run")
+    return action(request)
 
 
 @contextlib.contextmanager
-def served(page: Page, actions: dict[str, Any], port: int) -> Iterator[str]:
-    """A context in which a page is served, on this port if it is free. It yields the address."""
+def served(page: Page, actions: dict[str, web_server.Action], port: int) -> Iterator[str]:
+    """A context in which a page is served, on this port if it is free. It yields the address.
+
+    At its end, each open page gets the answer of the action "save".
+    """
+    run_id = uuid.uuid4().hex
+    guarded: dict[str, web_server.Action] = {
+        name: functools.partial(_of_this_run, run_id, action) for name, action in actions.items()
+    }
+    last_file = _LastFile()
     try:
-        server = web_server.Server(port, _FOLDER, web_server.Feed(keep=1), actions)
+        server = web_server.Server(port, _FOLDER, last_file, guarded)
     except OSError:
-        server = web_server.Server(0, _FOLDER, web_server.Feed(keep=1), actions)
+        server = web_server.Server(0, _FOLDER, last_file, guarded)
     scripts = {path: server.files[path] for path in ("/live.js", "/menus.js", "/steps.js")}
-    server.files = {"/": (".html", page.html(is_live=True).encode()), **scripts}
+    server.files = {"/": (".html", page.html(run_id=run_id).encode()), **scripts}
     # The diagrams place their rows with style attributes. Scripts still come from here alone.
     policy = server.headers["Content-Security-Policy"]
     policy = policy.replace("style-src 'self'", "style-src 'unsafe-inline'")
@@ -98,4 +139,5 @@ def served(page: Page, actions: dict[str, Any], port: int) -> Iterator[str]:
         try:
             yield f"http://{HOST}:{server.port}"
         finally:
+            last_file.hand_over(actions["save"])
             server.shutdown()

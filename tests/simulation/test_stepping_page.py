@@ -6,81 +6,14 @@ import pytest
 
 from labtools.catalog import plain_folder
 from labtools.common.waiting import pass_time, wait_until
-from tests.simulation.planted import CASES, edited, planted
+from tests.simulation.planted import CASES, planted
 from tests.simulation.stepped import FIGURE_8
+from tests.simulation.stepped_page import SteppedPage
 from tests.support import chromium
-from tests.support.live_page import HOSTILE
-from tests.support.watch_page import Page
 
 pytestmark = [pytest.mark.slow, chromium.needs_browser()]
 MOST_ACTIONS = 20
 SPLIT_VOTE = [("time out", 0), ("time out", 1), ("time out", 2), ("deliver all",)]
-HIDDEN = """[...document.querySelectorAll(
-  'header > *, #story, #circle > :not(.menu), #deliver-all, #logs tr, #faults button,'
-  + '#tabs button, :popover-open'
-)].filter((element) => {
-  const box = element.getBoundingClientRect();
-  return box.bottom > innerHeight || box.right > innerWidth || box.top < 0;
-}).map((element) => element.outerHTML)"""
-
-
-class SteppedPage(Page):
-    def __init__(self, browser, run):
-        chromium.look(browser, 1366, 768)
-        super().__init__(browser, run)
-        self.shows("#clock", "s")
-
-    def perform(self, actions):
-        """Do each action with the mouse, and wait for its step."""
-        for name, *arguments in actions:
-            with self.next_step(name):
-                if name == "write":
-                    self._write(*arguments)
-                elif arguments:
-                    self.choose_in_menu(f"#server-{arguments[0]}", name.capitalize())
-                else:
-                    self.click(name.capitalize())
-            assert not self.value(HIDDEN)
-
-    def click(self, label):
-        self._click(f"//button[starts-with(., '{label}')][not(ancestor::*[@popover or @hidden])]")
-
-    def choose_in_menu(self, selector, label):
-        """Click a server, a message or a link, and then one of its actions."""
-        self.browser.find_element("css selector", selector).click()
-        assert not self.value(HIDDEN)
-        buttons = self.browser.find_elements("css selector", ":popover-open button")
-        next(button for button in buttons if button.text.startswith(label)).click()
-
-    def act(self, selector, label):
-        with self.next_step(label):
-            self.choose_in_menu(selector, label)
-
-    def deliver(self, kind, sender, receiver):
-        self.act(f"[aria-label='{kind} from server {sender} to server {receiver}']", "Deliver")
-
-    def _write(self, number, key, value):
-        self.choose_in_menu(f"#server-{number}", "Call")
-        inputs = self.browser.find_elements("css selector", "#request input:enabled")
-        for field, text in zip(inputs, (key, f"{value}\n"), strict=True):
-            field.clear()
-            field.send_keys(text)
-
-    def roles(self):
-        return self.text(".server .role")
-
-    def place_of(self, selector):
-        box = self.value(f"document.querySelector({selector!r}).getBoundingClientRect()")
-        return complex(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2)
-
-    def open_tab(self):
-        return self.text("#tabs [aria-expanded=true]")
-
-    def press(self, *keys):
-        self.browser.switch_to.active_element.send_keys(*keys)
-
-    def all_text(self):
-        return self.text("header, #story, main, aside")
 
 
 @pytest.fixture
@@ -135,6 +68,18 @@ def test_five_logs_fit_and_have_marks_at_the_leader_s_indexes(browser, step):
 
 
 @pytest.mark.ci
+@pytest.mark.ci
+def test_the_newest_entries_of_wide_logs_are_in_view_after_each_step(browser, step):
+    page = SteppedPage(browser, step(plain_folder("6b")))
+    chromium.look(browser, 1280, 800)
+    page.run.elect(0)
+    for number in range(9):
+        page.run.write(0, "account_alice", f"100{number}")
+        page.shows("#logs .box", f"100{number}")
+        assert page.is_in_view(f"#logs [title='account_alice 100{number}']")
+    assert page.is_in_view("#logs th[scope]") and page.is_in_view("#logs .indexes:not(:empty)")
+
+
 def test_the_exercise_of_lab_6_is_played_in_the_picture(browser, step):
     page = SteppedPage(browser, step(plain_folder(6)))
     page.perform(SPLIT_VOTE[:2])
@@ -329,36 +274,3 @@ def test_the_buttons_of_a_message_hold_deliver_and_drop_it(browser, step):
     page.perform([("drop",)])
     assert page.text("#count") == "1"
     assert "RequestVote term=1 (lost)" in page.text("#rows .lost")
-
-
-@pytest.mark.ci
-def test_a_reader_steps_through_the_saved_file_and_a_program_s_text_stays_text(
-    browser, step, keys, tmp_path
-):
-    hostile = f"</script>{HOSTILE}"
-    prints = (
-        "election.py",
-        "server.start()",
-        f"server.start(); raft.note = {hostile!r}; print(raft.note)",
-    )
-    page = SteppedPage(browser, step(edited(tmp_path, "6b", prints)))
-    parts = (
-        "#story, #clock, .server, .dot, #logs, #state, #changes, #variables, #rows .latest, #count"
-    )
-    live = []
-    for action in [*FIGURE_8[:2], ("write", 0, HOSTILE, "1"), *FIGURE_8[:2]]:
-        page.perform([action])
-        live.append(page.text(parts))
-    saved = tmp_path / "lab-run.html"
-    page.download("#save", saved)
-    page.run.script.interrupt()
-    browser.get(saved.as_uri())
-    for expected in reversed(live):
-        assert page.text(parts) == expected
-        page.press(keys.LEFT)
-    assert hostile in page.text("#rows") and hostile in page.text("#variables")
-    assert not page.value("document.querySelector('img, link, [src], [data-action]')")
-    page.click("Start")
-    assert page.text("#clock") == "0.000 s"
-    page.click("Play")
-    wait_until(lambda: page.text(parts) == live[-1])

@@ -103,6 +103,27 @@ class Page:
         self.browser.find_element("css selector", selector).click()
         wait_until(path.exists, path.name)
 
+    def save(self, folder):
+        """Click "Save page"; return the file."""
+        path = folder / self.value("document.getElementById('save').dataset.name")
+        self.download("#save", path)
+        return path
+
+    def end(self):
+        """Press Ctrl-C in the command's terminal, and wait until the page has noticed."""
+        self.run.script.interrupt()
+        self.run.script.wait()
+        self.shows("#lost", "The run has ended")
+
+    def is_in_view(self, selector):
+        """Tell whether nothing hides either end of the first such element."""
+        script = """
+            const element = document.querySelector(arguments[0]);
+            const { left, right, top, height } = element.getBoundingClientRect();
+            const isOnTop = (x) => element.contains(document.elementFromPoint(x, top + height / 2));
+            return isOnTop(left + 3) && isOnTop(right - 3);"""
+        return self.browser.execute_script(script, selector)
+
     def type(self, field, text):
         self.browser.find_element("id", field).clear()
         self.browser.find_element("id", field).send_keys(text)

@@ -5,7 +5,8 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from tests.tools.watched import watching
+from tests.support.watch_page import Page
+from tests.tools.watched import plain, watching
 
 
 @pytest.fixture
@@ -27,3 +28,12 @@ def start(spawn):
 def watch(spawn):
     with watching(spawn) as watch:
         yield watch
+
+
+@pytest.fixture
+def open_page(browser, watch, tmp_path):
+    def open_page(lab, *edits, count=3):
+        what = "ring" if lab == "lab5" else "cluster"
+        return Page(browser, watch(what, plain(tmp_path, lab, *edits), count))
+
+    return open_page

@@ -6,20 +6,9 @@ import pytest
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.support import chromium
-from tests.support.live_page import HOSTILE
-from tests.support.watch_page import Page
-from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE, plain
+from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE
 
 pytestmark = [pytest.mark.slow, chromium.needs_browser()]
-
-
-@pytest.fixture
-def open_page(browser, watch, tmp_path):
-    def open_page(lab, *edits, count=3):
-        what = "ring" if lab == "lab5" else "cluster"
-        return Page(browser, watch(what, plain(tmp_path, lab, *edits), count))
-
-    return open_page
 
 
 def rejoins(page, lane, above):
@@ -213,46 +202,6 @@ def test_the_page_pauses_scrolls_back_zooms_and_shows_the_fields_of_a_call(open_
     assert page.value(height) == before
 
 
-def test_the_saved_file_needs_nothing_and_a_program_s_text_stays_text(open_page, tmp_path):
-    page = open_page(
-        "lab6b", ("election.py", "server.start()", f"server.start(); print({HOSTILE!r})")
-    )
-    client = page.run.client(int(page.run.leader()[0][-1]))
-    client.send("setval <img/src=x> <script>")
-    for part in ("#rows .printed", "#rows .message", "#state"):
-        page.shows(part, "<img")
-    assert not page.value("document.querySelector('img')")
-    saved = tmp_path / "lab6b-run.html"
-    page.download("#save", saved)
-    page.run.script.interrupt()
-    wait_until(lambda: page.browser.find_element("id", "lost").is_displayed())
-    before = saved.rename(tmp_path / "before the end.html")
-    page.download("#save", saved)
-    for file in (before, saved):
-        page.browser.get(file.as_uri())
-        assert HOSTILE in page.text("#rows") and "server 0" in page.text("#state")
-        assert not page.value("document.querySelector('img, script, link, button')")
-
-
-@pytest.mark.ci
-def test_a_ring_is_saved_after_its_end_whatever_its_rpcs_and_fields_are_called(open_page, tmp_path):
-    request = "message KeyRequest {"
-    fields = "optional string remove = 8; optional string onsubmit = 9;"
-    page = open_page("lab5", ("chord.proto", request, request + fields), count=1)
-    page.shows("#rows", "assigned node_id=24")
-    page.choose(method="remove")
-    page.browser.find_element("css selector", "#request input:enabled").send_keys("river\n")
-    page.shows("#rows", "remove reply success=False")
-    page.run.script.interrupt()
-    wait_until(lambda: page.browser.find_element("id", "lost").is_displayed())
-    saved = tmp_path / "lab5-run.html"
-    page.download("#save", saved)
-    page.browser.get(saved.as_uri())
-    assert "remove key='river'" in page.text("#rows")
-    assert page.text("#state .node") == "24"
-    assert not page.value("document.querySelector('form, script')")
-
-
 @pytest.mark.ci
 def test_the_old_id_of_a_restarted_node_owns_its_keys_while_the_registry_lists_it(open_page):
     stays = "Node.py", "retry(self.fetch_arc)", "pass"  # Else it gives up its join, and leaves.
@@ -267,6 +216,44 @@ def test_the_old_id_of_a_restarted_node_owns_its_keys_while_the_registry_lists_i
     assert page.text("#state .node") == "2 24 26"
     assert page.text("#on-ring > .ended") == "24"
     assert "The registry still lists node 24" in page.text("#verdict")
+
+
+@pytest.mark.ci
+def test_after_a_kill_the_page_names_the_crash_as_the_reason_not_to_judge_a_key(open_page):
+    page = open_page("lab5", count=2)
+    page.shows("#verdict", "Nothing found")
+    node = f"node on {page.run.port + 1}"
+    assert "True" in page.run.send(node, "save", key="a", text="river")
+    page.shows("#rows", "save reply")
+    page.click_in_menu("Kill", "node 26")
+    page.shows("#verdict", "Node 26 has ended")
+    page.run.send(node, "find", key="a")
+    page.shows("#verdict", "find of a was not judged, since the task does not cover a crash")
+    page.click_in_menu("Pause", "node 24")
+    page.shows("#verdict", r"Since the task does not cover a crash, these keys are no .*: a\.")
+    assert not re.search("settled|quotes", page.text("#verdict"))
+
+
+@pytest.mark.ci
+def test_a_restarted_registry_has_only_the_nodes_that_register_again(open_page):
+    page = open_page("lab5", count=2)
+    page.shows("#state .node", "^24 26$")
+    page.click_in_menu("Kill", "registry")
+    page.shows("#off-ring > .ended", "registry")
+    page.click_in_menu("Restart", "registry")
+    page.shows("#verdict", "drawn without node 24, node 26")
+    page.shows("#off-ring > button", "^registry node 24 node 26$")
+    assert not page.text("#state .node")
+
+
+@pytest.mark.ci
+def test_the_newest_entries_of_wide_logs_are_in_view(open_page):
+    page = open_page("lab6b", count=2)
+    chromium.look(page.browser, 1280, 800)
+    for number in range(8):
+        page.run.write("account_alice", f"100{number}")
+    page.shows("#state .box", "1007")
+    assert page.is_in_view("#state [title='account_alice 1007']")
 
 
 @pytest.mark.ci

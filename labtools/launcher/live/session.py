@@ -5,9 +5,9 @@ slow or hidden page costs nothing. It gets HTML from the templates of the report
 """
 
 import contextlib
+import copy
 import filecmp
 import functools
-import os
 import shutil
 import sys
 import time
@@ -156,11 +156,7 @@ class _Session(Page):
 
     def view(self, request: dict[str, Any]) -> dict[str, Any]:
         """Return the page's parts; with a `version`, also the rows that have changed since then."""
-        view: dict[str, Any] = {
-            "parts": self.parts(PARTS),
-            "findings": len(self.findings),
-            "run": os.getpid(),
-        }
+        view: dict[str, Any] = {"parts": self.parts(PARTS), "findings": len(self.findings)}
         version = request.get("version")
         if isinstance(version, int):
             oldest = self.timeline.first_on_page
@@ -197,7 +193,9 @@ class _Session(Page):
         return {"reply": self.form.send(port, str(request.get("method")), request.get("fields"))}
 
     def save(self, request: dict[str, Any]) -> dict[str, Any]:
-        return {"html": self.html(is_live=False)}
+        saved = copy.copy(self)
+        saved.is_live = False
+        return {"html": saved.html()}
 
     def _lane(self, lane: object) -> str:
         if str(lane) not in self.programs.ports:
@@ -230,8 +228,8 @@ def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
             show("all", f"ports for your client: {_ports(run.subject.kind, trial)}")
             print(f"Open {address}", flush=True)
             while not stops:
-                worker.submit(run.read).result()
                 time.sleep(_INTERVAL)
+                worker.submit(run.read).result()
     return 0
 
 
@@ -250,8 +248,8 @@ def _task_rpcs(trial: Trial) -> list[MethodDescriptor]:
     equal_files, _, _ = filecmp.cmpfiles(trial.found.folder, full_folder(lab), [name])
     if not equal_files:
         return []
-    copy = shutil.copyfile(plain_folder(lab) / name, trial.scene.new_folder() / name)
-    return Services(copy.parent).methods
+    proto = shutil.copyfile(plain_folder(lab) / name, trial.scene.new_folder() / name)
+    return Services(proto.parent).methods
 
 
 def _refuse_batches(methods: list[MethodDescriptor]) -> None:

@@ -176,4 +176,4 @@ def saved(setting: Setting, frames: list[Frame], shown: int) -> str:
         steps.append(step)
     record = {"texts": list(texts), "steps": steps, "shown": kept.index(shown)}
     page = FramePage(setting, frames, shown, frames[shown].time, is_live=False)
-    return page.html(is_live=False, record=record)
+    return page.html(record=record, left_out=len(frames) - len(kept))

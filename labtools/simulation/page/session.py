@@ -1,7 +1,6 @@
 """The page's server for a simulated cluster. It does one request at a time."""
 
 import functools
-import os
 import shutil
 import sys
 import threading
@@ -90,7 +89,7 @@ class Session:
     def view(self, request: dict[str, Any]) -> dict[str, Any]:
         """Return the page's parts and rows, unless it has this `version` of them."""
         with self._turn:
-            view: dict[str, Any] = {"run": os.getpid(), "parts": {}}
+            view: dict[str, Any] = {"parts": {}}
             if request.get("version") == self._version:
                 return view
             history = self._history

@@ -6,9 +6,12 @@ import { enableSteps, showPlace } from "./steps.js";
 
 const INTERVAL = 200; // ms between two requests for what has changed
 const ZOOM_STEP = 1.2;
+const HAS_ENDED = "The run has ended. “Save page” still writes it. Reload to see a new run.";
+const IS_SILENT = "The run does not answer, so it cannot be saved now. Reload to see a new run.";
 const $ = (id) => document.getElementById(id);
 const timeline = $("timeline");
 const rows = $("rows");
+const run = $("save").dataset.run; // A command that is started again has another id.
 const isStepped = Boolean($("steps")); // The cluster is simulated, and only the user moves its time.
 
 const shown = {}; // the HTML of each part
@@ -17,13 +20,15 @@ let version = 0; // of the rows
 let dropped = 0; // the number of the first row
 let findings = 0;
 let isPaused = false;
-let run; // It changes when the command is started again.
+let lastFile = null; // of the whole run, which the server hands over as it ends
+let lastFileSource = null; // the stream on which that file comes
 let lastTop = 0; // how far down the page has scrolled by itself
 let zoom = 1;
 let lastTurn = Promise.resolve();
 
 async function ask(action, request) {
-  const response = await fetch(`do/${action}`, { method: "POST", body: JSON.stringify(request) });
+  const body = JSON.stringify({ ...request, run });
+  const response = await fetch(`do/${action}`, { method: "POST", body });
   const answer = await response.json();
   if (answer.error) throw new Error(answer.error);
   return answer;
@@ -109,8 +114,6 @@ function drawStep(view) {
 
 async function refresh() {
   const view = await ask("view", isPaused ? {} : { version });
-  run ??= view.run;
-  if (run !== view.run) return location.reload();
   drawParts(view.parts);
   if (isPaused || !("rows" in view)) return;
   if (isStepped) return drawStep(view);
@@ -125,11 +128,27 @@ async function refresh() {
   }
 }
 
+function awaitLastFile() {
+  lastFileSource = new EventSource("events");
+  lastFileSource.onmessage = ({ data }) => {
+    lastFile = JSON.parse(data);
+  };
+  // The browser would connect again by itself, perhaps to another run.
+  lastFileSource.onerror = () => {
+    lastFileSource.close();
+    lastFileSource = null;
+  };
+}
+
 async function follow() {
   const isOver = await inTurn(refresh).then(() => false, () => true);
+  if (!isOver && !lastFileSource) awaitLastFile();
   $("lost").hidden = !isOver;
+  $("lost").textContent = lastFile ? HAS_ENDED : IS_SILENT;
+  $("save").disabled = isOver && !lastFile;
   document.body.classList.toggle("is-over", isOver);
-  setTimeout(follow, INTERVAL);
+  const hasEnded = isOver && lastFile;
+  if (!hasEnded) setTimeout(follow, INTERVAL);
 }
 
 function showStatus(text, isNews = false) {
@@ -154,15 +173,6 @@ function actAndShow(action, request) {
     await refresh().catch(() => {}); // `follow` tells that the run has ended.
     return answer;
   });
-}
-
-// Return the page as a file, for a run that can no longer be asked for one.
-function copyOfPage() {
-  const copy = document.documentElement.cloneNode(true);
-  const live = "script, button:not(#circle > *), .menu, #tabs, #lost, #status, #stopped, #ring-hint, #ends, #network, #request, #earlier, #speed, #slider";
-  for (const element of copy.querySelectorAll(live)) element.remove();
-  for (const section of copy.querySelectorAll("section")) section.hidden = false;
-  return `<!DOCTYPE html>\n${copy.outerHTML}`;
 }
 
 function setZoom(factor) {
@@ -271,8 +281,8 @@ document.onclick = ({ target }) => {
   setPaused(false);
 };
 $("save").onclick = async () => {
-  const html = await ask("save", {}).then((file) => file.html, copyOfPage);
-  download($("save").dataset.name, html, "text/html");
+  const file = lastFile ?? (await act("save", {}));
+  if (file) download($("save").dataset.name, file.html, "text/html");
 };
 if (isStepped) {
   enableSteps((move) => actAndShow("go", move).then((answer) => answer && !answer.stops));
