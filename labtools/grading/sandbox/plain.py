@@ -19,7 +19,7 @@ from labtools.grading.sandbox import python
 from labtools.grading.sandbox.helpers import is_tracker
 
 MAX_COPY = 64 << 20  # bytes of a submission's folder
-_CLEAN_UP_TIME = 2.0  # s; a tracker that has only just been started needs some of it
+_CLEAN_UP_TIME = 5.0  # s for a resource tracker, which may still be starting on a busy machine
 
 
 class Sandbox:
