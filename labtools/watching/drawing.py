@@ -100,9 +100,13 @@ class _LastFile(web_server.Feed):
 
     def hand_over(self, save: web_server.Action) -> None:
         """Make the file if a page is open, and wait until it is sent."""
-        if self._readers:
-            self.publish(save({}))
-        for reader in self._readers.copy():
+        readers = self._readers.copy()
+        if not readers:
+            return
+        with contextlib.suppress(OSError):  # The terminal may have been closed.
+            print("Handing the run to the open page ...", flush=True)
+        self.publish(save({}))
+        for reader in readers:
             reader.join()  # A write of the server has a timeout.
 
 

@@ -244,6 +244,11 @@ def test_a_restarted_registry_has_only_the_nodes_that_register_again(open_page):
     page.shows("#verdict", "drawn without node 24, node 26")
     page.shows("#off-ring > button", "^registry node 24 node 26$")
     assert not page.text("#state .node")
+    page.run.send(f"node on {page.run.port + 1}", "save", key="a", text="river")
+    page.shows("#verdict", r"Since the task does not cover a restart, these keys .*: a\.")
+    page.click_in_menu("Add a node", "registry")
+    page.shows("#state .node", "^24$")
+    page.shows("#verdict", "drawn without former node 24, node 26")
 
 
 @pytest.mark.ci

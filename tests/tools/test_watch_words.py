@@ -69,7 +69,7 @@ def test_the_form_shows_a_long_reply_whole_and_marks_the_cut_of_a_huge_one():
 
 def test_a_note_marks_a_key_that_it_cuts():
     keys = Keys()
-    keys.forget("the_account_of_alice_in_euros")
+    keys.forget("the_account_of_alice_in_euros", "the last node has left")
     assert "the_account_of_al..." in next(keys.notes())
 
 

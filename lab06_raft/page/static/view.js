@@ -17,9 +17,7 @@ const isForgotten = (time) => !recorded && time < live() - MEMORY;
 
 /** Save a paused picture from being forgotten; call this before the history takes an event. */
 export function keepPicture(now) {
-  if (pausedAt === null || kept || pausedAt - span() >= now - MEMORY) return;
-  pausedAt = rightEdge();
-  kept = copyOfLastMinute();
+  if (pausedAt !== null && pausedAt - span() < now - MEMORY) kept ??= copyOfLastMinute();
 }
 
 /** Return the time at the right edge. */
@@ -59,7 +57,8 @@ function showElection() {
 }
 
 function move(seconds) {
-  const { oldest, latest } = kept ?? { oldest: live() - MEMORY, latest: live() };
+  const oldest = kept?.oldest ?? live() - MEMORY;
+  const latest = kept && isForgotten(kept.latest - span()) ? kept.latest : live();
   pause(Math.min(latest, Math.max(oldest + span(), rightEdge() + seconds)));
 }
 

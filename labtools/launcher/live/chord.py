@@ -135,7 +135,7 @@ class Chord:
                 text = "has ended. The task does not cover a crash, so nothing is judged."
                 yield "crash", f"{name} {text}"
             has_faults |= state == "paused"
-        if has_faults or self.state.dropped:
+        if has_faults or (self.state.dropped and not self._has_restarted):
             yield "fault", "A node may avoid a peer that fails, so nothing is judged now."
 
     def _start_next(self) -> None:

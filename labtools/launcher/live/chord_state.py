@@ -115,7 +115,7 @@ class Ring:
 
     def picture(self) -> RingPicture | None:
         """Return the ring with the route of the last request, if no node has come or gone since."""
-        if self._route or not self.ids:
+        if self._route or not (self.ids or self.old_ids):
             return self._route
         return RingPicture(
             "Try some keys, to see their routes.",
@@ -225,6 +225,9 @@ class Ring:
         self.dropped.pop(lane, None)
         self.old_ids.pop(node, None)
         self._names[lane] = f"node {node}"
+        for other in self.dropped:
+            if self.last_ids[other] == node:
+                self._names[other] = f"former node {node}"
         if lane in self._restarted and old_id is not None and old_id not in self.ids.values():
             self.old_ids[old_id] = lane
 

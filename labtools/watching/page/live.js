@@ -6,7 +6,7 @@ import { enableSteps, showPlace } from "./steps.js";
 
 const INTERVAL = 200; // ms between two requests for what has changed
 const ZOOM_STEP = 1.2;
-const HAS_ENDED = "The run has ended. “Save page” still writes it. Reload to see a new run.";
+const HAS_ENDED = "The run has ended. “Save page” still writes it, until you reload this page.";
 const IS_SILENT = "The run does not answer, so it cannot be saved now. Reload to see a new run.";
 const $ = (id) => document.getElementById(id);
 const timeline = $("timeline");
