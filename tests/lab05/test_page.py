@@ -17,6 +17,11 @@ const send = window.fetch;
 window.held = [];
 window.fetch = (...request) => new Promise((done) => held.push(() => done(send(...request))));
 """
+HOLDS_PAUSES = """
+const start = window.setTimeout;
+window.pauses = [];
+window.setTimeout = (resume, time) => (time ? pauses.push(resume) : start(resume));
+"""
 
 
 def places(browser):
@@ -56,11 +61,11 @@ def ask(browser, action, key, text="", at=2):
 
 
 def answer(browser):
-    """Return what the form tells when the walk is over."""
+    """Return what the form tells when it is ready for the next request."""
 
     def told():
-        text = browser.find_element("id", "result").text
-        return "" if text.endswith("is asked.") else text
+        is_ready = browser.find_element("id", "save").is_enabled()
+        return is_ready and browser.find_element("id", "result").text
 
     return wait_until(told)
 
@@ -128,6 +133,25 @@ def test_a_second_enter_does_not_save_again_while_the_first_is_under_way(spawn, 
     browser.find_element("id", "key").send_keys("Kazan")
     browser.find_element("id", "text").send_keys("a city", Keys.ENTER, Keys.ENTER)
     assert browser.execute_script("return held.map((send) => send()).length") == 1
+    assert answer(browser) == "True, Kazan is saved in node 24"
+
+
+@chromium.needs_browser()
+@pytest.mark.ci
+def test_a_second_enter_does_not_save_again_just_after_a_walk_without_animation(spawn, browser):
+    from selenium.webdriver import Keys
+
+    page = Page(spawn, Ring(spawn, 1).address)
+    browser.get(page.url)
+    wait_until(lambda: kinds(browser) == {24: "in-sync"})
+    browser.execute_script(HOLDS_PAUSES)
+    browser.find_element("id", "key").send_keys("Kazan")
+    browser.find_element("id", "text").send_keys("a city", Keys.ENTER)
+    wait_until(lambda: texts(browser, "#result.good"))
+    browser.execute_script(HOLDS_REQUESTS)
+    browser.find_element("id", "text").send_keys(Keys.ENTER)
+    assert browser.execute_script("return held.length") == 0
+    browser.execute_script("pauses.forEach((resume) => resume())")
     assert answer(browser) == "True, Kazan is saved in node 24"
 
 

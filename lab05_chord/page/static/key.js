@@ -8,6 +8,7 @@ import { keyId, members, ownerOf, ring, short } from "./ring.js";
 const REDUCED = matchMedia("(prefers-reduced-motion: reduce)").matches;
 const STEP_PAUSE = REDUCED ? 0 : 600; // ms
 const LONGEST_WALK = 2500; // ms
+const SHORTEST_ACTION = 600; // ms; a double click or a second Enter must not save twice
 const VIEW_DELAY = 1500; // ms after which the page shows every epoch that an answer knew
 
 let walked = null; // {epoch, time} of the walk that is shown
@@ -49,6 +50,10 @@ function showResult(message, kind = "", text = "") {
   setText($("found"), text);
 }
 
+function sleep(milliseconds) {
+  return new Promise((resume) => setTimeout(resume, milliseconds));
+}
+
 async function perform(action) {
   const key = $("key").value;
   const request = { key, text: $("text").value, at: Number($("at").value) };
@@ -57,8 +62,7 @@ async function perform(action) {
   for (let i = 0; i < steps.length && key === $("key").value; i++) {
     showWalk(steps.slice(0, i + 1));
     $("steps").append(make("li", {}, steps[i].text));
-    const pause = Math.min(STEP_PAUSE, LONGEST_WALK / steps.length);
-    await new Promise((resume) => setTimeout(resume, pause));
+    await sleep(Math.min(STEP_PAUSE, LONGEST_WALK / steps.length));
   }
   walked = { epoch: ring.epoch, time: Date.now() };
   showResult(message, success ? "good" : "bad", text);
@@ -68,6 +72,7 @@ $("form").addEventListener("submit", async (event) => {
   event.preventDefault();
   const buttons = $("form").querySelectorAll("button");
   for (const button of buttons) button.disabled = true;
+  const shortestWait = sleep(SHORTEST_ACTION);
   forgetWalk();
   showResult(`Node ${$("at").value} is asked.`);
   try {
@@ -75,6 +80,7 @@ $("form").addEventListener("submit", async (event) => {
   } catch (error) {
     showResult(`That failed: ${error.message}`, "bad");
   }
+  await shortestWait;
   for (const button of buttons) button.disabled = false;
   if (document.activeElement === document.body) event.submitter?.focus(); // it was there before
 });
