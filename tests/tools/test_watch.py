@@ -11,7 +11,7 @@ from labtools.clients import raft_client
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.live_page import do
-from tests.tools.watched import VOTES_TWICE, plain
+from tests.tools.watched import KEEPS_ITS_LEADER, VOTES_TWICE, plain
 
 pytestmark = pytest.mark.slow
 
@@ -241,7 +241,7 @@ def test_a_vote_for_an_older_log_breaks_r10(watch, tmp_path):
 
 def test_a_log_that_is_not_truncated_breaks_r9_and_its_stale_value_r5(watch, tmp_path):
     keeps = "server.py", " or self.log[index].term != entry.term", ""
-    run = watch("cluster", plain(tmp_path, "lab6b", keeps, ("election.py", "0.15, 0.3", "1, 2")))
+    run = watch("cluster", plain(tmp_path, "lab6b", keeps, KEEPS_ITS_LEADER))
     run.write("river", "Don")
     old, term = run.leader()
     run.do("cut", one=old)
@@ -285,6 +285,7 @@ def test_the_threads_of_delayed_calls_end_with_them(watch, tmp_path):
 
 
 @pytest.mark.ci
+@pytest.mark.alone
 def test_the_library_works_with_a_watched_cluster(watch):
     run = watch("cluster", None)
     run.shows("state", "follows.*follows")

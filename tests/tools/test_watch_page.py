@@ -6,7 +6,7 @@ import pytest
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.support import chromium
-from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE
+from tests.tools.watched import KEEPS_ITS_LEADER, PASSES_THE_ID, VOTES_TWICE
 
 pytestmark = [pytest.mark.slow, chromium.needs_browser()]
 
@@ -253,7 +253,7 @@ def test_a_restarted_registry_has_only_the_nodes_that_register_again(open_page):
 
 @pytest.mark.ci
 def test_the_newest_entries_of_wide_logs_are_in_view(open_page):
-    page = open_page("lab6b", count=2)
+    page = open_page("lab6b", KEEPS_ITS_LEADER, count=2)
     chromium.look(page.browser, 1280, 800)
     for number in range(8):
         page.run.write("account_alice", f"100{number}")
@@ -264,7 +264,7 @@ def test_the_newest_entries_of_wide_logs_are_in_view(open_page):
 @pytest.mark.ci
 def test_a_cut_text_is_marked_and_whole_under_the_mouse_and_a_delete_is_named(open_page):
     prints = "election.py", "server.start()", "server.start(); print('long ' * 80 + 'line')"
-    page = open_page("lab6c", prints)
+    page = open_page("lab6c", KEEPS_ITS_LEADER, prints)
     page.run.write("account_alice", "1000000000")
     deletion = {"key": "x", "expected": "1"}
     wait_until(lambda: "True" in page.run.send(page.run.leader()[0], "CompareAndSet", **deletion))

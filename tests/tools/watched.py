@@ -11,6 +11,8 @@ from tests.support.edits import copy_to_edit
 from tests.support.watch_page import Served
 
 VOTES_TWICE = "server.py", "self.voted_for in (None, request.candidate_id)", "True"
+# With the lab's own election timeouts, a busy machine ends each term before a write is committed.
+KEEPS_ITS_LEADER = "election.py", "0.15, 0.3", "1, 2"
 PASSES_THE_ID = (
     "Node.py",
     "before[-1] if before else fingers[0]",
