@@ -3,7 +3,7 @@ on: [push, pull_request]
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90 # after the limit of a stage in .ci/run
     steps:
       - uses: actions/checkout@v7
         with:
