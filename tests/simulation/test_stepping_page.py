@@ -68,7 +68,6 @@ def test_five_logs_fit_and_have_marks_at_the_leader_s_indexes(browser, step):
 
 
 @pytest.mark.ci
-@pytest.mark.ci
 def test_the_newest_entries_of_wide_logs_are_in_view_after_each_step(browser, step):
     page = SteppedPage(browser, step(plain_folder("6b")))
     chromium.look(browser, 1280, 800)
@@ -80,6 +79,7 @@ def test_the_newest_entries_of_wide_logs_are_in_view_after_each_step(browser, st
     assert page.is_in_view("#logs th[scope]") and page.is_in_view("#logs .indexes:not(:empty)")
 
 
+@pytest.mark.ci
 def test_the_exercise_of_lab_6_is_played_in_the_picture(browser, step):
     page = SteppedPage(browser, step(plain_folder(6)))
     page.perform(SPLIT_VOTE[:2])
