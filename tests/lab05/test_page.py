@@ -121,17 +121,25 @@ def test_the_page_draws_the_ring_and_the_walk_to_a_key(spawn, browser):
     )
 
 
+def fill_in_a_save(spawn, browser, script):
+    """Open the page of a ring of one node, run a script in it, and return the input of the text."""
+    page = Page(spawn, Ring(spawn, 1).address)
+    browser.get(page.url)
+    wait_until(lambda: kinds(browser) == {24: "in-sync"})
+    browser.execute_script(script)
+    browser.find_element("id", "key").send_keys("Kazan")
+    text = browser.find_element("id", "text")
+    text.send_keys("a city")
+    return text
+
+
 @chromium.needs_browser()
 @pytest.mark.ci
 def test_a_second_enter_does_not_save_again_while_the_first_is_under_way(spawn, browser):
     from selenium.webdriver import Keys
 
-    page = Page(spawn, Ring(spawn, 1).address)
-    browser.get(page.url)
-    wait_until(lambda: kinds(browser) == {24: "in-sync"})
-    browser.execute_script(HOLDS_REQUESTS)
-    browser.find_element("id", "key").send_keys("Kazan")
-    browser.find_element("id", "text").send_keys("a city", Keys.ENTER, Keys.ENTER)
+    text = fill_in_a_save(spawn, browser, HOLDS_REQUESTS)
+    text.send_keys(Keys.ENTER, Keys.ENTER)
     assert browser.execute_script("return held.map((send) => send()).length") == 1
     assert answer(browser) == "True, Kazan is saved in node 24"
 
@@ -141,15 +149,11 @@ def test_a_second_enter_does_not_save_again_while_the_first_is_under_way(spawn, 
 def test_a_second_enter_does_not_save_again_just_after_a_walk_without_animation(spawn, browser):
     from selenium.webdriver import Keys
 
-    page = Page(spawn, Ring(spawn, 1).address)
-    browser.get(page.url)
-    wait_until(lambda: kinds(browser) == {24: "in-sync"})
-    browser.execute_script(HOLDS_PAUSES)
-    browser.find_element("id", "key").send_keys("Kazan")
-    browser.find_element("id", "text").send_keys("a city", Keys.ENTER)
+    text = fill_in_a_save(spawn, browser, HOLDS_PAUSES)
+    text.send_keys(Keys.ENTER)
     wait_until(lambda: texts(browser, "#result.good"))
     browser.execute_script(HOLDS_REQUESTS)
-    browser.find_element("id", "text").send_keys(Keys.ENTER)
+    text.send_keys(Keys.ENTER)
     assert browser.execute_script("return held.length") == 0
     browser.execute_script("pauses.forEach((resume) => resume())")
     assert answer(browser) == "True, Kazan is saved in node 24"
