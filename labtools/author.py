@@ -37,8 +37,6 @@ from labtools.grading.harness.verdicts import (
     require,
 )
 from labtools.grading.harness.waits import failure, wait
-from labtools.grading.harness.walks.models import Case, Rule, Wording, Wrong
-from labtools.grading.harness.walks.walk import Walk
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
@@ -110,12 +108,6 @@ __all__ = [
     "RowsPicture",
     "Segment",
     "ZmqMessage",
-    # Models and walks
-    "Case",
-    "Rule",
-    "Walk",
-    "Wording",
-    "Wrong",
     # Linearizability
     "FOREVER",
     "IMPOSSIBLE",

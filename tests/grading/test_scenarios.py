@@ -35,8 +35,10 @@ def endless(scene):
 
 @check(points=4, milestone=1, outcome="a loss", excused_by=basic)
 def rule(scene):
-    scene.counts["starts"] += 1
-    if scene.counts["starts"] < 3:
+    starts = scene.known(list)
+    starts.append(scene)
+    scene.remark(f"start {len(starts)}")
+    if len(starts) < 3:
         raise Spoiled("no timer", "a timer")
 
 @scenario_of(rule)
@@ -119,8 +121,8 @@ def test_each_result_comes_while_a_batch_still_runs_and_a_spoiled_scenario_begin
     with Machine(4) as machine:
         basic, endless, rule = graded(machine, Stopper()).results
     assert (basic.status, endless.status) == ("passed", "unjudged")
-    assert rule.expected == "the third" and rule.remarks == ["from the second"]
-    assert rule.counts == {"starts": 3}
+    assert rule.expected == "the third"
+    assert sorted(rule.remarks) == ["from the second", "start 1", "start 2", "start 3"]
     assert progress(rule) == "2 of 3 test cases pass"
 
 

@@ -11,8 +11,8 @@ from labtools.catalog import ROOT
 from labtools.grading.common import results
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Outcome
+from labtools.grading.engine.scoring import Tally
 from labtools.grading.engine.tries import concluded
-from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.reports import words
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
 
@@ -45,7 +45,7 @@ def tallied(outcomes, **rows):
     tests = [rows.get(name, row(name)) for name in outcomes]
     labs = []
     for order in itertools.permutations(tests):
-        tally = WalkTally(CHECKS, tests)
+        tally = Tally(CHECKS, tests)
         final = []
         for test in order:
             final += tally.add(test, replace(outcomes[test.test]))
@@ -181,63 +181,3 @@ def test_a_failure_that_names_its_causes_is_excused_by_no_other(causes, status):
         {"save": OK, "find": FAILED, "list": replace(FAILED, failure=Failure(causes=causes))}
     )
     assert lab.results[-1].status == status
-
-
-def crash(place="server.py, line 7", has_held=True):
-    return Outcome(
-        "failed", "an answer", "KeyError", failure=Failure(fault=place, has_held=has_held)
-    )
-
-
-@pytest.mark.parametrize(
-    "save, find, lost",
-    [
-        (crash(), crash(), ["find"]),
-        (crash(has_held=False), crash(), ["save"]),
-        (crash(has_held=False), crash(has_held=False), ["save", "find"]),
-        (crash("elsewhere"), crash(), ["save", "find"]),
-    ],
-)
-def test_one_crash_costs_the_most_valuable_check_and_those_whose_rules_never_held(save, find, lost):
-    outcomes = {"save": save, "find": replace(find, excusable=False)}
-    lab = tallied(outcomes, find=row("find", points=30))
-    assert [result.test.test for result in lab.results if not result.score] == lost
-
-
-def test_a_crash_that_an_earlier_milestone_shows_is_paid_there():
-    rows = {"save": row("save", milestone=1), "find": row("find", points=30, milestone=2)}
-    lab = tallied({"save": crash(), "find": replace(crash(), excusable=False)}, **rows)
-    assert [result.status for result in lab.results] == ["failed", "excused"]
-
-
-@pytest.mark.parametrize(
-    "save, points",
-    [(crash(), 0), (replace(IN_A_GAP, failure=Failure(faults=[crash().failure.fault])), 25)],
-)
-def test_a_crash_costs_once_also_if_the_earliest_check_cannot_pay(save, points):
-    own = replace(crash(), excusable=False)
-    lab = tallied({"save": save, "find": own, "list": own}, save=row("save", points))
-    assert [result.status for result in lab.results[1:]] == ["failed", "excused"]
-
-
-def test_another_bug_in_the_check_that_pays_for_a_crash_moves_the_crash_to_no_other():
-    rows = {"save": row("save", milestone=1), "find": row("find", milestone=2)}
-    both = replace(FAILED, failure=Failure(faults=[crash().failure.fault]))
-    lab = tallied({"save": both, "find": replace(crash(), excusable=False)}, **rows)
-    assert [result.status for result in lab.results] == ["failed", "excused"]
-
-
-@pytest.mark.parametrize("second, status", [("line 9", "excused"), ("line 11", "failed")])
-def test_a_check_that_meets_two_crashes_is_excused_only_if_both_are_paid_for(second, status):
-    both = replace(crash(), excusable=False)
-    both.failure.faults = [second]
-    lab = tallied(
-        {"save": crash(), "find": replace(crash("line 9"), excusable=False), "list": both}
-    )
-    assert [result.status for result in lab.results] == ["failed", "failed", status]
-
-
-@pytest.mark.parametrize("has_held", [False, True])
-def test_a_crash_that_a_declared_cause_has_paid_for_is_excused(has_held):
-    outcomes = {"save": crash(has_held=has_held), "find": crash(has_held=False)}
-    assert [result.status for result in tallied(outcomes).results] == ["failed", "excused"]

@@ -1,16 +1,13 @@
 """A teacher's own lab: the one that docs/teachers/authoring.md teaches, through every command."""
 
-import inspect
 import json
 import re
 import shutil
-import textwrap
 import zipfile
 
 import pytest
 
 from labtools.__main__ import main
-from labtools.author import Walk
 from labtools.catalog import ROOT
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
@@ -24,7 +21,6 @@ from tests.tools.twice import solved
 
 WHOLE_PAGE = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
 PAGE, _ = WHOLE_PAGE.split("\n## Reference for authors\n")  # the guide
-WALK = textwrap.dedent(re.search(r"(?ms)^    from labtools.*?(?=^\S)", inspect.getdoc(Walk))[0])
 FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
 SECRET = "self.total += request.n"
 
@@ -154,17 +150,6 @@ def test_author_check_names_a_check_that_the_starter_passes(counter):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("at_the_second_call, points", [("pass", 10), ("os._exit(0)", 0)])
-def test_the_walk_example_fails_a_server_that_ends(counter, tmp_path, at_the_second_call, points):
-    add_to_the_checks(counter, WALK)
-    submission = solved(counter, tmp_path / "mine")
-    counted = f"self.calls = getattr(self, 'calls', 0) + 1\n{' ' * 12}if self.calls == 2: "
-    change(submission / "server.py", SECRET, f"{SECRET}; {counted}import os; {at_the_second_call}")
-    done = labs("check", counter, submission, "--only", "totals_add_up")
-    assert score(done) == (points, 10) and done.returncode == (not points), done.stdout
-
-
-@pytest.mark.slow
 def test_an_error_in_a_check_is_shown_and_not_judged(counter, tmp_path):
     submission = solved(counter, tmp_path / "mine")
     change(counter / "checks.py", ".status(", ".state(")
@@ -218,18 +203,6 @@ def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body
     labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter, "--no-sandbox")
     assert json.loads((tmp_path / "out/ann/results.json").read_text())["score"] == 80 + points
     assert reason in (tmp_path / "out/index.html").read_text("utf-8")
-
-
-@pytest.mark.slow
-def test_the_walk_example_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
-    add_the_crash(counter)  # A replay must not find the files of the run before.
-    add_to_the_checks(counter, WALK)
-    submission = solved(counter, tmp_path / "mine")
-    assert score(labs("check", counter, submission, "--only", "totals_add_up")) == (10, 10)
-    change(submission / "server.py", SECRET, f"{SECRET} + (request.n > 90)")
-    done = labs("check", counter, submission, "--only", "totals_add_up")
-    assert score(done) == (0, 10), done.stdout
-    assert re.search(r"1\. Add\(9\d\) -> \d+\n +Expected", done.stdout), done.stdout
 
 
 @pytest.mark.slow

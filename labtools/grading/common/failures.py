@@ -58,9 +58,6 @@ class Failure:
     set_up_by: list[str] | None = None  # the checks about the failed set-up, or that it relies on
     causes: list[str] = field(default_factory=list)  # if any: only these checks may excuse it
     hung: str = ""  # the first RPC that has gone unanswered for long
-    fault: str = ""  # see Failed
-    faults: list[str] = field(default_factory=list)
-    has_held: bool = False  # see Failed
     # Another run of the same test case has not shown it, as is usual for a race.
     is_intermittent: bool = False
 

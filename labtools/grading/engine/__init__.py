@@ -9,6 +9,5 @@ load          tells whether a busy machine can be the cause of a failure
 scenarios     joins the outcomes of a check's scenarios
 second_run    traces a failed scenario, for the student's own lines
 scoring       turns their outcomes into results: violations, excuses and caps
-walk_scoring  gives points for random walks, which only a teacher's lab can have
 order         tells which failure to mend first
 """

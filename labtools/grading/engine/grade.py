@@ -43,7 +43,6 @@ from labtools.grading.engine.retries import Retries
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, scored, without_unsafe_parts
 from labtools.grading.engine.tries import Tries, with_notice_of_doubt
-from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
 from labtools.grading.runner.examples import has_examples
 from labtools.grading.runner.machine import Machine
@@ -247,8 +246,7 @@ class Grader:
     def _run_checks(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
         """Run the checks of a lab whose gate has passed, and keep `lab` up to date meanwhile."""
         unfinished = [Result(test, 0, "unjudged", seen="it has not ended") for test in tests]
-        kind = WalkTally if job.source else Tally
-        tally = kind(known.get(lab.lab).checks, tests)
+        tally = Tally(known.get(lab.lab).checks, tests)
         lock = threading.Lock()
 
         def publish(final: list[Result]) -> None:
@@ -287,8 +285,7 @@ class Grader:
         runs.append(functools.partial(self._walk, job, tests, tally))
         walked = self._each(lambda run: run(), runs)[-1]
         if walked:
-            publish(tally.add_walk(walked))
-            lab.finding = tally.finding
+            lab.finding = tally.finding_of(walked)
 
     def _failed_scenarios(self, test: Test) -> list[int]:
         """Return the numbers of a check's scenarios that failed last time, and are due again."""

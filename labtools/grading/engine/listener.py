@@ -19,7 +19,7 @@ class Listener:
         """A check of `Options.first` is sure to lose its points, but has scenarios left."""
 
     def judged(self, result: Result) -> None:
-        """A check has its result. If that is a pass, a teacher's walk may yet replace it."""
+        """A check has its final result."""
 
     def changed(self, lab: LabResult) -> None:
         """A lab has a new result; its checks that have not ended are unjudged."""

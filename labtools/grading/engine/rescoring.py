@@ -8,7 +8,7 @@ are excused, so some changes need a new run.
 from dataclasses import replace
 from itertools import product
 
-from labtools.grading.common.results import LOST, LabResult, Result, Test
+from labtools.grading.common.results import LabResult, Result, Test
 from labtools.grading.engine.scoring import caps_as_low, scored_again
 
 _CLEAN = "passed", "unsteady"
@@ -73,9 +73,6 @@ def _charges_differently(results: list[Result], old: dict[str, Test], new: dict[
     may_excuse = unsafe or any(result.excused_by for result in results)
     if (changed and len(failed) > 1 and may_excuse) or (unsafe and _parts(old) != _parts(new)):
         return True
-    # Of the checks that meet one fault in a walk, the points decide which pays.
-    if any(result.status in LOST and result.failure.fault for result in results):
-        return bool(changed) or any(old[name].points != new[name].points for name in new)
     return any(
         caps_as_low(old[cause], old[effect]) != caps_as_low(new[cause], new[effect])
         for cause, effect in product(new.keys() & unsafe, new.keys() & failed)

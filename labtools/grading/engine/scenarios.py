@@ -45,8 +45,7 @@ class Scenarios:
 
     def _is_own_failure(self, outcome: Outcome) -> bool:
         """Tell whether an outcome is a failure for which no other check can pay."""
-        may_be_paid = excuses(self._check, outcome) or outcome.failure.fault
-        return outcome.status in LOST and not may_be_paid
+        return outcome.status in LOST and not excuses(self._check, outcome)
 
     def _severity(self, outcome: Outcome) -> int:
         is_excusable = outcome.status == "failed" and excuses(self._check, outcome)

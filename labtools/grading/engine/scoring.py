@@ -29,7 +29,6 @@ class Tally:
         self._counts: dict[str, Counter[str]] = defaultdict(Counter)
         self._decided: set[str] = set()  # invariants that pass even if they have seen no record
         self.failures: list[Outcome] = []
-        self.finding: Result | None = None  # of the lab's walk
         self.results: dict[str, Result] = {}  # that are final
 
     def add(self, test: Test, outcome: Outcome) -> list[Result]:
@@ -65,8 +64,8 @@ class Tally:
         """Tell whether it is worth hunting for a further bug: not in unsafe or unfinished work."""
         return not any(failure.status == "unsafe" or _is_gap(failure) for failure in self.failures)
 
-    def add_walk(self, outcome: Outcome) -> list[Result]:
-        """Take the walk's outcome, after all others; return the results that it changes."""
+    def finding_of(self, outcome: Outcome) -> Result | None:
+        """Return the bug that the lab's walk has found, if no check has. Ask after all checks."""
         # Beside failed checks, a walk is tried only once, and mostly meets one of their bugs.
         known_failures = [outline(failure.expected) for failure in self.failures]
         is_own_fault = outcome.certain and outcome.failure.set_up_by is None
@@ -74,8 +73,8 @@ class Tally:
         if outcome.status in LOST and self.needs_a_walk() and (is_new or not known_failures):
             lab = next(iter(self._tests.values())).lab
             test = Test(lab, WALK, 0, _FINDING, "The task's rules hold in any order of steps.")
-            self.finding = _result(test, outcome)
-        return []
+            return _result(test, outcome)
+        return None
 
     def is_excused(self, test: Test, outcome: Outcome) -> bool:
         """Tell whether a failure is excused already, so that another try would change no mark."""
@@ -101,10 +100,6 @@ class Tally:
         names = excuses(self._checks.get(test.test), outcome)
         return [name for name in names if name in self._tests]
 
-    def _payers(self, test: Test, outcome: Outcome) -> list[str] | None:
-        """Return the checks that may pay for an outcome; None while that is not known."""
-        return self._causes(test, outcome)
-
     def _settle(self, name: str, *waiting: str) -> Result | None:
         """Return a check's result if it is final. The checks in `waiting` wait for this one."""
         if name not in self.results:
@@ -127,9 +122,7 @@ class Tally:
 
     def _charged(self, test: Test, outcome: Outcome, *waiting: str) -> Result | None:
         """Return the result of one outcome; None while a check may yet excuse it."""
-        payers = self._payers(test, outcome)
-        if payers is None:
-            return None
+        payers = self._causes(test, outcome)
         result = scored(test, outcome)
         # Of checks whose set-ups name each other, one has to pay.
         causes = [self._settle(name, *waiting) for name in payers if name not in waiting]

@@ -77,7 +77,6 @@ class SecondRuns:
     def _run(self, job: Job, first: Outcome, name: str, seconds: float) -> Outcome:
         """Repeat a job with tracing; return its outcome for the check with this name."""
         findings = replace(job.findings, time_limit=seconds)
-        # With `expects_failure`, a walk ends at its first wrong step.
         job = replace(job, is_traced=True, findings=findings, expects_failure=True)
         job.sought = outline(first.expected)
         whole = self._machine.run(job, (-math.inf,), False, self._owner, is_urgent=self._are_urgent)

@@ -8,7 +8,6 @@ scenarios   set-ups, and tables of test cases; row_paths names their rows for a 
 steps       the steps of a check, with their times and the lines printed during them
 waits       waits for a condition, as long as the programs can still make it true
 tested      counts the steps, waits, comparisons and passed rows of the checks
-walks       judges a program against a model, by random steps; only a teacher's lab uses it
 
 The programs under test:
 

@@ -3,7 +3,6 @@
 import contextlib
 import threading
 import time
-from collections.abc import Iterable
 from pathlib import Path
 
 import psutil
@@ -20,22 +19,11 @@ class Delays:
     """Measures from its creation on how late a sleeping thread wakes."""
 
     def __init__(self) -> None:
-        self.restart()
-        self._stopped = False
-        threading.Thread(target=self._tick, daemon=True).start()
-
-    def restart(self, pids: Iterable[int] = ()) -> None:
-        """Forget the delays so far, also those of these processes."""
-        self._before = {pid: _waited(pid) for pid in pids}
         self._begun = time.monotonic()
         self._woke = self._begun
         self._latest = 0.0
-
-    def forget_the_start(self, pids: Iterable[int]) -> None:
-        """Restart, but remember a stall: these processes may have run unobserved during it."""
-        late = self._lateness()
-        self.restart(pids)
-        self._latest = late if late > STALL else 0.0
+        self._stopped = False
+        threading.Thread(target=self._tick, daemon=True).start()
 
     def stop(self) -> None:
         self._stopped = True
@@ -51,7 +39,7 @@ class Delays:
 
     def matter(self, pids: list[int]) -> bool:
         """Tell whether the machine has stalled, or has kept one of these processes waiting."""
-        waited = max((_waited(pid) - self._before.get(pid, 0) for pid in pids), default=0)
+        waited = max(map(_waited, pids), default=0)
         return too_much(self._lateness(), waited, time.monotonic() - self._begun)
 
     def may_explain_a_timeout(self, pids: list[int]) -> bool:

@@ -98,9 +98,7 @@ class Lab:
             the program keeps running, and the check is not run again.
         walk: the random test, a function of a scene that takes random steps and raises Failed at
             the first wrong one. It is skipped when only some checks run, as with --only. Its
-            `scene.random` varies only with `labs check --repeat`. It has no points of its own. You
-            may name a check in the `causes` of its failure, which our labs never do. If all checks
-            have passed, that check then loses its points.
+            `scene.random` varies only with `labs check --repeat`. It gives and takes no points.
     """
 
     name: str
@@ -204,7 +202,7 @@ def check[Function: _Steps](
             anywhere fails this check, and no other.
         outcome: the harm that a violation does, such as "a corrupt file". It caps the lab's points.
         batch: checks with the same `batch` run one after another in one scene, so they can share
-            programs or a `Walk` through `Scene.once`.
+            programs through `Scene.once`.
         starts_early: start it with the first checks, so that its failure shows soon. This suits the
             basic check of a later milestone.
         gives_way: if another check of its milestone fails in the same way, a report does not begin

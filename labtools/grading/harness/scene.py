@@ -9,7 +9,6 @@ import re
 import socket
 import threading
 import time
-from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -108,7 +107,6 @@ class Scene(contextlib.ExitStack):
         self.random = random.Random(f"{job.seed} {job.test}")
         self.remarks: list[str] = []
         self.notes: list[str] = []
-        self.counts: Counter[str] = Counter()  # how often the check has tried each of its rules
         self.is_in_doubt = False  # The check has seen so little that a pass is worth another try.
         self._is_excused = False  # A pass is shown as excused, since a part could not be tried.
         self.exceptions_are_final = False  # as the lab says

@@ -48,9 +48,6 @@ class Failed(Exception):
 
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
-    fault = ""  # names its cause; of the checks that fail by the same cause, only one loses points
-    faults: tuple[str, ...] = ()  # all such causes that the check has met, also in other failures
-    has_held = False  # the check fails only by those causes, and its rules have held in other steps
     may_be_late = True  # a busy machine could be the cause
     trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
     spans: dict[int, Span] | None = None  # of its steps by their numbers, if the check has them

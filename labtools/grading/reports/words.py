@@ -281,7 +281,7 @@ def _event(event: Event) -> str:
 
 
 def tried_rules(lab: LabResult) -> str:
-    """Return how often each rule had something to judge: in steps of a walk, or in runs."""
+    """Return in how many runs each invariant had something to judge."""
     lines = []
     for result in lab.results:
         for rule, count in result.counts.items():

@@ -171,7 +171,6 @@ def _observe_check(
     scene: Scene, job: Job, lab: known.KnownLab, name: str, delays: Delays, leads: Leads
 ) -> Outcome:
     """Run one check in a scene that earlier checks may have used, and judge the invariants."""
-    scene.counts.clear()
     scene.known(RowCount).clear()
     scene.known(RowPaths).clear()
     scene.known(RowPaths).chosen = job.rows
@@ -187,7 +186,6 @@ def _observe_check(
         failed.case = failed.case or getattr(steps, "__name__", name)
     outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
     outcome.is_excused = scene._is_excused
-    outcome.counts = {name: dict(scene.counts)}
     outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
     if outcome.status == "passed" and tested.count() == tested_before:
         outcome.left_out_for = sorted(scene._missed)
@@ -398,10 +396,6 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
         set_up_by=notes.set_up_by,
         causes=list(failure.causes),
         hung=notes.hung,
-        # A failure that names its fault gets no result until all other checks have ended.
-        fault="" if scene.expects_failure else failure.fault,
-        faults=list(failure.faults),
-        has_held=failure.has_held,
     )
     tried = [] if failure.steps else scene.tried
     outcome = Outcome(

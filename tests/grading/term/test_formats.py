@@ -24,7 +24,7 @@ def shape(kind):
 print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
 """
 # An older grader would drop a field that it lacks. So raise results.VERSION, and add a row here.
-DIGESTS = {15: "425f3610e850"}
+DIGESTS = {15: "0de692a5ba43"}
 
 
 def stored_today():
