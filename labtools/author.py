@@ -6,27 +6,27 @@ grader's own lane. `can_be_ordered` explains FOREVER and IMPOSSIBLE.
 """
 
 from labtools.common.waiting import pass_time
-from labtools.grading.common.files import sources
-from labtools.grading.harness.calls import Caller
-from labtools.grading.harness.cluster import Cluster
-from labtools.grading.harness.cluster_client import ClusterClient
-from labtools.grading.harness.grpc_peer import GrpcPeer
-from labtools.grading.harness.grpc_relay import Relay as GrpcRelay
-from labtools.grading.harness.grpc_relay import await_server
-from labtools.grading.harness.grpc_relay import serve as serve_rpcs
-from labtools.grading.harness.grpc_server import GrpcServer
-from labtools.grading.harness.lab import Lab, Signs, Variation, check, scenario_of
-from labtools.grading.harness.network import Fault
-from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
-from labtools.grading.harness.ports import listening_ports
-from labtools.grading.harness.program import HOST, Program
-from labtools.grading.harness.protos import status_of
-from labtools.grading.harness.scenarios import each_row, relying_on, setting_up
-from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import Span
-from labtools.grading.harness.tcp import TcpPeer
-from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
-from labtools.grading.harness.verdicts import (
+from labtools.datatypes.files import sources
+from labtools.harness.calls import Caller
+from labtools.harness.cluster import Cluster
+from labtools.harness.cluster_client import ClusterClient
+from labtools.harness.grpc_peer import GrpcPeer
+from labtools.harness.grpc_relay import Relay as GrpcRelay
+from labtools.harness.grpc_relay import await_server
+from labtools.harness.grpc_relay import serve as serve_rpcs
+from labtools.harness.grpc_server import GrpcServer
+from labtools.harness.lab import Lab, Signs, Variation, check, scenario_of
+from labtools.harness.network import Fault
+from labtools.harness.pictures import Box, RingPicture, RowsPicture
+from labtools.harness.ports import listening_ports
+from labtools.harness.program import HOST, Program
+from labtools.harness.protos import status_of
+from labtools.harness.scenarios import each_row, relying_on, setting_up
+from labtools.harness.scene import Scene
+from labtools.harness.steps import Span
+from labtools.harness.tcp import TcpPeer
+from labtools.harness.udp import Datagram, UdpPeer, UdpRelay
+from labtools.harness.verdicts import (
     Failed,
     NothingToJudge,
     NotReached,
@@ -36,10 +36,10 @@ from labtools.grading.harness.verdicts import (
     expect,
     require,
 )
-from labtools.grading.harness.waits import failure, wait
-from labtools.grading.harness.wire import Recorder as TcpRelay
-from labtools.grading.harness.wire import Segment
-from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
+from labtools.harness.waits import failure, wait
+from labtools.harness.wire import Recorder as TcpRelay
+from labtools.harness.wire import Segment
+from labtools.harness.zmq_peer import ZmqMessage, ZmqPeer
 from labtools.records.calls import Call
 from labtools.records.history import History, Record
 from labtools.records.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered

@@ -13,13 +13,13 @@ import tempfile
 from pathlib import Path
 
 from labtools.common import watchdog
-from labtools.grading.common.files import Unusable, work_files
-from labtools.grading.common.jobs import Findings, Job
-from labtools.grading.harness.scene import Scene
+from labtools.datatypes.files import Unusable, work_files
+from labtools.datatypes.jobs import Findings, Job
 from labtools.grading.loader import known
 from labtools.grading.runner import stubs
-from labtools.grading.sandbox.plain import Sandbox
 from labtools.grading.submissions import Found, find_lab
+from labtools.harness.scene import Scene
+from labtools.sandbox.plain import Sandbox
 
 _AS_IN_A_CHECK = "PYTHONPATH", "PYTHONUNBUFFERED", "PYTHONUTF8"
 _STUB = re.compile(r"(.+)_pb2(?:_grpc)?\.py")

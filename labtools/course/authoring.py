@@ -20,10 +20,10 @@ from labtools.catalog import LAB_NAME, PACKAGE
 from labtools.common.arguments import Parser
 from labtools.course.files import abridged, write_missing
 from labtools.course.starter import starter
+from labtools.datatypes.files import Unusable, work_files
+from labtools.datatypes.results import LOST, NO_BUILD, UNOBSERVED, LabResult, Result
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli
-from labtools.grading.common.files import Unusable, work_files
-from labtools.grading.common.results import LOST, NO_BUILD, UNOBSERVED, LabResult, Result
 from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known

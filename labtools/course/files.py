@@ -4,7 +4,7 @@ import zipfile
 from collections.abc import Iterable
 from pathlib import Path
 
-from labtools.grading.common.files import LIBRARIES
+from labtools.datatypes.files import LIBRARIES
 
 Files = dict[str, str]  # texts by relative path, with / between folders
 

@@ -16,9 +16,9 @@ from labtools.course import rubric, tutorial
 from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter, with_checks
 from labtools.course.templates import render
+from labtools.datatypes.results import Test
+from labtools.datatypes.simulations import RUNS
 from labtools.grading.commands import cli
-from labtools.grading.common.results import Test
-from labtools.grading.common.simulations import RUNS
 from labtools.grading.loader import known
 from labtools.grading.runner import given_lines
 from labtools.grading.submissions import Unusable, tasks
@@ -33,15 +33,19 @@ from labtools.grading.submissions.rubrics import (
 
 GRADER = (
     "*.py",
+    "checks/**/*.py",
+    "checks/*/about.txt",
     "common/*.py",
     "course/__init__.py",
+    "datatypes/*.py",
     "demo/__init__.py",
     "grading/**/*.py",
-    "grading/checks/*/about.txt",
     "grading/reports/templates/[a-z]*",
+    "harness/*.py",
     "launcher/**/*.py",
     "records/*.py",
     "rules/**/*.py",
+    "sandbox/*.py",
     "scenarios/*.py",
     "simulation/**/*.py",
     "slicing/*.py",

@@ -9,8 +9,8 @@ from labtools import __version__
 from labtools.catalog import REQUIRED, label
 from labtools.common.arguments import Parser
 from labtools.course.files import write_missing
+from labtools.datatypes.results import Test
 from labtools.grading.commands import cli
-from labtools.grading.common.results import Test
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 

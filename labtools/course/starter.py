@@ -9,8 +9,8 @@ from pathlib import Path
 from labtools.catalog import EARLIER_WORK, TASKS, LabId, label, plain_folder
 from labtools.common.arguments import Parser
 from labtools.course.files import Files, abridged, write_missing
-from labtools.grading.common.files import LIBRARIES, Unusable, is_library, verbatim, work_files
-from labtools.grading.common.results import Test
+from labtools.datatypes.files import LIBRARIES, Unusable, is_library, verbatim, work_files
+from labtools.datatypes.results import Test
 from labtools.grading.loader import gaps, known
 from labtools.grading.submissions.tables import located, read_text
 

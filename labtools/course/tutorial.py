@@ -11,8 +11,8 @@ from pathlib import Path
 from labtools.catalog import REPLICATION, ROOT, LabId, label, slug
 from labtools.course.files import Files
 from labtools.course.templates import render
-from labtools.grading.common.files import verbatim
-from labtools.grading.common.results import Test
+from labtools.datatypes.files import verbatim
+from labtools.datatypes.results import Test
 
 SOURCE = ROOT / "docs" / "tutorial"
 FOLDER = "tutorial"  # in a kit

@@ -25,9 +25,9 @@ from labtools.common.arguments import Parser
 from labtools.launcher.children import Child, Command, StudentChild, Work, show
 from labtools.watching.ports import PAGES
 lazy from labtools import lab_folder
-lazy from labtools.grading.sandbox.plain import copy_work
 lazy from labtools.launcher import rehearsal
 lazy from labtools.launcher.live import chord, raft, session
+lazy from labtools.sandbox.plain import copy_work
 
 SIGNAL_INTERVAL = 0.1  # s between two chances for a signal handler to run
 DEFAULT_M = 5  # bits of an id in the ring

@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 from labtools import lab_folder
 from labtools.author import HOST, Failed, Program, Scene, await_server, require
+from labtools.checks.habits import CommandLines, Role, changed_copy
+from labtools.checks.lab05.programs import NODE, REGISTRY
+from labtools.checks.lab06.programs.habits import SERVER
+from labtools.checks.lab06.programs.server import configure
 from labtools.common import system
-from labtools.grading.checks.habits import CommandLines, Role, changed_copy
-from labtools.grading.checks.lab05.programs import NODE, REGISTRY
-from labtools.grading.checks.lab06.programs.habits import SERVER
-from labtools.grading.checks.lab06.programs.server import configure
-from labtools.grading.common.files import sources
+from labtools.datatypes.files import sources
 from labtools.grading.runner import stray_imports
 from labtools.grading.submissions import Found
 from labtools.launcher import _hosts

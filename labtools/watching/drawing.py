@@ -14,9 +14,9 @@ import jinja2
 
 from labtools.author import HOST
 from labtools.common.words import plain
-from labtools.grading.harness.pictures import as_json
 from labtools.grading.reports import pages
 from labtools.grading.reports.diagram import Row
+from labtools.harness.pictures import as_json
 from labtools.watching import web_server
 from labtools.watching.disturbances import disturbance
 from labtools.watching.views import LONGEST_TEXT, ProgramView

@@ -3,7 +3,7 @@
 import shutil
 from pathlib import Path
 
-from labtools.grading.common.files import sources, work_files
+from labtools.datatypes.files import sources, work_files
 from labtools.grading.runner import stray_imports
 
 

@@ -5,8 +5,8 @@ from typing import Any, NamedTuple
 
 from labtools.author import Box, Unsafe
 from labtools.common.words import cut
-from labtools.grading.harness.pictures import as_json
 from labtools.grading.reports.diagram import Row
+from labtools.harness.pictures import as_json
 
 LONGEST_TEXT = 1500  # characters of a text that the mouse or a click brings up
 _LINE_WIDTH = 300  # characters of a line in a row of the diagram

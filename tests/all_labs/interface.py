@@ -13,9 +13,9 @@ from pathlib import Path
 from labtools import author, clients, testing
 from labtools.__main__ import COMMANDS
 from labtools.catalog import ROOT
-from labtools.grading.harness.network import Network
-from labtools.grading.harness.protos import Services
-from labtools.grading.harness.steps import Steps
+from labtools.harness.network import Network
+from labtools.harness.protos import Services
+from labtools.harness.steps import Steps
 from labtools.records.trace import Trace
 from tests.all_labs.scripts import SCRIPTS
 from tests.tools.commands import python

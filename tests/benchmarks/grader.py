@@ -19,7 +19,7 @@ import psutil
 
 from labtools.catalog import REPLICATION, REQUIRED, ROOT, label
 from labtools.common.waiting import Failure
-from labtools.grading.common.simulations import SIMULATED_LABS
+from labtools.datatypes.simulations import SIMULATED_LABS
 from tests.benchmarks import semester
 from tests.benchmarks.measure import Goal, Peer, Row
 from tests.benchmarks.processes import earlier_release, folder

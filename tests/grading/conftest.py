@@ -5,11 +5,11 @@ import contextlib
 import pytest
 
 from labtools.author import Scene
+from labtools.datatypes.jobs import Job
 from labtools.grading.commands import check_lab, cli
-from labtools.grading.common.jobs import Job
-from labtools.grading.harness.protos import Services
-from labtools.grading.sandbox.plain import Sandbox
 from labtools.grading.term import similarity
+from labtools.harness.protos import Services
+from labtools.sandbox.plain import Sandbox
 from tests.grading.failing import CHECKS, PROTO, THREADS
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, lab1, write_rubric

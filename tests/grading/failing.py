@@ -6,8 +6,8 @@ import sys
 from dataclasses import replace
 
 from labtools.catalog import ROOT, plain_folder
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.runner.line_log import LineLog
 from labtools.grading.runner.source import Sources
 from tests.grading.samples import put
@@ -15,7 +15,7 @@ from tests.support.edits import change, copy_to_edit
 
 CHECKS = """
 from labtools.author import *
-from labtools.grading.harness import grpc_server
+from labtools.harness import grpc_server
 
 lab = Lab("store", programs={"server": "server.py PORT"})
 
@@ -62,7 +62,7 @@ asyncio.run(main())
 """
 THREADS = re.sub(r"async |await |\.aio|asyncio.run", "", ASYNCIO).replace("asyncio.", "time.")
 TRACING = """import runpy, sys
-from labtools.grading.sandbox import tracer
+from labtools.sandbox import tracer
 from labtools.slicing import usage, values
 sys.modules.update(_labs_usage=usage, _labs_values=values)
 tracer.install(sys.argv[1], sys.argv[2], "server")

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from itertools import pairwise
 
-from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture, as_json
+from labtools.harness.pictures import Box, RingPicture, RowsPicture, as_json
 from labtools.records.trace import Event
 from tests.grading.samples import result
 

@@ -8,9 +8,9 @@ from contextlib import suppress
 from unittest import mock
 
 from labtools.author import Failed
-from labtools.grading.checks.lab05 import steps, subject
-from labtools.grading.checks.lab05.topology import Topology
-from labtools.grading.harness.verdicts import LeftOut
+from labtools.checks.lab05 import steps, subject
+from labtools.checks.lab05.topology import Topology
+from labtools.harness.verdicts import LeftOut
 from labtools.records.trace import Trace
 
 

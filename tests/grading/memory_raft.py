@@ -14,12 +14,12 @@ from unittest import mock
 
 from labtools.author import Failed, Spoiled
 from labtools.catalog import ROOT
-from labtools.grading.checks.lab06.driver import subject
-from labtools.grading.checks.lab06.driver.link import Answer, PeerCall
-from labtools.grading.checks.lab06.driver.wire import Dialect
-from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06b.driver.wire import LogWire
-from labtools.grading.harness.steps import Steps
+from labtools.checks.lab06.driver import subject
+from labtools.checks.lab06.driver.link import Answer, PeerCall
+from labtools.checks.lab06.driver.wire import Dialect
+from labtools.checks.lab06.programs.habits import Habits
+from labtools.checks.lab06b.driver.wire import LogWire
+from labtools.harness.steps import Steps
 from labtools.records.trace import Trace
 from labtools.rules.specs import lab6 as spec
 from labtools.rules.specs.lab6 import ME, Entry

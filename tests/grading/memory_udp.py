@@ -12,12 +12,12 @@ from unittest.mock import Mock
 
 from labtools.author import HOST
 from labtools.catalog import plain_folder
-from labtools.grading.checks.lab01 import client, disk, fake_client, fake_server, peers, server
-from labtools.grading.checks.lab01.protocol import OWN_NAME, Habits
-from labtools.grading.harness.row_paths import RowPaths
-from labtools.grading.harness.scenarios import RowCount
-from labtools.grading.harness.steps import Steps
-from labtools.grading.harness.verdicts import LeftOut
+from labtools.checks.lab01 import client, disk, fake_client, fake_server, peers, server
+from labtools.checks.lab01.protocol import OWN_NAME, Habits
+from labtools.harness.row_paths import RowPaths
+from labtools.harness.scenarios import RowCount
+from labtools.harness.steps import Steps
+from labtools.harness.verdicts import LeftOut
 from labtools.records.trace import Trace
 
 

@@ -6,9 +6,9 @@ import zipfile
 from pathlib import Path
 
 from labtools.catalog import plain_folder
+from labtools.datatypes import results
+from labtools.datatypes.results import PASSED, LabResult, Result
 from labtools.grading import reports
-from labtools.grading.common import results
-from labtools.grading.common.results import PASSED, LabResult, Result
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import Overview
 from labtools.grading.submissions import Overrides, Roster, Submission, tables

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import psutil
 
 from labtools.catalog import plain_folder
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from tests.support.edits import copy_to_edit
 from tests.tools import commands
 

@@ -5,7 +5,7 @@ from google.protobuf.struct_pb2 import Struct
 from google.protobuf.type_pb2 import Field, Type
 from google.protobuf.wrappers_pb2 import StringValue
 
-from labtools.grading.harness.addresses import with_ports
+from labtools.harness.addresses import with_ports
 
 
 def swap(number):

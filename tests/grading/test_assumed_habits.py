@@ -9,13 +9,13 @@ from unittest.mock import Mock
 import pytest
 
 from labtools.author import Failed
-from labtools.grading.checks.lab01 import client, server
-from labtools.grading.checks.lab01 import habits as lab1
-from labtools.grading.checks.lab01.protocol import Dialect, Habits
-from labtools.grading.checks.lab02.habits import meanings
-from labtools.grading.checks.lab04.messages import in_order
-from labtools.grading.checks.lab05 import subject
-from labtools.grading.checks.lab05.model import Entry
+from labtools.checks.lab01 import client, server
+from labtools.checks.lab01 import habits as lab1
+from labtools.checks.lab01.protocol import Dialect, Habits
+from labtools.checks.lab02.habits import meanings
+from labtools.checks.lab04.messages import in_order
+from labtools.checks.lab05 import subject
+from labtools.checks.lab05.model import Entry
 from tests.grading import memory_chord
 from tests.grading.memory_udp import World
 

@@ -7,11 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.author import Call, Failed, Unsafe, each_row, require, setting_up
+from labtools.datatypes.failures import Failure
 from labtools.grading import reports
-from labtools.grading.common.failures import Failure
-from labtools.grading.harness import blame
 from labtools.grading.reports import words
 from labtools.grading.runner import judge
+from labtools.harness import blame
 from tests.grading.failing import THREADS, planted
 from tests.grading.samples import lab, put, result
 from tests.support.edits import change

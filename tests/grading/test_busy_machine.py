@@ -9,15 +9,15 @@ from dataclasses import replace
 import pytest
 
 from labtools.common.waiting import wait_until
+from labtools.datatypes import results
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.jobs import Findings, Job, Outcome
 from labtools.grading import reports
-from labtools.grading.common import results
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.jobs import Findings, Job, Outcome
 from labtools.grading.engine import grade
 from labtools.grading.engine.listener import Listener
-from labtools.grading.harness import delays
 from labtools.grading.runner import budget
 from labtools.grading.runner.machine import Machine
+from labtools.harness import delays
 from tests.grading.samples import put, write_reports
 from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 from tests.grading.test_tries import graded, row
@@ -99,9 +99,7 @@ def test_real_programs_on_a_busy_machine(
 ):
     monkeypatch.setattr(budget.OtherLoad, "is_high_since", lambda self, begun: True)
     # The checks are imported in the process that measures the delays.
-    always_late = (
-        "from labtools.grading.harness import delays\ndelays.MAX_LATE = delays.STALL = -1\n"
-    )
+    always_late = "from labtools.harness import delays\ndelays.MAX_LATE = delays.STALL = -1\n"
     monkeypatch.setattr(delays, "MAX_LATE", delays.MAX_LATE)
     monkeypatch.setattr(delays, "STALL", delays.STALL)
     put(tmp_path, {"lab/checks.py": always_late + ADDER, "work/server.py": source})

@@ -9,9 +9,9 @@ from xml.etree import ElementTree
 
 import pytest
 
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.results import as_json, from_json
 from labtools.grading import reports
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.results import as_json, from_json
 from labtools.grading.reports import console, words
 from labtools.grading.reports.pictures import layout
 from labtools.records.trace import Event

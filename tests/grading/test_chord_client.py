@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from labtools.author import Call
-from labtools.grading.checks.lab05 import terminal
+from labtools.checks.lab05 import terminal
 
 CALLS = "it calls"
 REPLY = "the reply comes"

@@ -6,8 +6,8 @@ import pytest
 from google.protobuf.type_pb2 import Field
 
 from labtools.author import Call
-from labtools.grading.checks.lab05.departure import Departure
-from labtools.grading.checks.lab05.steps import Answer, Ask, Key
+from labtools.checks.lab05.departure import Departure
+from labtools.checks.lab05.steps import Answer, Ask, Key
 
 POLL = SimpleNamespace(name="populate_finger_table")
 DEPARTURE = Departure("leaver", "neighbour", began=10.0, keys=["key", "stored"])

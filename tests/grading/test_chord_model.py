@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.author import Failed, Unsafe
-from labtools.grading.checks.lab05 import concurrency, fingers, handoffs, keys, model, traffic
-from labtools.grading.checks.lab05.steps import Answer, Ask, Key, Table
-from labtools.grading.checks.lab05.topology import Topology
+from labtools.checks.lab05 import concurrency, fingers, handoffs, keys, model, traffic
+from labtools.checks.lab05.steps import Answer, Ask, Key, Table
+from labtools.checks.lab05.topology import Topology
 from tests.grading.memory_chord import Ring, changed, failures
 from tests.support.marks import next_stage, one_now
 

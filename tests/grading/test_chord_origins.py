@@ -7,9 +7,9 @@ from google.protobuf.struct_pb2 import ListValue
 from google.protobuf.wrappers_pb2 import StringValue
 
 from labtools.author import Call
-from labtools.grading.checks.lab05 import origins
-from labtools.grading.checks.lab05.model import Entry
-from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key
+from labtools.checks.lab05 import origins
+from labtools.checks.lab05.model import Entry
+from labtools.checks.lab05.steps import Answer, Ask, Change, Key
 
 KEY = Key(9, 0)
 MISS = Answer(Ask("find", KEY, 24), "kkkkkkkk", False, called=5, returned=6)

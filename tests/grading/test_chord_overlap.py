@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.author import Call
-from labtools.grading.checks.lab05 import overlap
-from labtools.grading.harness.network import Network
+from labtools.checks.lab05 import overlap
+from labtools.harness.network import Network
 
 
 @pytest.mark.parametrize(

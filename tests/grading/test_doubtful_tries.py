@@ -6,8 +6,8 @@ from unittest import mock
 import pytest
 
 from labtools.author import Failed, NotReached, each_row
+from labtools.datatypes.jobs import Outcome
 from labtools.grading import reports
-from labtools.grading.common.jobs import Outcome
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.tries import concluded
 from labtools.grading.runner.judge import verdict

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from labtools.catalog import DURABILITY, REPLICATION, REQUIRED, ROOT, TASKS, label, plain_folder
-from labtools.grading.common.files import work_files
+from labtools.datatypes.files import work_files
 from labtools.grading.loader import gaps, known
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
 from labtools.grading.submissions.folders import lab_in_name

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import DURABILITY, REPLICATION, plain_folder
+from labtools.datatypes import results
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.jobs import WALK, Outcome
 from labtools.grading import reports, submissions
-from labtools.grading.common import results
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.jobs import WALK, Outcome
 from labtools.grading.engine import grade
 from labtools.grading.loader import known
 from tests.grading.scripted import ScriptedMachine

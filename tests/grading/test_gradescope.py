@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.common.waiting import wait_until
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.commands import gradescope
-from labtools.grading.common.jobs import Outcome
 from labtools.grading.runner import budget
 from tests.grading.scripted import HANGS, lab1
 

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from labtools import sandbox
 from labtools.__main__ import main
 from labtools.catalog import plain_folder
-from labtools.grading import sandbox
 from tests.grading.scripted import write_rubric
 from tests.support.edits import copy_to_edit
 from tests.support.machine import needs_programs

@@ -9,8 +9,8 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.commands import grade_class as grading
-from labtools.grading.common.jobs import Outcome
 from tests.grading.samples import contents
 from tests.grading.scripted import HANGS, lab1, python, running, scores
 

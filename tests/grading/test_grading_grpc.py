@@ -9,10 +9,10 @@ import pytest
 from google.protobuf.message_factory import GetMessageClass
 
 from labtools.author import Caller
+from labtools.checks.lab05.answers import Result, ids_in, peers_in, replied, verdict
 from labtools.common.ports import free_port
-from labtools.grading.checks.lab05.answers import Result, ids_in, peers_in, replied, verdict
-from labtools.grading.harness.grpc_relay import Call, Relay, serve
-from labtools.grading.harness.protos import Services
+from labtools.harness.grpc_relay import Call, Relay, serve
+from labtools.harness.protos import Services
 from labtools.records.messages import fill, show, unfold
 from labtools.rules.messages import agrees, build, numbers
 

@@ -6,13 +6,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from labtools.grading.checks import primes
-from labtools.grading.checks.habits import Role
-from labtools.grading.checks.lab01.protocol import DATA
-from labtools.grading.checks.lab02.peers import Dialect, results
-from labtools.grading.checks.lab02.used_names import names_used_by
-from labtools.grading.harness.protos import Services
+from labtools.checks import primes
+from labtools.checks.habits import Role
+from labtools.checks.lab01.protocol import DATA
+from labtools.checks.lab02.peers import Dialect, results
+from labtools.checks.lab02.used_names import names_used_by
 from labtools.grading.runner.judge import without_folders
+from labtools.harness.protos import Services
 from labtools.records.messages import fill, unfold
 
 

@@ -7,14 +7,14 @@ from dataclasses import replace
 import pytest
 
 from labtools.catalog import plain_folder
-from labtools.grading.checks.habits import unless_failed_before
+from labtools.checks.habits import unless_failed_before
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.jobs import Job, Outcome
 from labtools.grading.commands import check_lab
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.jobs import Job, Outcome
 from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
-from labtools.grading.harness.verdicts import Failed
 from labtools.grading.reports import console
+from labtools.harness.verdicts import Failed
 from tests.grading.failing import ASYNCIO, planted
 from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put

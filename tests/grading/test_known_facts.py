@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.author import Call, fill
-from labtools.grading.checks.lab05.answers import Result, given_id, quoted
+from labtools.checks.lab05.answers import Result, given_id, quoted
 from tests.grading.failing import planted
 from tests.support.edits import change_once
 

@@ -6,10 +6,10 @@ import tempfile
 
 import pytest
 
+from labtools import sandbox
 from labtools.catalog import plain_folder
 from labtools.common import temporary
-from labtools.grading import sandbox
-from labtools.grading.common.jobs import Job, Outcome
+from labtools.datatypes.jobs import Job, Outcome
 from labtools.grading.runner.lacks import Lacks
 from tests.support.marks import next_stage
 from tests.tools.commands import python

@@ -3,9 +3,9 @@
 import pytest
 
 from labtools.author import each_row, require
-from labtools.grading.harness import late_tracebacks
-from labtools.grading.harness.delays import Delays
 from labtools.grading.runner import judge
+from labtools.harness import late_tracebacks
+from labtools.harness.delays import Delays
 from tests.grading.failing import planted
 
 NEVER = 3600  # s; a wait that takes its whole limit hangs the test

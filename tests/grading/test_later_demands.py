@@ -10,7 +10,7 @@ import pytest
 from labtools import __version__
 from labtools.catalog import REPLICATION, TASKS, label, plain_folder
 from labtools.course import kit, rubric
-from labtools.grading.common.editions import LATER_RULES
+from labtools.datatypes.editions import LATER_RULES
 from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 from labtools.grading.submissions.rubrics import load_rubric

@@ -11,7 +11,7 @@ import pytest
 
 from labtools import author
 from labtools.catalog import PACKAGE, ROOT
-from labtools.grading.harness.network import Network
+from labtools.harness.network import Network
 from tests.support.marks import next_stage
 
 pytestmark = pytest.mark.in_a_row
@@ -77,7 +77,7 @@ def test_no_modules_import_each_other():
 def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
     whole_page = (ROOT / "docs/teachers/authoring.md").read_text("utf-8")
     _, page = whole_page.split("\n## Reference for authors\n")
-    code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
+    code = "".join(path.read_text("utf-8") for path in (PACKAGE / "checks").rglob("*.py"))
     assert not [name for name in author.__all__ if f"`{name}`" not in page]
     offered = [getattr(author, name) for name in author.__all__]
     assert all(member.__doc__ for member in offered if callable(member))

@@ -7,11 +7,11 @@ import pytest
 from google.protobuf.wrappers_pb2 import Int64Value, StringValue
 
 from labtools.author import Call, Failed, History, NothingToJudge
-from labtools.grading.checks.lab02.invariants import Answer, Question, answers_are_the_clients_own
-from labtools.grading.checks.lab04 import peers, several_clients
-from labtools.grading.checks.lab04.invariants import replies_are_the_clients_own
-from labtools.grading.checks.lab04.messages import Habits
-from labtools.grading.checks.primes import sentence
+from labtools.checks.lab02.invariants import Answer, Question, answers_are_the_clients_own
+from labtools.checks.lab04 import peers, several_clients
+from labtools.checks.lab04.invariants import replies_are_the_clients_own
+from labtools.checks.lab04.messages import Habits
+from labtools.checks.primes import sentence
 
 
 def turn(client, number, reply, verdict):

@@ -1,7 +1,7 @@
 """What the network's faults do to a message, and what a failure's trace keeps."""
 
 from labtools.author import Record
-from labtools.grading.harness.network import Network
+from labtools.harness.network import Network
 from labtools.records import trace
 
 THERE = Record(sender="a", receiver="b")

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from labtools.catalog import OPTIONAL, REQUIRED
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.results import LabResult, Result
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.results import LabResult, Result
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.loader import basic_jobs, known
 from labtools.grading.reports import words

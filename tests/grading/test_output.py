@@ -5,8 +5,8 @@ import threading
 
 import pytest
 
-from labtools.grading.harness.output import LAST_LINES, Output
 from labtools.grading.reports import words
+from labtools.harness.output import LAST_LINES, Output
 
 FRAMES = ["    at Server.onError (server.js:1:1)", "main.handleError(0x1)", "panic({0x4a})"] * 7
 

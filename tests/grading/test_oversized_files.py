@@ -8,9 +8,9 @@ from unittest.mock import Mock
 import pytest
 
 from labtools.catalog import plain_folder
+from labtools.checks.lab02.used_names import names_used_by, uses_thread
 from labtools.common.parsing import MAX_PARSED
-from labtools.grading.checks.lab02.used_names import names_used_by, uses_thread
-from labtools.grading.common.files import MAX_FOLDERS, sources
+from labtools.datatypes.files import MAX_FOLDERS, sources
 from labtools.grading.loader import known
 from labtools.grading.runner import machine, stray_imports
 from labtools.grading.runner.given_lines import given_lines

@@ -7,14 +7,14 @@ from textwrap import indent
 
 import pytest
 
+from labtools.datatypes.failures import Excerpt
+from labtools.datatypes.jobs import Outcome
+from labtools.datatypes.results import as_json, from_json
 from labtools.grading import reports
-from labtools.grading.common.failures import Excerpt
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import as_json, from_json
 from labtools.grading.engine import grade
-from labtools.grading.harness.steps import Steps
 from labtools.grading.loader import known
 from labtools.grading.term.migrations.results import upgrade
+from labtools.harness.steps import Steps
 from tests.grading.failing import ASYNCIO, CHECKS, THREADS, failed
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python

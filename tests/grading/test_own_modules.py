@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known

@@ -9,9 +9,9 @@ import pytest
 from labtools.common.words import typed
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
+from labtools.datatypes.jobs import Outcome
 from labtools.grading import reports
 from labtools.grading.commands import check_lab
-from labtools.grading.common.jobs import Outcome
 from labtools.records import wrong_returns
 from tests.grading.failing import planted
 from tests.grading.samples import lab, result

@@ -7,13 +7,13 @@ from unittest import mock
 import pytest
 
 from labtools.author import NotReached
+from labtools.checks.lab06 import leader
+from labtools.checks.lab06.driver.delays import wait_with_extensions
+from labtools.checks.lab06b import repair, succession
+from labtools.checks.lab06b.driver.wire import LogHabits
+from labtools.checks.lab06c import reads
+from labtools.checks.lab06c.driver import lone
 from labtools.common import processor_waits
-from labtools.grading.checks.lab06 import leader
-from labtools.grading.checks.lab06.driver.delays import wait_with_extensions
-from labtools.grading.checks.lab06b import repair, succession
-from labtools.grading.checks.lab06b.driver.wire import LogHabits
-from labtools.grading.checks.lab06c import reads
-from labtools.grading.checks.lab06c.driver import lone
 from tests.grading.memory_raft import MemoryLink, core, failure_of
 
 RIGHT = core()

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from labtools.author import Call, Failed, Unobservable
-from labtools.grading.checks.lab06.programs.added_rpcs import Greetings, awaiting_an_election
+from labtools.checks.lab06.programs.added_rpcs import Greetings, awaiting_an_election
 
 PROTO = """
 syntax = "proto3";

@@ -8,14 +8,14 @@ from unittest import mock
 import pytest
 
 from labtools.author import Failed
-from labtools.grading.checks.lab06.driver import gate
-from labtools.grading.checks.lab06.driver.subject import Subject
-from labtools.grading.checks.lab06.driver.wire import Dialect
-from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06b.driver import gate as log_gate
-from labtools.grading.checks.lab06b.driver.store import BY_INDEX
-from labtools.grading.checks.lab06b.driver.subject import LogSubject
-from labtools.grading.checks.lab06b.succession import no_vote_for_a_shorter_log
+from labtools.checks.lab06.driver import gate
+from labtools.checks.lab06.driver.subject import Subject
+from labtools.checks.lab06.driver.wire import Dialect
+from labtools.checks.lab06.programs.habits import Habits
+from labtools.checks.lab06b.driver import gate as log_gate
+from labtools.checks.lab06b.driver.store import BY_INDEX
+from labtools.checks.lab06b.driver.subject import LogSubject
+from labtools.checks.lab06b.succession import no_vote_for_a_shorter_log
 from labtools.rules.specs import lab6b as spec
 from labtools.rules.specs.lab6 import ME, Entry, RequestVote
 from tests.grading.memory_raft import MemoryLink, core, failure_of

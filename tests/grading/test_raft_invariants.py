@@ -7,7 +7,7 @@ from google.protobuf import message_factory
 
 from labtools.author import Call, History
 from labtools.catalog import plain_folder
-from labtools.grading.checks.lab06.programs.runs import Formed, Restarted, runs
+from labtools.checks.lab06.programs.runs import Formed, Restarted, runs
 from labtools.rules import elections
 
 RULES = [

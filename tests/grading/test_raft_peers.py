@@ -5,9 +5,9 @@ from unittest import mock
 
 import pytest
 
-from labtools.grading.checks.lab06.driver.link import PeerCall
-from labtools.grading.checks.lab06.driver.peers import Peers
-from labtools.grading.checks.lab06c.reads import _backs
+from labtools.checks.lab06.driver.link import PeerCall
+from labtools.checks.lab06.driver.peers import Peers
+from labtools.checks.lab06c.reads import _backs
 from labtools.rules.specs.lab6 import AppendEntries, Entry
 
 READ = SimpleNamespace(called=2, returned=5)

@@ -10,10 +10,10 @@ import pytest
 
 from labtools.author import Failed, Unobservable, Unsafe, setting_up
 from labtools.catalog import REPLICATION
-from labtools.grading.checks.lab06.driver.sharing import table
-from labtools.grading.checks.lab06.driver.subject import ELECTIONS, Subject
-from labtools.grading.checks.lab06b.driver.subject import LogSubject
-from labtools.grading.checks.lab06b.succession import each_election_resets_the_indexes
+from labtools.checks.lab06.driver.sharing import table
+from labtools.checks.lab06.driver.subject import ELECTIONS, Subject
+from labtools.checks.lab06b.driver.subject import LogSubject
+from labtools.checks.lab06b.succession import each_election_resets_the_indexes
 from labtools.grading.loader import known
 from labtools.rules.specs.lab6 import AppendEntries
 from tests.grading.memory_raft import MemoryLink, core, failure_of

@@ -4,8 +4,8 @@ import pytest
 from google.protobuf import descriptor_pb2, descriptor_pool
 
 from labtools.author import Unobservable
-from labtools.grading.checks.lab06.driver.extras import Extras, Sample
-from labtools.grading.checks.lab06b.driver.wire import Template
+from labtools.checks.lab06.driver.extras import Extras, Sample
+from labtools.checks.lab06b.driver.wire import Template
 from labtools.rules.messages import build
 from labtools.rules.specs.lab6 import AppendEntries
 from labtools.rules.specs.lab6b import Entry

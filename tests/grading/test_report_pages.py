@@ -2,8 +2,8 @@
 
 import pytest
 
-from labtools.grading.common.failures import Excerpt, Failure
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.failures import Excerpt, Failure
+from labtools.datatypes.simulations import Simulation
 from labtools.records.trace import Event
 from tests.grading.failures import logs, routing_loop
 from tests.grading.samples import a_class, lab, result, write_reports

@@ -6,8 +6,8 @@ from xml.etree import ElementTree
 
 import pytest
 
+from labtools.datatypes.results import BUSY, as_json, from_json
 from labtools.grading import reports
-from labtools.grading.common.results import BUSY, as_json, from_json
 from labtools.grading.submissions import Student, Submission
 from labtools.grading.term.migrations.results import upgrade
 from labtools.records.trace import Event

@@ -5,13 +5,13 @@ from copy import deepcopy
 from dataclasses import replace
 from types import SimpleNamespace
 
-from labtools.grading.common import results
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import LabResult
+from labtools.datatypes import results
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.jobs import Outcome
+from labtools.datatypes.results import LabResult
 from labtools.grading.engine.rescoring import rescored
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts
-from labtools.grading.harness.scenarios import relying_on
+from labtools.harness.scenarios import relying_on
 
 NAMES = "abcde"
 CHECKS = {name: SimpleNamespace(test=name, excused_by=[], invariants=[]) for name in NAMES}

@@ -92,7 +92,7 @@ def site(tmp_path):
     copy_to_edit(PACKAGE, real / "labtools", symlinks=True)
     copy_to_edit(plain_folder(1), real / "labtools/labs/lab01_udp/plain")  # as a wheel has it
     shutil.copy(typing_extensions.__file__, real)
-    package = real / "labtools/grading/checks/lab01"
+    package = real / "labtools/checks/lab01"
     shutil.rmtree(package)
     package.mkdir()
     (package / "__init__.py").write_text(CHECKS)
@@ -263,7 +263,7 @@ time.sleep(300)
 def test_a_killed_program_leaves_nothing_in_shared_memory(site, before, options):
     if not options:
         checks = CHECKS.replace("server.ends(60)", "server.expect('locked', timeout=60)")
-        (site / "labtools/grading/checks/lab01/__init__.py").write_text(checks)
+        (site / "labtools/checks/lab01/__init__.py").write_text(checks)
     lab1(site / "subs/eve", LOCKS)
     own_shm = 'mount -t tmpfs none /dev/shm && "$@" >&2; ls /dev/shm'
     before = ["unshare", "-rm", "sh", "-c", own_shm, "-", *before]
@@ -275,7 +275,7 @@ def test_a_killed_program_leaves_nothing_in_shared_memory(site, before, options)
 @under_landlock
 def test_a_program_that_needs_tmp_is_not_judged_under_landlock(site, before):
     checks = CHECKS.replace("server.ends(60)", "server.expect('ready')")
-    (site / "labtools/grading/checks/lab01/__init__.py").write_text(checks)
+    (site / "labtools/checks/lab01/__init__.py").write_text(checks)
     lab1(site / "subs/eve", f"open('/tmp/{uuid.uuid4()}', 'w'); print('ready')")
     ran = python("labtools", *ARGUMENTS, before=before, cwd=site)
     assert ran.returncode == 2 and "eve is not judged" in ran.stderr

@@ -7,14 +7,14 @@ from dataclasses import replace
 import pytest
 
 from labtools.author import Failed, Unsafe, check, each_row, expect, scenario_of, setting_up
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.jobs import WALK, Outcome
 from labtools.grading import submissions
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.jobs import WALK, Outcome
 from labtools.grading.engine import grade
-from labtools.grading.harness.scenarios import RowCount
 from labtools.grading.loader import known
 from labtools.grading.reports.words import progress, to_repeat
 from labtools.grading.runner.machine import Machine
+from labtools.harness.scenarios import RowCount
 from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine

@@ -8,9 +8,9 @@ import psutil
 import pytest
 
 from labtools.author import Failed, Unobservable, wait
-from labtools.grading.common.jobs import Job
-from labtools.grading.harness import ports, program, waits
+from labtools.datatypes.jobs import Job
 from labtools.grading.runner import judge
+from labtools.harness import ports, program, waits
 from tests.support.machine import needs_ipv6
 from tests.support.marks import one_now
 
@@ -145,15 +145,15 @@ def any_system(request, monkeypatch):
 
 
 def test_a_silent_client_that_is_idle_is_ready(scene, monkeypatch, any_system):
-    monkeypatch.setattr("labtools.grading.harness.scene.PROMPT_TIME", 0)
-    monkeypatch.setattr("labtools.grading.harness.scene.START_TIME", NEVER)
+    monkeypatch.setattr("labtools.harness.scene.PROMPT_TIME", 0)
+    monkeypatch.setattr("labtools.harness.scene.START_TIME", NEVER)
     (scene.folder / "client.py").write_text("print(input() * 2)")
     scene.scripts["client"] = "client.py"
     assert scene.start_client().ask("ab", "abab", "the line twice", NEVER)
 
 
 def test_a_client_that_still_computes_is_awaited(scene, monkeypatch, any_system):
-    monkeypatch.setattr("labtools.grading.harness.scene.PROMPT_TIME", 0)
+    monkeypatch.setattr("labtools.harness.scene.PROMPT_TIME", 0)
     (scene.folder / "client.py").write_text("sum(range(10**7)); print('up'); input()")
     scene.scripts["client"] = "client.py"
     assert scene.start_client().out in ("up", "up\n")  # The newline is a write of its own.

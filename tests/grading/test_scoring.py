@@ -8,9 +8,9 @@ import pytest
 
 from labtools.author import check
 from labtools.catalog import ROOT
-from labtools.grading.common import results
-from labtools.grading.common.failures import Failure
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes import results
+from labtools.datatypes.failures import Failure
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.engine.scoring import Tally
 from labtools.grading.engine.tries import concluded
 from labtools.grading.reports import words

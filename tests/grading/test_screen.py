@@ -8,9 +8,9 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
+from labtools.datatypes.failures import Excerpt, Failure
 from labtools.grading import reports
 from labtools.grading.commands.progress import Lines
-from labtools.grading.common.failures import Excerpt, Failure
 from labtools.grading.engine.options import gate_of
 from labtools.grading.reports import console
 from tests.grading.failing import planted

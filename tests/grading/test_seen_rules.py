@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from labtools.catalog import REPLICATION
-from labtools.grading.checks.lab06.elections import three_of_five_are_enough
-from labtools.grading.checks.lab06b.driver.store import BY_INDEX
-from labtools.grading.common import results, seen_rules
-from labtools.grading.common.failures import Failure, Kind
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import LabResult
-from labtools.grading.common.simulations import SIMULATED_LABS
+from labtools.checks.lab06.elections import three_of_five_are_enough
+from labtools.checks.lab06b.driver.store import BY_INDEX
+from labtools.datatypes import results, seen_rules
+from labtools.datatypes.failures import Failure, Kind
+from labtools.datatypes.jobs import Outcome
+from labtools.datatypes.results import LabResult
+from labtools.datatypes.simulations import SIMULATED_LABS
 from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts

@@ -11,13 +11,13 @@ import pytest
 
 from labtools.catalog import REPLICATION
 from labtools.common.waiting import wait_until
+from labtools.datatypes.examples import FailedExample
+from labtools.datatypes.failures import Excerpt, Failure, Kind
+from labtools.datatypes.jobs import EXAMPLES, Outcome
 from labtools.grading import reports, submissions
 from labtools.grading.commands import check_lab
 from labtools.grading.commands.progress import Lines
 from labtools.grading.commands.suspects import suspects
-from labtools.grading.common.examples import FailedExample
-from labtools.grading.common.failures import Excerpt, Failure, Kind
-from labtools.grading.common.jobs import EXAMPLES, Outcome
 from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric

@@ -7,16 +7,16 @@ from dataclasses import asdict
 
 import pytest
 
+from labtools import sandbox
 from labtools.catalog import DURABILITY, REPLICATION, plain_folder
-from labtools.grading import sandbox
-from labtools.grading.common.jobs import SIMULATION, Job
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.jobs import SIMULATION, Job
+from labtools.datatypes.simulations import Simulation
 from labtools.grading.engine import grade
 from labtools.grading.engine.options import Options
 from labtools.grading.reports.simulations import verdict
 from labtools.grading.runner import simulating
 from labtools.grading.runner.machine import Machine
-from labtools.grading.sandbox.plain import Sandbox
+from labtools.sandbox.plain import Sandbox
 from labtools.simulation.search.shrinking import GIVEN_UP
 from tests.grading.scripted import running, scores, write_rubric
 from tests.simulation.bugs import OWN_VOTE_IS_ENOUGH, SECOND_VOTE, with_bugs

@@ -7,7 +7,7 @@ from types import SimpleNamespace as Fake
 import pytest
 
 from labtools.author import FOREVER, Spoiled, Unsafe
-from labtools.grading.checks.lab06c.driver.store import Store
+from labtools.checks.lab06c.driver.store import Store
 from labtools.records.operations import Operation
 from labtools.rules.specs import lab6c as spec
 

@@ -8,8 +8,8 @@ import pytest
 
 from labtools.catalog import REPLICATION
 from labtools.grading import submissions
-from labtools.grading.harness import commands
 from labtools.grading.submissions import Roster, Student, Submission, Unusable
+from labtools.harness import commands
 from tests.grading import samples
 from tests.grading.samples import put, result
 

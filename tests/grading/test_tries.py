@@ -3,9 +3,9 @@
 import pytest
 
 from labtools.catalog import plain_folder
+from labtools.datatypes import results
+from labtools.datatypes.jobs import Findings, Outcome
 from labtools.grading import submissions
-from labtools.grading.common import results
-from labtools.grading.common.jobs import Findings, Outcome
 from labtools.grading.engine import grade
 from labtools.grading.reports.words import first_step
 from labtools.records import trace

@@ -3,9 +3,9 @@
 import pytest
 
 from labtools.author import Failed, NotReached, Spoiled, Unsafe
-from labtools.grading.checks.lab01.disk import Target
-from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, Server
-from labtools.grading.checks.lab01.protocol import STALLED
+from labtools.checks.lab01.disk import Target
+from labtools.checks.lab01.fake_client import FIRST, START, FakeClient, Server
+from labtools.checks.lab01.protocol import STALLED
 from labtools.grading.loader import known
 from tests.grading.memory_udp import World
 from tests.support.marks import one_now

@@ -5,11 +5,7 @@ import sys
 
 import pytest
 
-from labtools.grading.checks.lab02.used_names import (
-    names_used_by,
-    uses_multiprocessing_queue,
-    uses_thread,
-)
+from labtools.checks.lab02.used_names import names_used_by, uses_multiprocessing_queue, uses_thread
 
 IMPORTS = "import multiprocessing\n"
 MAKES = f"{IMPORTS}def make():\n    return multiprocessing.Queue()\n"

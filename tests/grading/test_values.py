@@ -14,7 +14,7 @@ from collections import defaultdict, deque, namedtuple
 
 import pytest
 
-from labtools.grading.common.failures import Excerpt, Failure
+from labtools.datatypes.failures import Excerpt, Failure
 from labtools.grading.reports import own_lines
 from labtools.slicing.usage import attributes_of
 from labtools.slicing.values import LONGEST, Summarizer

@@ -12,8 +12,8 @@ import sys
 
 import pytest
 
-from labtools.grading import sandbox
-from labtools.grading.sandbox.view import View
+from labtools import sandbox
+from labtools.sandbox.view import View
 from tests.grading.samples import put
 from tests.grading.test_sandbox import LANDLOCK, NAMESPACES
 
@@ -23,7 +23,7 @@ TOOLS = 40
 TOOL = '#!/bin/sh\ncat "$(dirname "$(readlink -f "$0")")/../lib/words"\n'
 IN_A_SANDBOX = """
 import json, sys
-from labtools.grading.common.jobs import Job
+from labtools.datatypes.jobs import Job
 from labtools.grading.runner import judge
 kind, home, tools, script = json.load(sys.stdin)
 box = judge._sandbox(Job(0, "", "", tools=tools, isolation=kind, home=home))

@@ -5,8 +5,8 @@ import textwrap
 import pytest
 
 from labtools.author import Failed, wait
-from labtools.grading.harness import waits
-from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
+from labtools.harness import waits
+from labtools.harness.zmq_peer import ZmqMessage, ZmqPeer
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
 OPENS = """
@@ -92,7 +92,7 @@ def test_the_first_published_message_reaches_a_slow_joiner(scene, binds):
 
 
 def test_a_message_waits_for_the_later_of_two_topics(scene, monkeypatch):
-    monkeypatch.setattr("labtools.grading.harness.zmq_peer._TOPICS_TIME", NEVER)
+    monkeypatch.setattr("labtools.harness.zmq_peer._TOPICS_TIME", NEVER)
     peer = pair(scene, "PUB", "SUB", f"s.subscribe('a'); s.poll(); s.subscribe('b')\n{PRINTS}")
     peer.send(b"a")
     peer.send(b"b")

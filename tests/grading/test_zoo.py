@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import OPTIONAL, REPLICATION, REQUIRED, ROOT
 from labtools.course.starter import starter
-from labtools.grading.common import results
+from labtools.datatypes import results
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from tests.grading.zoo import __main__ as zoo
 from tests.grading.zoo import specimens

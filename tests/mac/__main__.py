@@ -25,8 +25,8 @@ from pathlib import Path
 
 from labtools.catalog import ROOT
 from labtools.common.libc import libc
-from labtools.grading.sandbox import mounts
-from labtools.grading.sandbox.namespaces import CLONE_NEWNET, CLONE_NEWNS, become_root
+from labtools.sandbox import mounts
+from labtools.sandbox.namespaces import CLONE_NEWNET, CLONE_NEWNS, become_root
 
 TMPDIR_LENGTH = 56  # as /private/var/folders/xx/<30 characters>/T
 DESCRIPTORS = 256

@@ -7,7 +7,7 @@ import pytest
 from labtools.catalog import full_folder, plain_folder
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.grading.common.files import digest
+from labtools.datatypes.files import digest
 from labtools.simulation.commands import cli
 from labtools.simulation.commands.options import MEASURED_RUNS, parse_args
 from labtools.simulation.search.shrinking import GIVEN_UP
@@ -77,7 +77,7 @@ def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_
 def test_finding_and_compiling_a_lab_imports_no_check(tmp_path):
     done = python("-c", PREPARE, plain_folder("6c"), tmp_path)
     of_checks = [module for module in done.stdout.split() if ".checks." in module]
-    assert of_checks == ["labtools.grading.checks.signs"], done.stderr
+    assert of_checks == ["labtools.checks.signs"], done.stderr
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from labtools.catalog import plain_folder
-from labtools.grading.common.files import digest
+from labtools.datatypes.files import digest
 from labtools.simulation.commands.options import parse_args
 from tests.simulation.planted import (
     CASES,

@@ -8,7 +8,7 @@ from pathlib import Path
 from google.protobuf import message_factory
 
 from labtools.catalog import plain_folder
-from labtools.grading.harness.protos import Services
+from labtools.harness.protos import Services
 from labtools.records.batch import CLIENT, Batch
 from labtools.records.calls import Call
 from labtools.rules.raft import Judge

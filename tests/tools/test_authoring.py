@@ -11,7 +11,7 @@ from labtools.__main__ import main
 from labtools.catalog import ROOT
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.grading.common.files import Unusable
+from labtools.datatypes.files import Unusable
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import find, pack

@@ -154,4 +154,4 @@ def test_each_docstring_with_examples_names_its_milestone(lab):
 
 def test_a_kit_has_the_examples_and_the_program_that_runs_them():
     files = for_students([5], [test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == 5])
-    assert ">>> " in files["lab5/Node.py"] and "labtools/grading/sandbox/examples.py" in files
+    assert ">>> " in files["lab5/Node.py"] and "labtools/sandbox/examples.py" in files

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from labtools.common.ports import free_port
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.runner import fixed_ports
 from tests.support.edits import change
 from tests.tools.commands import python, score

@@ -8,13 +8,13 @@ import sys
 
 import pytest
 
+from labtools import sandbox
 from labtools.__main__ import main
 from labtools.author import Lab
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.grading import sandbox
-from labtools.grading.common.files import Unusable
-from labtools.grading.common.jobs import BUILD, Job
+from labtools.datatypes.files import Unusable
+from labtools.datatypes.jobs import BUILD, Job
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import gaps, known, recipes
 from labtools.grading.runner import building, judge

@@ -18,8 +18,8 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
-from labtools.grading.sandbox.plain import kill_all
 from labtools.launcher import cli
+from labtools.sandbox.plain import kill_all
 from tests.lab05.example import EXAMPLE
 from tests.support.machine import needs_programs
 from tests.support.marks import one_row_now

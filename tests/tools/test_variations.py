@@ -6,7 +6,7 @@ import pytest
 
 from labtools.__main__ import main
 from labtools.catalog import DURABILITY, plain_folder
-from labtools.grading.common.files import Unusable
+from labtools.datatypes.files import Unusable
 from labtools.grading.loader import known
 from tests.support.edits import change
 from tests.support.marks import next_stage

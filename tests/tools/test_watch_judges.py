@@ -8,8 +8,8 @@ from google.protobuf import message_factory
 
 from labtools.author import Call
 from labtools.catalog import plain_folder
-from labtools.grading.checks.lab05.steps import Ask, Key
-from labtools.grading.harness.protos import Services
+from labtools.checks.lab05.steps import Ask, Key
+from labtools.harness.protos import Services
 from labtools.launcher.live.chord_keys import Keys
 from labtools.records.batch import Batch
 from labtools.rules.coverage import Coverage

@@ -5,8 +5,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.common.words import plain
+from labtools.datatypes.results import LOST, Test
 from labtools.grading.commands import last_failures
-from labtools.grading.common.results import LOST, Test
 from labtools.grading.engine.grade import Grader
 from labtools.grading.runner import attached
 from labtools.grading.submissions import Found, Unusable

@@ -11,13 +11,13 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.common import bars
+from labtools.datatypes import seen_rules
+from labtools.datatypes.results import LabResult
+from labtools.datatypes.simulations import SIMULATED_LABS, Simulation
 from labtools.grading import reports
 from labtools.grading.commands import cli, safety
 from labtools.grading.commands.settings.due_labs import in_words
 from labtools.grading.commands.settings.resolver import Settings
-from labtools.grading.common import seen_rules
-from labtools.grading.common.results import LabResult
-from labtools.grading.common.simulations import SIMULATED_LABS, Simulation
 from labtools.grading.engine.grade import Grader, Method, simulation_in
 from labtools.grading.engine.options import Options
 from labtools.grading.reports import simulations

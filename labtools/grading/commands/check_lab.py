@@ -14,9 +14,9 @@ from textwrap import indent
 
 from labtools.catalog import HAS_SOLUTIONS, label
 from labtools.common.arguments import Parser
+from labtools.datatypes.examples import FailedExample
+from labtools.datatypes.results import LOST, LabResult, Test
 from labtools.grading.commands import cli, lab_folders
-from labtools.grading.common.examples import FailedExample
-from labtools.grading.common.results import LOST, LabResult, Test
 from labtools.grading.engine import second_run
 from labtools.grading.loader import known
 from labtools.grading.submissions import Found, Unusable

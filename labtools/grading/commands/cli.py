@@ -20,9 +20,9 @@ from typing import Protocol
 from labtools.catalog import PACKAGE, LabId, label
 from labtools.common import system
 from labtools.common.words import typed
+from labtools.datatypes.editions import parse_edition
+from labtools.datatypes.simulations import RUNS, SIMULATED_LABS
 from labtools.grading.commands import lab_folders
-from labtools.grading.common.editions import parse_edition
-from labtools.grading.common.simulations import RUNS, SIMULATED_LABS
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, tasks

@@ -6,8 +6,8 @@ No program runs here. Where the stored results do not tell the new mark, it is h
 from dataclasses import replace
 
 from labtools.catalog import LabId
+from labtools.datatypes.results import Test
 from labtools.grading.commands.settings.resolver import Resolver, Settings
-from labtools.grading.common.results import Test
 from labtools.grading.engine.rescoring import rescored
 from labtools.grading.term import basis, decisions, intake, upgrades
 from labtools.grading.term.basis import KEPT, RUBRIC, SCORING, TASK, Basis

@@ -21,9 +21,9 @@ from pathlib import Path
 
 from distributed import Client, Future, Security
 
+from labtools.datatypes.results import LabResult
 from labtools.grading.commands.cli import LATE, installed
 from labtools.grading.commands.safety import require_sandbox
-from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Grader, Method, unjudged
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known

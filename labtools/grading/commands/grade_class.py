@@ -16,6 +16,7 @@ from pathlib import Path
 from labtools.catalog import label
 from labtools.common.arguments import Parser
 from labtools.common.words import counted, typed
+from labtools.datatypes.simulations import SIMULATED_LABS
 from labtools.grading import reports
 from labtools.grading.commands import (
     batch,
@@ -32,7 +33,6 @@ from labtools.grading.commands.settings import due_labs, lines, rule
 from labtools.grading.commands.settings.request import REMEMBERED, Request
 from labtools.grading.commands.settings.resolver import Resolver, Settings
 from labtools.grading.commands.undo import undo
-from labtools.grading.common.simulations import SIMULATED_LABS
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports import simulations
 from labtools.grading.reports.marks import Sheet, most_by_lab

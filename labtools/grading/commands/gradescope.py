@@ -11,10 +11,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import REQUIRED, LabId
+from labtools.datatypes import seen_rules
+from labtools.datatypes.results import LabResult
 from labtools.grading import reports
 from labtools.grading.commands import cli
-from labtools.grading.common import seen_rules
-from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Grader, simulation_in, unjudged
 from labtools.grading.engine.listener import Listener
 from labtools.grading.loader.known import parse_labs

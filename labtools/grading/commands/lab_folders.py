@@ -13,10 +13,10 @@ from pathlib import Path
 
 from labtools.catalog import LAB_NAME, PACKAGE, LabId, label, order
 from labtools.common.words import typed
+from labtools.datatypes.files import Unusable
+from labtools.datatypes.results import Test
 from labtools.grading import submissions
 from labtools.grading.commands.last_failures import cache_folder
-from labtools.grading.common.files import Unusable
-from labtools.grading.common.results import Test
 from labtools.grading.loader import known
 from labtools.grading.submissions import rubrics
 from labtools.grading.submissions.folders import is_source, lab_in_name

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading.common.results import LOST, PASSED, LabResult, Result
+from labtools.datatypes.results import LOST, PASSED, LabResult, Result
 from labtools.grading.engine.options import FailedCases
 from labtools.grading.engine.order import simplest_first
 

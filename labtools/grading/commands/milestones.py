@@ -7,8 +7,8 @@ from pathlib import Path
 from labtools.catalog import HAS_SOLUTIONS, LabId, label
 from labtools.common.todos import open_gaps
 from labtools.common.words import typed
-from labtools.grading.common.results import LabResult, Test
-from labtools.grading.common.simulations import SIMULATED_LABS
+from labtools.datatypes.results import LabResult, Test
+from labtools.datatypes.simulations import SIMULATED_LABS
 from labtools.grading.reports import words
 from labtools.grading.runner.imports import files_in_use
 from labtools.grading.runner.source import Sources, parse

@@ -7,10 +7,10 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 
+from labtools.datatypes.examples import FailedExample
+from labtools.datatypes.jobs import GATE
+from labtools.datatypes.results import LOST, LabResult, Result
 from labtools.grading.commands.suspects import suspects
-from labtools.grading.common.examples import FailedExample
-from labtools.grading.common.jobs import GATE
-from labtools.grading.common.results import LOST, LabResult, Result
 from labtools.grading.engine.listener import Listener
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import console

@@ -2,13 +2,13 @@
 
 from pathlib import Path
 
+from labtools import sandbox
 from labtools.catalog import LabId
-from labtools.grading import sandbox
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
-from labtools.grading.sandbox.view import View
 from labtools.grading.submissions import Unusable
-lazy from labtools.grading.sandbox import landlock
+from labtools.sandbox.view import View
+lazy from labtools.sandbox import landlock
 
 _ALLOW_NAMESPACES = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
 

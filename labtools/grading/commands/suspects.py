@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 
 from labtools.catalog import EARLIER_WORK, label
-from labtools.grading.common.examples import FailedExample
-from labtools.grading.common.failures import Kind
-from labtools.grading.common.results import PASSED, LabResult, Result
+from labtools.datatypes.examples import FailedExample
+from labtools.datatypes.failures import Kind
+from labtools.datatypes.results import PASSED, LabResult, Result
 from labtools.grading.reports import words
 
 __all__ = ["suspects"]

@@ -10,8 +10,8 @@ import math
 import threading
 from dataclasses import replace
 
-from labtools.grading.common.jobs import Job, Outcome
-from labtools.grading.common.results import LOST, Test
+from labtools.datatypes.jobs import Job, Outcome
+from labtools.datatypes.results import LOST, Test
 from labtools.grading.engine.listener import Listener
 from labtools.grading.engine.options import Options
 from labtools.grading.engine.scoring import scored

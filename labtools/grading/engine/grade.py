@@ -13,18 +13,8 @@ from pathlib import Path
 
 from labtools import __version__
 from labtools.catalog import HAS_SOLUTIONS, LabId, label, parse_lab
-from labtools.grading import submissions
-from labtools.grading.common.jobs import (
-    BUILD,
-    EXAMPLES,
-    GATE,
-    SIMULATION,
-    WALK,
-    Findings,
-    Job,
-    Outcome,
-)
-from labtools.grading.common.results import (
+from labtools.datatypes.jobs import BUILD, EXAMPLES, GATE, SIMULATION, WALK, Findings, Job, Outcome
+from labtools.datatypes.results import (
     BUSY,
     LOST,
     NO_BUILD,
@@ -34,7 +24,8 @@ from labtools.grading.common.results import (
     Result,
     Test,
 )
-from labtools.grading.common.simulations import RUNS, Simulation
+from labtools.datatypes.simulations import RUNS, Simulation
+from labtools.grading import submissions
 from labtools.grading.engine import second_run
 from labtools.grading.engine.listener import Listener
 from labtools.grading.engine.options import GATE_TITLE, FailedCases, Options, gate_of

@@ -1,7 +1,7 @@
 """How a command follows the grading while it goes on, for example to show its progress."""
 
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import LabResult, Result
+from labtools.datatypes.jobs import Outcome
+from labtools.datatypes.results import LabResult, Result
 
 
 class Listener:

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from labtools.grading.common.failures import Failure, Kind, split_off_output
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import LabResult, Result
-from labtools.grading.harness.tracebacks import OF_LOAD
+from labtools.datatypes.failures import Failure, Kind, split_off_output
+from labtools.datatypes.jobs import Outcome
+from labtools.datatypes.results import LabResult, Result
+from labtools.harness.tracebacks import OF_LOAD
 
 _TOO_BUSY = "the machine was too busy to tell; the next run grades this again"
 

@@ -3,9 +3,9 @@
 from dataclasses import dataclass, field
 
 from labtools.catalog import LabId
-from labtools.grading.common.editions import Task
-from labtools.grading.common.jobs import GATE
-from labtools.grading.common.results import Test
+from labtools.datatypes.editions import Task
+from labtools.datatypes.jobs import GATE
+from labtools.datatypes.results import Test
 
 GATE_TITLE = "The programs start and answer"
 # By check and scenario: the paths of its failed rows, if it has any. See harness/row_paths.py.

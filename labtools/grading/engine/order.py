@@ -6,8 +6,8 @@ A broken basic job comes first, then what caps the mark, and then a cause before
 import math
 import re
 
-from labtools.grading.common.failures import Kind
-from labtools.grading.common.results import LOST, Result, Test, capping
+from labtools.datatypes.failures import Kind
+from labtools.datatypes.results import LOST, Result, Test, capping
 from labtools.grading.loader import basic_jobs, known
 
 

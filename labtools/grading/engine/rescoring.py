@@ -8,7 +8,7 @@ are excused, so some changes need a new run.
 from dataclasses import replace
 from itertools import product
 
-from labtools.grading.common.results import LabResult, Result, Test
+from labtools.datatypes.results import LabResult, Result, Test
 from labtools.grading.engine.scoring import caps_as_low, scored_again
 
 _CLEAN = "passed", "unsteady"

@@ -10,7 +10,7 @@ from copy import deepcopy
 from dataclasses import replace
 from functools import partial
 
-from labtools.grading.common.jobs import BUILD, GATE, Job, Outcome
+from labtools.datatypes.jobs import BUILD, GATE, Job, Outcome
 from labtools.grading.engine.failed_first import FailedFirst
 from labtools.grading.engine.listener import Listener
 from labtools.grading.engine.load import is_likely_a_stall

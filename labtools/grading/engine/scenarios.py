@@ -3,11 +3,11 @@
 from collections import Counter, defaultdict
 from dataclasses import replace
 
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import LOST
+from labtools.datatypes.jobs import Outcome
+from labtools.datatypes.results import LOST
 from labtools.grading.engine.scoring import excuses
 from labtools.grading.engine.tries import all_violations
-from labtools.grading.harness.lab import Check
+from labtools.harness.lab import Check
 
 _SEVERITY = "passed", "unsteady", "unjudged", "excusable", "failed", "unsafe"
 

@@ -4,10 +4,10 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
-from labtools.grading.common.failures import Kind, summary_of
-from labtools.grading.common.jobs import WALK, Outcome, outline
-from labtools.grading.common.results import IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
-from labtools.grading.harness.lab import Check
+from labtools.datatypes.failures import Kind, summary_of
+from labtools.datatypes.jobs import WALK, Outcome, outline
+from labtools.datatypes.results import IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
+from labtools.harness.lab import Check
 
 _FINDING = "Random steps, which cost no points"
 # The fields that a result takes over from its outcome.

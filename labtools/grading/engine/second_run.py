@@ -15,9 +15,9 @@ from collections import defaultdict
 from dataclasses import replace
 from difflib import SequenceMatcher
 
-from labtools.grading.common.failures import Failure, Kind, summary_of
-from labtools.grading.common.jobs import Job, Outcome, outline
-from labtools.grading.common.results import LOST, Result, Test
+from labtools.datatypes.failures import Failure, Kind, summary_of
+from labtools.datatypes.jobs import Job, Outcome, outline
+from labtools.datatypes.results import LOST, Result, Test
 lazy from labtools.grading.runner.machine import Machine
 
 MOST = 3  # failures of a lab that get one

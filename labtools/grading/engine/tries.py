@@ -25,9 +25,9 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from labtools.grading.common.failures import Kind
-from labtools.grading.common.jobs import Job, Outcome, outline
-from labtools.grading.common.results import LOST, Test
+from labtools.datatypes.failures import Kind
+from labtools.datatypes.jobs import Job, Outcome, outline
+from labtools.datatypes.results import LOST, Test
 from labtools.grading.engine.load import a_delay_explains
 
 TRIES = 3  # Rule 4 may add one.

@@ -21,15 +21,14 @@ from importlib import resources
 from pathlib import Path
 from types import ModuleType
 
-from labtools import catalog
+from labtools import catalog, checks
 from labtools.catalog import LabId
-from labtools.grading import checks
-from labtools.grading.checks import signs
-from labtools.grading.common.files import Unusable, is_library, verbatim, work_files
-from labtools.grading.common.results import Test
-from labtools.grading.harness import commands
-from labtools.grading.harness.lab import CAP, Check, Lab, Signs
+from labtools.checks import signs
+from labtools.datatypes.files import Unusable, is_library, verbatim, work_files
+from labtools.datatypes.results import Test
 from labtools.grading.loader import recipes, variations
+from labtools.harness import commands
+from labtools.harness.lab import CAP, Check, Lab, Signs
 
 HELP = "1 to 6, 6b, 6c, or the folder of a new lab that a teacher has written"
 BUNDLED = "grading/bundled"  # in a kit's copy of the package: the teacher's labs, by name

@@ -9,9 +9,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from labtools.grading.common.files import Unusable, is_litter, work_files
-from labtools.grading.harness import commands
+from labtools.datatypes.files import Unusable, is_litter, work_files
 from labtools.grading.loader import languages
+from labtools.harness import commands
 
 __all__ = ["LISTING", "Recipe", "read"]
 

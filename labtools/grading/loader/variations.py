@@ -4,9 +4,9 @@ import dataclasses
 import difflib
 from collections.abc import Collection, Mapping
 
-from labtools.grading.common.files import Unusable
-from labtools.grading.harness.lab import Check, Lab, Variation
-from labtools.grading.harness.scene import Scene
+from labtools.datatypes.files import Unusable
+from labtools.harness.lab import Check, Lab, Variation
+from labtools.harness.scene import Scene
 
 
 def varied_lab(own: Lab, variation: Variation, base: Lab) -> Lab:

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from labtools.common.words import plain
-from labtools.grading.common.results import LabResult
+from labtools.datatypes.results import LabResult
 from labtools.grading.reports import formats, review, simulations
 from labtools.grading.reports.console import line, terminal
 from labtools.grading.reports.marks import Sheet, describe_class, labs_of, most_by_lab

@@ -12,10 +12,10 @@ from textwrap import indent
 from typing import Any
 
 from labtools.common.words import counted, plain
-from labtools.grading.common.examples import FailedExample
-from labtools.grading.common.failures import Excerpt, Kind
-from labtools.grading.common.jobs import GATE, WALK
-from labtools.grading.common.results import BUSY, LOST, LabResult, Result
+from labtools.datatypes.examples import FailedExample
+from labtools.datatypes.failures import Excerpt, Kind
+from labtools.datatypes.jobs import GATE, WALK
+from labtools.datatypes.results import BUSY, LOST, LabResult, Result
 from labtools.grading.reports import examples as example_texts
 from labtools.grading.reports import words
 from labtools.grading.reports.words import number

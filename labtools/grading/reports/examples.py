@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from textwrap import dedent, indent
 
 from labtools.common.words import cut, plain
-from labtools.grading.common.examples import FailedExample
+from labtools.datatypes.examples import FailedExample
 from labtools.grading.reports import words
 
 __all__ = ["heading", "longest_first", "mention", "with_fewer_lines"]

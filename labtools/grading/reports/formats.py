@@ -8,8 +8,8 @@ from xml.etree import ElementTree as xml
 
 from labtools.catalog import label, slug
 from labtools.common.words import plain
-from labtools.grading.common.results import PASSED, LabResult, Result, as_json
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.results import PASSED, LabResult, Result, as_json
+from labtools.datatypes.simulations import Simulation
 from labtools.grading.reports import simulations, words
 from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
 from labtools.grading.reports.packages import missing_files

@@ -6,15 +6,7 @@ from itertools import chain
 
 from labtools.catalog import LabId, label, order
 from labtools.common.words import counted
-from labtools.grading.common.results import (
-    IN_CHECK,
-    NOT_FOUND,
-    LabResult,
-    Points,
-    Result,
-    Test,
-    capping,
-)
+from labtools.datatypes.results import IN_CHECK, NOT_FOUND, LabResult, Points, Result, Test, capping
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import headline, number, submissions

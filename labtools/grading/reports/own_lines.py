@@ -4,7 +4,7 @@ import textwrap
 from collections.abc import Iterator
 
 from labtools.common.words import cut
-from labtools.grading.common.failures import Excerpt, Failure
+from labtools.datatypes.failures import Excerpt, Failure
 from labtools.slicing.statements import without_comment
 
 _FRAMES = 12  # rows of stack traces in a brief text

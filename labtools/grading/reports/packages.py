@@ -3,8 +3,8 @@
 import re
 from collections.abc import Container
 
-from labtools.grading.common.failures import Kind
-from labtools.grading.common.results import LabResult
+from labtools.datatypes.failures import Kind
+from labtools.datatypes.results import LabResult
 from labtools.grading.submissions.finding import NO_PROGRAM
 from labtools.grading.submissions.own_modules import not_imported, noted
 

@@ -9,7 +9,7 @@ lazy import jinja2
 
 from labtools.catalog import label
 from labtools.common.words import plain
-from labtools.grading.common.results import BUSY, LOST
+from labtools.datatypes.results import BUSY, LOST
 from labtools.grading.reports import own_lines, simulations, words
 from labtools.grading.reports.diagram import Diagram
 from labtools.grading.reports.pictures import layout

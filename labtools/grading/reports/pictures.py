@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import chain, pairwise
 from typing import Any
 
-from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
+from labtools.harness.pictures import Box, RingPicture, RowsPicture
 
 _RADIUS = 130  # of the ring, in the units of the SVG
 _NODE_RADIUS = 12

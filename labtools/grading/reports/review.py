@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
 from labtools.common.words import counted
-from labtools.grading.common import seen_rules
-from labtools.grading.common.results import LOST, PASSED, LabResult, Result, Test
+from labtools.datatypes import seen_rules
+from labtools.datatypes.results import LOST, PASSED, LabResult, Result, Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import installable, missing_files

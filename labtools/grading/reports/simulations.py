@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 
 from labtools.catalog import LabId, label
 from labtools.common.words import counted, listed
-from labtools.grading.common.results import LabResult
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.results import LabResult
+from labtools.datatypes.simulations import Simulation
 from labtools.grading.reports.marks import Sheet, labs_of
 from labtools.grading.reports.words import shorten
 

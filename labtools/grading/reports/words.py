@@ -6,17 +6,9 @@ from textwrap import indent
 
 from labtools.catalog import label
 from labtools.common.words import counted, plain
-from labtools.grading.common.failures import Failure, Kind, gaps_due, split_off_output, summary_of
-from labtools.grading.common.jobs import WALK
-from labtools.grading.common.results import (
-    BUSY,
-    LOST,
-    NO_BUILD,
-    NOT_FOUND,
-    PASSED,
-    LabResult,
-    Result,
-)
+from labtools.datatypes.failures import Failure, Kind, gaps_due, split_off_output, summary_of
+from labtools.datatypes.jobs import WALK
+from labtools.datatypes.results import BUSY, LOST, NO_BUILD, NOT_FOUND, PASSED, LabResult, Result
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import own_lines
 from labtools.grading.reports.packages import installable, missing_files

@@ -14,14 +14,14 @@ from typing import NoReturn
 import psutil
 
 from labtools.common.words import for_shell
-from labtools.grading.common.jobs import Job, Outcome
-from labtools.grading.harness import ports
-from labtools.grading.harness.program import ANSWER_TIME, Program
-from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.verdicts import Spoiled, Unobservable, require
-from labtools.grading.harness.waits import wait
+from labtools.datatypes.jobs import Job, Outcome
 from labtools.grading.runner import judge
-from labtools.grading.sandbox.plain import Sandbox, family, kill_all
+from labtools.harness import ports
+from labtools.harness.program import ANSWER_TIME, Program
+from labtools.harness.scene import Scene
+from labtools.harness.verdicts import Spoiled, Unobservable, require
+from labtools.harness.waits import wait
+from labtools.sandbox.plain import Sandbox, family, kill_all
 
 _DAY = 24 * 3600.0  # s
 _POLL_INTERVAL = 0.02  # s between two polls of the ports

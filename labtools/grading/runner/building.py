@@ -9,14 +9,14 @@ import zlib
 from collections.abc import Collection
 from pathlib import Path
 
-from labtools.grading.common.files import is_library, lost_links
-from labtools.grading.common.jobs import Job
-from labtools.grading.harness.program import Program
-from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.verdicts import Failed, Unobservable
+from labtools.datatypes.files import is_library, lost_links
+from labtools.datatypes.jobs import Job
 from labtools.grading.loader import languages
 from labtools.grading.loader.recipes import Recipe
-from labtools.grading.sandbox.plain import MAX_COPY, descendants, kill_all
+from labtools.harness.program import Program
+from labtools.harness.scene import Scene
+from labtools.harness.verdicts import Failed, Unobservable
+from labtools.sandbox.plain import MAX_COPY, descendants, kill_all
 
 __all__ = ["BUILD_TIME", "NOT_RUNNABLE", "build", "clean", "install", "lacks"]
 

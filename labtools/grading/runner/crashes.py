@@ -1,11 +1,11 @@
 """Explain why a program in another language has ended. It leaves no Python traceback to read."""
 
-from labtools.grading.common.failures import GAP, Kind
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import UNOBSERVED
-from labtools.grading.harness.program import Program
-from labtools.grading.harness.waits import wait
+from labtools.datatypes.failures import GAP, Kind
+from labtools.datatypes.jobs import Outcome
+from labtools.datatypes.results import UNOBSERVED
 from labtools.grading.runner.building import NOT_RUNNABLE
+from labtools.harness.program import Program
+from labtools.harness.waits import wait
 
 __all__ = ["explain"]
 

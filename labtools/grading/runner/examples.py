@@ -14,13 +14,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from labtools import sandbox
 from labtools.common.todos import open_gaps
-from labtools.grading import sandbox
-from labtools.grading.common.examples import FailedExample
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.examples import FailedExample
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.runner.imports import files_in_use
 from labtools.grading.runner.source import Sources, parse
-from labtools.grading.sandbox.plain import Sandbox
+from labtools.sandbox.plain import Sandbox
 
 __all__ = ["has_examples", "run"]
 

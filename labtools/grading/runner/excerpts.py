@@ -3,10 +3,10 @@
 from collections import defaultdict
 from collections.abc import Callable, Hashable
 
-from labtools.grading.common.failures import Excerpt
-from labtools.grading.harness.steps import Span, step_at
+from labtools.datatypes.failures import Excerpt
 from labtools.grading.runner.given_lines import Line, line_of
 from labtools.grading.runner.routine import is_routine
+from labtools.harness.steps import Span, step_at
 from labtools.slicing.causes import Cause, Causes, Link, fitting
 from labtools.slicing.statements import Function, Statement
 from labtools.slicing.trace import Frame, Step

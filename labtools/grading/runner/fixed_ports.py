@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import BinaryIO
 
 from labtools.common import system
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.harness.ports import listening_ports
-from labtools.grading.harness.program import HOST
+from labtools.datatypes.jobs import Outcome
+from labtools.harness.ports import listening_ports
+from labtools.harness.program import HOST
 
 __all__ = ["run"]
 

@@ -5,7 +5,7 @@ from importlib.util import decode_source
 from pathlib import Path
 
 from labtools.catalog import PACKAGE, plain_folder
-from labtools.grading.common.files import work_files
+from labtools.datatypes.files import work_files
 from labtools.grading.loader import gaps
 from labtools.grading.loader.known import KnownLab
 from labtools.grading.runner.source import Sources, statements

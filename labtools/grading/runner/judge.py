@@ -10,10 +10,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.grading import sandbox
-from labtools.grading.common.failures import Failure, Kind
-from labtools.grading.common.files import sources
-from labtools.grading.common.jobs import (
+from labtools import sandbox
+from labtools.datatypes.failures import Failure, Kind
+from labtools.datatypes.files import sources
+from labtools.datatypes.jobs import (
     BUILD,
     EXAMPLES,
     GATE,
@@ -24,26 +24,7 @@ from labtools.grading.common.jobs import (
     Job,
     Outcome,
 )
-from labtools.grading.common.results import LOST, UNOBSERVED
-from labtools.grading.harness import pictures, tested
-from labtools.grading.harness.blame import steps_of, wrong_step
-from labtools.grading.harness.delays import Delays, is_load_ours
-from labtools.grading.harness.lab import sentence_of
-from labtools.grading.harness.late_tracebacks import await_tracebacks
-from labtools.grading.harness.program import Program
-from labtools.grading.harness.row_paths import RowPaths
-from labtools.grading.harness.scenarios import RowCount, trace_of
-from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import Span
-from labtools.grading.harness.verdicts import (
-    Failed,
-    LeftOut,
-    NothingToJudge,
-    NotReached,
-    Spoiled,
-    Unobservable,
-    Unsafe,
-)
+from labtools.datatypes.results import LOST, UNOBSERVED
 from labtools.grading.loader import known
 from labtools.grading.runner import (
     building,
@@ -57,9 +38,28 @@ from labtools.grading.runner import (
 from labtools.grading.runner.leads import Found, Leads, with_leads
 from labtools.grading.runner.source import breakpoints
 from labtools.grading.runner.stubs import compile_protos
-from labtools.grading.sandbox import python
-from labtools.grading.sandbox.plain import Sandbox
+from labtools.harness import pictures, tested
+from labtools.harness.blame import steps_of, wrong_step
+from labtools.harness.delays import Delays, is_load_ours
+from labtools.harness.lab import sentence_of
+from labtools.harness.late_tracebacks import await_tracebacks
+from labtools.harness.program import Program
+from labtools.harness.row_paths import RowPaths
+from labtools.harness.scenarios import RowCount, trace_of
+from labtools.harness.scene import Scene
+from labtools.harness.steps import Span
+from labtools.harness.verdicts import (
+    Failed,
+    LeftOut,
+    NothingToJudge,
+    NotReached,
+    Spoiled,
+    Unobservable,
+    Unsafe,
+)
 from labtools.records.history import History, Record
+from labtools.sandbox import python
+from labtools.sandbox.plain import Sandbox
 
 _Tell = Callable[[Outcome], object]
 _RESTARTS = 4  # of a test case whose set-up has failed by chance
@@ -68,8 +68,8 @@ _OUTER_FRAMES = re.compile(
     r'(call last\):\n)(?:( +)File "(?:/|\w:).*\n(?:\2 .*\n)*)+(?=\2File "(?!/|\w:))'
 )
 if sys.platform == "linux":
-    from labtools.grading.sandbox.jail import Jail
-    from labtools.grading.sandbox.namespaces import Namespaces
+    from labtools.sandbox.chroot import Jail
+    from labtools.sandbox.namespaces import Namespaces
 
 
 def _sandbox(job: Job) -> Sandbox:
@@ -79,7 +79,7 @@ def _sandbox(job: Job) -> Sandbox:
         if job.isolation == sandbox.JAIL:
             return Jail(job)
         if job.isolation == sandbox.LANDLOCK:
-            from labtools.grading.sandbox.landlock import Landlock  # Only it needs landlockpy.
+            from labtools.sandbox.landlock import Landlock  # Only it needs landlockpy.
 
             return Landlock(job)
     assert job.isolation == sandbox.NONE

@@ -10,11 +10,11 @@ import threading
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.grading import sandbox
-from labtools.grading.common.jobs import Job, Outcome
-from labtools.grading.common.results import UNOBSERVED
+from labtools import sandbox
+from labtools.datatypes.jobs import Job, Outcome
+from labtools.datatypes.results import UNOBSERVED
 from labtools.grading.runner import sandbox_gaps
-from labtools.grading.sandbox.plain import Sandbox
+from labtools.sandbox.plain import Sandbox
 
 _PROGRAM = Path(sandbox.__file__).with_name("needs.py")
 _ANY_ERROR = re.compile(r"Error\b|\[Errno ")

@@ -4,21 +4,21 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from labtools.grading.common.failures import NO_STEP, Failure, Kind, split_off_output
-from labtools.grading.common.jobs import GATE, Job, Outcome, outline
-from labtools.grading.harness.blame import named_program, steps_of, wrong_step
-from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import OwnStep, step_at
-from labtools.grading.harness.verdicts import Failed, Unsafe
+from labtools.datatypes.failures import NO_STEP, Failure, Kind, split_off_output
+from labtools.datatypes.jobs import GATE, Job, Outcome, outline
 from labtools.grading.loader.known import KnownLab
 from labtools.grading.runner import lines
 from labtools.grading.runner.given_lines import Line, given_lines
 from labtools.grading.runner.line_log import LineLog
 from labtools.grading.runner.source import Sources
 from labtools.grading.runner.stacks import Crash, Stacks, unanswered
-from labtools.grading.sandbox import python
+from labtools.harness.blame import named_program, steps_of, wrong_step
+from labtools.harness.scene import Scene
+from labtools.harness.steps import OwnStep, step_at
+from labtools.harness.verdicts import Failed, Unsafe
 from labtools.records import wrong_returns
 from labtools.records.calls import Call
+from labtools.sandbox import python
 
 _MIN_TIMEOUT = 0.9  # s; a step or a call that fails sooner has not timed out
 

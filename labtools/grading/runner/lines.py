@@ -10,14 +10,14 @@ import time
 from collections import Counter
 from dataclasses import replace
 
-from labtools.grading.common.failures import NO_STEP, Excerpt, split_off_output
-from labtools.grading.harness.blame import mentions, named_program, steps_of, wrong_step
-from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import Span, step_at
-from labtools.grading.harness.verdicts import Failed
+from labtools.datatypes.failures import NO_STEP, Excerpt, split_off_output
 from labtools.grading.runner.excerpts import excerpts_of
 from labtools.grading.runner.given_lines import Line
 from labtools.grading.runner.line_log import LineLog
+from labtools.harness.blame import mentions, named_program, steps_of, wrong_step
+from labtools.harness.scene import Scene
+from labtools.harness.steps import Span, step_at
+from labtools.harness.verdicts import Failed
 from labtools.records.calls import Call
 from labtools.slicing.causes import DETOUR, EVIDENCE, Cause, Causes, Focus
 from labtools.slicing.statements import Function

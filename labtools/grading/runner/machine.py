@@ -14,17 +14,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 
-from labtools import catalog
+from labtools import catalog, sandbox
 from labtools.common import system, temporary
-from labtools.grading import sandbox
-from labtools.grading.common import jobs
-from labtools.grading.common.failures import Failure, Kind
-from labtools.grading.common.jobs import GATE, NEEDS, PROBE, Job, Outcome
-from labtools.grading.harness.delays import is_load_ours
+from labtools.datatypes import jobs
+from labtools.datatypes.failures import Failure, Kind
+from labtools.datatypes.jobs import GATE, NEEDS, PROBE, Job, Outcome
 from labtools.grading.runner import fixed_ports
 from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.runner.lacks import Lacks
-from labtools.grading.sandbox.plain import family, kill_all, let_trackers_clean_up
+from labtools.harness.delays import is_load_ours
+from labtools.sandbox.plain import family, kill_all, let_trackers_clean_up
 
 _Tell = Callable[[Outcome], object]
 
@@ -154,7 +153,7 @@ class Machine(contextlib.ExitStack):
         """What its sandbox lacks, if anything."""
         lacks = sandbox.WARNINGS.get(self.isolation, "")
         if self.isolation == sandbox.LANDLOCK:
-            from labtools.grading.sandbox import landlock
+            from labtools.sandbox import landlock
 
             lacks = landlock.warning()
         obstacle = self.obstacles.get(sandbox.NAMESPACES)
@@ -236,7 +235,7 @@ class Machine(contextlib.ExitStack):
 
     def _choose_isolation(self) -> None:
         if sys.platform == "linux":
-            from labtools.grading.sandbox import jail
+            from labtools.sandbox import chroot
 
             self._top.chmod(0o711)
             only_for_root = [sandbox.JAIL] if os.geteuid() == 0 else []
@@ -244,7 +243,7 @@ class Machine(contextlib.ExitStack):
                 self.isolation = kind
                 if kind == sandbox.JAIL:
                     with contextlib.suppress(OSError):  # the probe tells whether it is complete
-                        jail.build(self._top)
+                        chroot.build(self._top)
                 outcome = self._run(Job(0, PROBE, ""))
                 if outcome.status == "passed":
                     return

@@ -9,10 +9,10 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-from labtools.grading import sandbox
-from labtools.grading.common.files import work_files
-from labtools.grading.common.jobs import Job, Outcome
-from labtools.grading.sandbox.plain import MAX_COPY
+from labtools import sandbox
+from labtools.datatypes.files import work_files
+from labtools.datatypes.jobs import Job, Outcome
+from labtools.sandbox.plain import MAX_COPY
 
 _PROSE = ".md", ".log", ".pdf"
 

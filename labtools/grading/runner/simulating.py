@@ -18,14 +18,17 @@ from typing import IO
 import msgspec
 
 from labtools.catalog import PACKAGE, label
-from labtools.grading.common.jobs import Job
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.jobs import Job
+from labtools.datatypes.simulations import Simulation
 from labtools.grading.loader.known import BUNDLED
-from labtools.grading.sandbox.plain import Sandbox, family, processor_time_of
+from labtools.sandbox.plain import Sandbox, family, processor_time_of
 
 _PROGRAM = "labtools.simulation.commands.for_grader"
 # The folders of labtools that it imports from. None has a solution.
-_FOLDERS = "common", "grading", "records", "rules", "simulation", "slicing", "watching"
+_FOLDERS = (
+    *("checks", "common", "datatypes", "grading", "harness", "records", "rules", "sandbox"),
+    *("simulation", "slicing", "watching"),
+)
 _PACKAGES = "greenlet", "msgspec", "psutil"  # that it needs beside those of the labs
 _PROCESSOR_TIME = 240.0  # s; load does not use this up, as it would a timeout
 _POLL = 0.5  # s

@@ -7,7 +7,7 @@ from importlib.util import decode_source
 from pathlib import Path
 
 from labtools.common.parsing import UNPARSABLE, tree_of
-from labtools.grading.common.files import sources
+from labtools.datatypes.files import sources
 from labtools.slicing.statements import Statement, describe
 
 

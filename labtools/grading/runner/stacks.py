@@ -17,14 +17,14 @@ from pathlib import Path
 
 import psutil
 
-from labtools.grading.common.failures import Excerpt
-from labtools.grading.harness.program import Program
-from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.tracebacks import OF_LOAD, Traceback
-from labtools.grading.harness.waits import wait
+from labtools.datatypes.failures import Excerpt
 from labtools.grading.runner.source import Sources
-from labtools.grading.sandbox import python
+from labtools.harness.program import Program
+from labtools.harness.scene import Scene
+from labtools.harness.tracebacks import OF_LOAD, Traceback
+from labtools.harness.waits import wait
 from labtools.records.calls import Call
+from labtools.sandbox import python
 from labtools.slicing.statements import Statement
 
 _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Python, sends none

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labtools.common.parsing import tree_of
-from labtools.grading.sandbox.python import OFFERED
+from labtools.sandbox.python import OFFERED
 
 # Modules that come with some Pythons: by system, by build, or up to some version.
 UNPORTABLE = re.compile(

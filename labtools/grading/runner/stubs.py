@@ -5,9 +5,9 @@ import os
 import shutil
 from pathlib import Path
 
-from labtools.grading.common.jobs import Findings
-from labtools.grading.harness import protos
-from labtools.grading.harness.scene import Scene
+from labtools.datatypes.jobs import Findings
+from labtools.harness import protos
+from labtools.harness.scene import Scene
 
 
 def compile_protos(scene: Scene, findings: Findings) -> None:

@@ -20,12 +20,12 @@ from pathlib import Path
 from typing import BinaryIO
 
 from labtools.common.libc import libc
-from labtools.grading.common import jobs
+from labtools.datatypes import jobs
 from labtools.grading.loader import known
 from labtools.grading.runner import judge
-from labtools.grading.sandbox.helpers import remove_semaphores
-from labtools.grading.sandbox.plain import descendants, kill_all, let_trackers_clean_up
-from labtools.grading.sandbox.view import View
+from labtools.sandbox.helpers import remove_semaphores
+from labtools.sandbox.plain import descendants, kill_all, let_trackers_clean_up
+from labtools.sandbox.view import View
 
 PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this process
 
@@ -126,7 +126,7 @@ def main() -> None:
     # A grader in the background ignores SIGINT, which programs would inherit.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     if sys.platform != "win32":
-        from labtools.grading.sandbox import limited
+        from labtools.sandbox import limited
 
         limited.allow_open_files()
         signal.pthread_sigmask(signal.SIG_SETMASK, ())

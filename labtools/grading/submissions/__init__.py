@@ -13,8 +13,8 @@ naming       tells which student or group a word in those decisions means
 tables       reads the teacher's files as Excel and Notepad save them
 """
 
-from labtools.grading.common.files import Unusable, digest
-from labtools.grading.harness import commands
+from labtools.datatypes.files import Unusable, digest
+from labtools.harness import commands
 lazy from labtools.grading.submissions.archives import Unpacked, pack, unpack
 lazy from labtools.grading.submissions.exports import Student
 lazy from labtools.grading.submissions.finding import describe, find, find_lab

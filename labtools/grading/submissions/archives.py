@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, cast
 
-from labtools.grading.common.files import (
+from labtools.datatypes.files import (
     IGNORED,
     LIBRARIES,
     Unusable,

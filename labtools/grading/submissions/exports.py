@@ -19,7 +19,7 @@ from pathlib import Path
 
 lazy import yaml
 
-from labtools.grading.common.files import Unusable, readable
+from labtools.datatypes.files import Unusable, readable
 from labtools.grading.submissions.archives import is_archive
 
 MOODLE = "Moodle"

@@ -9,7 +9,7 @@ from pathlib import Path
 from labtools import catalog
 from labtools.catalog import OPTIONAL, LabId, label
 from labtools.common.words import no_folder
-from labtools.grading.common.files import Unusable
+from labtools.datatypes.files import Unusable
 from labtools.grading.loader import known, languages
 from labtools.grading.submissions.folders import (
     LABS,

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import DURABILITY, OPTIONAL, REPLICATION, REQUIRED, LabId, label
-from labtools.grading.common.files import Unusable, check_depth, work_paths
-from labtools.grading.harness.lab import Signs
+from labtools.datatypes.files import Unusable, check_depth, work_paths
 from labtools.grading.loader import known, languages
+from labtools.harness.lab import Signs
 
 MAX_SOURCE = 400_000  # bytes read from a file
 # Raft's labs have the same signs. Even an unfinished one has some of its words here.

@@ -4,14 +4,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading.common.results import Points, Test
-from labtools.grading.harness import commands
+from labtools.datatypes.results import Points, Test
 from labtools.grading.loader import known
 from labtools.grading.submissions import tables
 from labtools.grading.submissions.folders import LABS
 from labtools.grading.submissions.naming import Names
 from labtools.grading.submissions.roster import Roster
 from labtools.grading.submissions.titles import checks_called
+from labtools.harness import commands
 
 REQUIRED = "submission", "lab"
 OPTIONAL = "test", "points", "adjust", "program", "command", "comment", "work"

@@ -4,8 +4,8 @@ import re
 import sys
 from pathlib import Path
 
-from labtools.grading.common.files import work_files
-from labtools.grading.common.results import PASSED, LabResult
+from labtools.datatypes.files import work_files
+from labtools.datatypes.results import PASSED, LabResult
 from labtools.grading.loader import known
 
 NO_MODULE = re.compile(r"No module named '(\w+(?:\.\w+)*)'")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading.common.files import (
+from labtools.datatypes.files import (
     IGNORED,
     MAX_FOLDERS,
     Unusable,

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.catalog import PACKAGE, LabId, label, order
-from labtools.grading.common.editions import parse_edition
-from labtools.grading.common.files import Unusable
-from labtools.grading.common.results import Test
+from labtools.datatypes.editions import parse_edition
+from labtools.datatypes.files import Unusable
+from labtools.datatypes.results import Test
 from labtools.grading.loader import known
 from labtools.grading.submissions import tables
 

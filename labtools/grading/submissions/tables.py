@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from labtools import catalog
-from labtools.grading.common.files import Unusable
+from labtools.datatypes.files import Unusable
 
 DELIMITERS = "\t;,|"
 WORKBOOKS = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"  # how .xlsx and .xls files begin

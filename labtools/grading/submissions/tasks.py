@@ -12,9 +12,9 @@ from pathlib import Path
 
 from labtools import __version__
 from labtools.catalog import PACKAGE, LabId, label, parse_lab, slug
-from labtools.grading.common.editions import LATER_RULES, Task, release_order
-from labtools.grading.common.files import Unusable
-from labtools.grading.common.results import Test
+from labtools.datatypes.editions import LATER_RULES, Task, release_order
+from labtools.datatypes.files import Unusable
+from labtools.datatypes.results import Test
 from labtools.grading.loader import known
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, Rubric
 from labtools.grading.submissions.tables import read_text

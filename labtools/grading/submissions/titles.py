@@ -1,7 +1,7 @@
 """Find the check that a teacher names, by its function or by a title from any release."""
 
 from labtools.catalog import LabId
-from labtools.grading.common.results import Test
+from labtools.datatypes.results import Test
 from labtools.grading.loader import known
 from labtools.grading.submissions.folders import LABS
 

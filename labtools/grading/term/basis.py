@@ -6,9 +6,9 @@ import sys
 
 from labtools import __version__
 from labtools.catalog import PACKAGE, LabId
-from labtools.grading.common.files import work_files
-from labtools.grading.common.results import Test
-from labtools.grading.common.simulations import RUNS
+from labtools.datatypes.files import work_files
+from labtools.datatypes.results import Test
+from labtools.datatypes.simulations import RUNS
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import digest
@@ -26,7 +26,7 @@ SCORING = "scoring"  # a further key, for the part of the rubric that is not wor
 @functools.cache
 def edition() -> str:
     """Return the release with a hash of its checks, which a course may have edited."""
-    folders = (PACKAGE / name for name in ("grading/checks", "grading/harness", "records", "rules"))
+    folders = (PACKAGE / name for name in ("checks", "harness", "records", "rules"))
     sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
     text = "".join(path.read_text(encoding="utf-8") for path in sources)
     return f"{__version__}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"

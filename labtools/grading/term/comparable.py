@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from labtools.common.parsing import UNPARSABLE, parse, tree_of
-from labtools.grading.common.files import is_litter, work_files
+from labtools.datatypes.files import is_litter, work_files
 
 Sources = dict[str, str]  # by the name of the file
 _BEFORE_ANNOTATION = re.compile(rb"(?::|->)\s*\Z")

@@ -14,7 +14,7 @@ from itertools import product
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading.common.results import NOT_FOUND, LabResult, Result, Test
+from labtools.datatypes.results import NOT_FOUND, LabResult, Result, Test
 from labtools.grading.engine.options import Options
 from labtools.grading.reports.marks import NOT_HANDED_IN
 from labtools.grading.reports.words import number

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtools.catalog import OPTIONAL, REQUIRED, LabId, label
+from labtools.datatypes.files import LITTER, is_library, work_files
+from labtools.datatypes.results import LabResult
+from labtools.datatypes.simulations import Simulation
 from labtools.grading import submissions
-from labtools.grading.common.files import LITTER, is_library, work_files
-from labtools.grading.common.results import LabResult
-from labtools.grading.common.simulations import Simulation
 from labtools.grading.engine.grade import seed_of
 from labtools.grading.engine.load import unjudged_if_busy
 from labtools.grading.engine.options import Options

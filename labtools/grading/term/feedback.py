@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
 from labtools.catalog import LabId, slug
-from labtools.grading.common.files import portable
+from labtools.datatypes.files import portable
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.pages import render
 from labtools.grading.submissions.exports import CANVAS, MOODLE, TAKES_REPORT, Receipt, Student

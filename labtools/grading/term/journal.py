@@ -23,8 +23,8 @@ from collections.abc import Callable
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from labtools.datatypes.files import Unusable
 from labtools.grading import reports
-from labtools.grading.common.files import Unusable
 from labtools.grading.term import seals
 
 KEPT_STEPS = 5

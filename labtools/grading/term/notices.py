@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 
 from labtools.catalog import LabId, label
 from labtools.common.words import counted, with_commands
-from labtools.grading.common.editions import LATER_RULES, release_order
-from labtools.grading.common.results import Test
+from labtools.datatypes.editions import LATER_RULES, release_order
+from labtools.datatypes.results import Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.reports.review import some

@@ -10,7 +10,7 @@ import pickle
 import zlib
 from typing import Any
 
-from labtools.grading.common.results import Result
+from labtools.datatypes.results import Result
 
 _EVIDENCE = "tried", "trace", "picture", "failure", "scenarios", "lost_cases"
 

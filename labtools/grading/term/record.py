@@ -17,8 +17,8 @@ import msgspec
 from labtools.catalog import LabId
 from labtools.common import system
 from labtools.common.words import typed
+from labtools.datatypes.results import VERSION, LabResult, Points, Test
 from labtools.grading import reports
-from labtools.grading.common.results import VERSION, LabResult, Points, Test
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
 from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import Receipt

@@ -12,8 +12,8 @@ from pathlib import Path
 import msgspec
 
 from labtools.catalog import LabId
-from labtools.grading.common.editions import parse_edition
-from labtools.grading.common.results import Points
+from labtools.datatypes.editions import parse_edition
+from labtools.datatypes.results import Points
 from labtools.grading.submissions import Unusable, tables
 from labtools.grading.term.migrations import settings as migration
 from labtools.grading.term.record import FORMAT

@@ -13,7 +13,7 @@ from dataclasses import replace
 from itertools import product
 
 from labtools.catalog import LabId
-from labtools.grading.common.files import portable
+from labtools.datatypes.files import portable
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.grading.submissions.exports import (
     ANONYMOUS_IN_CANVAS,

@@ -6,7 +6,7 @@ today's, so it is not graded in every run, and says under KEPT what today's grad
 
 from dataclasses import replace
 
-from labtools.grading.common.results import NOT_FOUND, LabResult, Test
+from labtools.datatypes.results import NOT_FOUND, LabResult, Test
 from labtools.grading.reports.marks import Mark
 from labtools.grading.reports.review import some
 from labtools.grading.reports.words import number, points

@@ -5,7 +5,7 @@ A race shows only in some runs, so a pass proves nothing against the events that
 
 from dataclasses import replace
 
-from labtools.grading.common.results import LabResult, Result
+from labtools.datatypes.results import LabResult, Result
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.term.basis import OVERRIDE, Basis
 from labtools.grading.term.record import Account, Work

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from google.protobuf.descriptor import MethodDescriptor
 
 from labtools.author import Cluster, Program, Unsafe
+from labtools.checks.lab05.programs import NODE, REGISTRY
 from labtools.common.ports import listens
-from labtools.grading.checks.lab05.programs import NODE, REGISTRY
-from labtools.grading.harness.scene import START_TIME
+from labtools.harness.scene import START_TIME
 from labtools.launcher.live.chord_state import Ring
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.rehearsal import Trial

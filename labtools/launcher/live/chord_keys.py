@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labtools.author import Call, Unsafe
+from labtools.checks.lab05 import answers
+from labtools.checks.lab05.concurrency import contradictions
+from labtools.checks.lab05.steps import Answer, Ask
 from labtools.common.words import cut
-from labtools.grading.checks.lab05 import answers
-from labtools.grading.checks.lab05.concurrency import contradictions
-from labtools.grading.checks.lab05.steps import Answer, Ask
 
 _WRITES = "save", "remove"
 _NAMED = 5  # keys in a note

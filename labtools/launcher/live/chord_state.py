@@ -11,11 +11,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from labtools.author import Call, RingPicture, Unsafe
+from labtools.checks.lab05 import answers
+from labtools.checks.lab05.steps import Ask, Key
+from labtools.checks.lab05.topology import Topology
+from labtools.checks.lab05.traffic import route_of
 from labtools.common.words import cut
-from labtools.grading.checks.lab05 import answers
-from labtools.grading.checks.lab05.steps import Ask, Key
-from labtools.grading.checks.lab05.topology import Topology
-from labtools.grading.checks.lab05.traffic import route_of
 from labtools.launcher.live.chord_keys import Keys
 from labtools.records.batch import CLIENT, Batch
 from labtools.records.methods import plain_name

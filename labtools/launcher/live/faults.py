@@ -1,7 +1,7 @@
 """Inject the faults that the user has asked for into the relays between the watched programs."""
 
 from labtools.author import GRADER, Fault, Scene
-from labtools.grading.harness.network import Network
+from labtools.harness.network import Network
 from labtools.launcher.live.programs import Programs
 from labtools.watching.disturbances import disturbance, healing
 

@@ -14,8 +14,8 @@ from typing import Any
 from google.protobuf.message import Message
 
 from labtools.author import Call, Cluster, GrpcRelay, Program, Scene
-from labtools.grading.harness.addresses import text_with_ports, with_ports
 from labtools.grading.runner.judge import without_folders
+from labtools.harness.addresses import text_with_ports, with_ports
 from labtools.records.batch import CLIENT
 
 _OUTPUT = 50_000  # bytes a second that are taken from a program

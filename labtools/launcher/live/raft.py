@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.author import Cluster, Program, Unsafe, sources
-from labtools.grading.checks.lab06.programs.habits import SERVER
-from labtools.grading.checks.lab06.programs.invariants import as_unsafe
-from labtools.grading.checks.lab06.programs.server import configure
+from labtools.checks.lab06.programs.habits import SERVER
+from labtools.checks.lab06.programs.invariants import as_unsafe
+from labtools.checks.lab06.programs.server import configure
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.rehearsal import Trial
 from labtools.records.batch import Batch

@@ -22,10 +22,10 @@ from labtools.author import Unsafe
 from labtools.catalog import HAS_SOLUTIONS, full_folder, plain_folder
 from labtools.common import system
 from labtools.common.words import plain
-from labtools.grading.common.jobs import Findings
-from labtools.grading.harness.protos import Services
+from labtools.datatypes.jobs import Findings
 from labtools.grading.reports.diagram import Row
 from labtools.grading.runner.stubs import compile_protos
+from labtools.harness.protos import Services
 from labtools.launcher.children import show
 from labtools.launcher.live.faults import Faults
 from labtools.launcher.live.programs import Programs

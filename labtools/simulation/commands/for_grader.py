@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TextIO
 
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.simulations import Simulation
 from labtools.lab_folder import NotRunnable
 from labtools.simulation.commands import scope
 from labtools.simulation.commands.options import faults_as_text

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from labtools import lab_folder
 from labtools.common.words import listed, no_folder
-from labtools.grading.common.files import work_files
+from labtools.datatypes.files import work_files
 from labtools.grading.submissions import Found
 from labtools.rules.start_advice import Start
 

@@ -14,12 +14,12 @@ from labtools.catalog import parse_lab
 from labtools.common.named_options import named_form, options_in
 from labtools.common.parsing import tree_of
 from labtools.common.words import listed
-from labtools.grading.common.files import sources
-from labtools.grading.common.jobs import Findings
-from labtools.grading.harness.cluster import Cluster
-from labtools.grading.harness.output import LIBRARY_LOG
+from labtools.datatypes.files import sources
+from labtools.datatypes.jobs import Findings
 from labtools.grading.runner import stray_imports
 from labtools.grading.runner.stubs import compile_protos
+from labtools.harness.cluster import Cluster
+from labtools.harness.output import LIBRARY_LOG
 from labtools.rules import startup
 from labtools.rules.start_advice import with_details
 from labtools.rules.task import APPEND, SIGNATURES, VOTE, Task, lack_of_6c, task_of

@@ -17,11 +17,11 @@ import grpc
 
 from labtools import lab_folder
 from labtools.common.words import listed
-from labtools.grading.harness.calls import Caller
-from labtools.grading.harness.cluster import Cluster
-from labtools.grading.harness.program import HOST, Program
-from labtools.grading.harness.protos import Services
-from labtools.grading.harness.tracebacks import Traceback
+from labtools.harness.calls import Caller
+from labtools.harness.cluster import Cluster
+from labtools.harness.program import HOST, Program
+from labtools.harness.protos import Services
+from labtools.harness.tracebacks import Traceback
 from labtools.records.calls import Call
 from labtools.records.messages import fill
 from labtools.rules import startup

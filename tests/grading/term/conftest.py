@@ -12,9 +12,9 @@ from unittest import mock
 
 import pytest
 
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.commands import cli
 from labtools.grading.commands import grade_class as grading
-from labtools.grading.common.jobs import Outcome
 from labtools.grading.term import basis, similarity
 from tests.grading.samples import contents, put, zipped
 from tests.grading.scripted import ScriptedMachine

@@ -8,8 +8,8 @@ import shutil
 
 import pytest
 
-from labtools.grading.common.jobs import SIMULATION, Outcome
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.jobs import SIMULATION, Outcome
+from labtools.datatypes.simulations import Simulation
 from labtools.grading.reports.formats import as_csv
 from labtools.grading.submissions import Student, tables
 from labtools.grading.term.class_lists import read_class_list

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from tests.grading.samples import contents
 from tests.grading.term.works import work
 

@@ -12,7 +12,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.term.journal import KEPT_STEPS
 from tests.grading.term.conftest import READING, Killed
 from tests.grading.term.test_removal import (

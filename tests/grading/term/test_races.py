@@ -5,8 +5,8 @@ from copy import deepcopy
 
 import pytest
 
-from labtools.grading.common.failures import Excerpt, Failure, Kind
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.failures import Excerpt, Failure, Kind
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.term import basis
 from tests.grading.term.works import work
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading import sandbox
+from labtools import sandbox
 from tests.grading.samples import put
 from tests.grading.term.works import canvas
 

@@ -9,8 +9,8 @@ import pytest
 
 from labtools.catalog import OPTIONAL, REQUIRED, ROOT, full_folder, label, plain_folder
 from labtools.course.starter import starter
-from labtools.grading.common import files
-from labtools.grading.common.results import LabResult
+from labtools.datatypes import files
+from labtools.datatypes.results import LabResult
 from labtools.grading.loader import gaps
 from labtools.grading.submissions import Student
 from labtools.grading.submissions.exports import Receipt

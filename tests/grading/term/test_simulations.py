@@ -7,8 +7,8 @@ import pytest
 
 from labtools import __version__
 from labtools.course.starter import starter
-from labtools.grading.common.jobs import SIMULATION, Outcome
-from labtools.grading.common.simulations import Simulation
+from labtools.datatypes.jobs import SIMULATION, Outcome
+from labtools.datatypes.simulations import Simulation
 from labtools.grading.term import basis
 from tests.grading.term.released import releases_since
 from tests.grading.term.works import RUBRIC, work

@@ -4,7 +4,7 @@ import pytest
 
 from labtools import __version__
 from labtools.catalog import TASKS, plain_folder
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from tests.grading.samples import put
 from tests.support.edits import copy_to_edit
 

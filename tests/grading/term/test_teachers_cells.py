@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.submissions import Unusable
 from labtools.grading.term.class_lists import read_class_list
 from tests.grading.samples import put

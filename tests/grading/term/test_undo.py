@@ -9,7 +9,7 @@ from unittest import mock
 
 import pytest
 
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.term.journal import KEPT_STEPS
 from tests.grading.samples import contents
 from tests.grading.term.conftest import Killed, offered

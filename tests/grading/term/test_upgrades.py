@@ -8,8 +8,8 @@ import pytest
 from labtools import __version__
 from labtools.catalog import OPTIONAL, label
 from labtools.course.starter import starter
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.commands import grade_class
-from labtools.grading.common.jobs import Outcome
 from labtools.grading.submissions import DEFAULT_RUBRIC
 from labtools.grading.term import basis
 from tests.grading.samples import put, zipped
@@ -177,7 +177,7 @@ def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
 
 
 @pytest.mark.parametrize(
-    "name", ["grading/checks/lab06/leader.py", "rules/specs/lab6.py", "records/linearizability.py"]
+    "name", ["checks/lab06/leader.py", "rules/specs/lab6.py", "records/linearizability.py"]
 )
 def test_an_edit_of_what_the_checks_judge_by_makes_another_grader(name, tmp_path, monkeypatch):
     monkeypatch.setattr(basis, "PACKAGE", tmp_path)

@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.grading.common.jobs import Outcome
+from labtools.datatypes.jobs import Outcome
 from labtools.grading.term import basis, intake
 from tests.grading.samples import lab, put, result, write_reports
 from tests.grading.term.works import RUBRIC, canvas, moodle, work

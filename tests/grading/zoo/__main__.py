@@ -16,9 +16,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import OPTIONAL, REQUIRED, label, parse_lab
+from labtools.datatypes.editions import LATER_RULES, Task
+from labtools.datatypes.results import LabResult
 from labtools.grading import reports, submissions
-from labtools.grading.common.editions import LATER_RULES, Task
-from labtools.grading.common.results import LabResult
 from labtools.grading.engine import grade, tries
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import needs_review

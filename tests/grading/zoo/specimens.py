@@ -29,7 +29,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.catalog import DURABILITY, full_folder, label, plain_folder
-from labtools.grading.common.results import LOST, PASSED, LabResult
+from labtools.datatypes.results import LOST, PASSED, LabResult
 from labtools.grading.loader import gaps
 from labtools.grading.reports.words import by_urgency
 from tests.designs.catalog import program_named, right_programs

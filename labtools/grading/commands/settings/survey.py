@@ -10,8 +10,8 @@ from collections import defaultdict
 from pathlib import Path
 
 from labtools.catalog import LabId
+from labtools.datatypes.files import entries
 from labtools.grading import submissions
-from labtools.grading.common.files import entries
 from labtools.grading.loader import known
 from labtools.grading.term import downloads
 from labtools.grading.term.basis import hashed

@@ -2,7 +2,7 @@
 
 import re
 
-from labtools.grading.common.results import NOT_FOUND, LabResult, from_json
+from labtools.datatypes.results import NOT_FOUND, LabResult, from_json
 from labtools.grading.reports import packages
 from labtools.grading.term.basis import GRADER, KEPT, RUBRIC, Basis, edition_of
 from labtools.grading.term.migrations import results, steps

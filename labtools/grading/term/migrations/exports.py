@@ -1,7 +1,7 @@
 """The grades that older formats have exported. Up to 12, only the history of marks shows them."""
 
 from labtools.catalog import LabId
-from labtools.grading.common.editions import release_order
+from labtools.datatypes.editions import release_order
 from labtools.grading.term.record import Account, Exported
 
 _FIRST_TO_RECORD_EXPORTS = release_order("1.15.0")

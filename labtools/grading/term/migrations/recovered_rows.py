@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from labtools.catalog import LabId, label
-from labtools.grading.common.results import LabResult, Test
+from labtools.datatypes.results import LabResult, Test
 from labtools.grading.reports.marks import HIDDEN_SUM, Mark
 from labtools.grading.reports.words import number
 from labtools.grading.submissions.overrides import Override, apply_row

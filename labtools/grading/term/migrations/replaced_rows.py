@@ -8,7 +8,7 @@ replaced rows, but the student's history still has the mark that the rows once g
 from collections.abc import Iterator
 
 from labtools.catalog import LabId
-from labtools.grading.common.editions import release_order
+from labtools.datatypes.editions import release_order
 from labtools.grading.reports.marks import Entry, Mark
 from labtools.grading.submissions.overrides import Override, apply_row
 from labtools.grading.submissions.tables import Row

@@ -4,8 +4,8 @@ Results name the format of the grader that gave them, also after a later grader 
 again. So each step leaves alone what is already done.
 """
 
-from labtools.grading.common.failures import gaps_due
-from labtools.grading.common.results import LOST
+from labtools.datatypes.failures import gaps_due
+from labtools.datatypes.results import LOST
 from labtools.grading.term.migrations import steps
 from labtools.grading.term.migrations.steps import Steps, Stored
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.catalog import label
-from labtools.grading.common.results import NOT_FOUND, VERSION, LabResult, from_json
+from labtools.datatypes.results import NOT_FOUND, VERSION, LabResult, from_json
 from labtools.grading.reports.marks import Entry, labs_in_order, rounded
 from labtools.grading.submissions import Student, Submission, Unusable, exports
 from labtools.grading.submissions.exports import GRADESCOPE, Receipt

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading.common.editions import release_order
-from labtools.grading.common.results import Test
+from labtools.datatypes.editions import release_order
+from labtools.datatypes.results import Test
 from labtools.grading.submissions import Unusable, rubrics
 from labtools.grading.term import basis
 from labtools.grading.term.class_lists import read_class_list
