@@ -39,6 +39,8 @@ GRADER = (
     "course/__init__.py",
     "datatypes/*.py",
     "demo/__init__.py",
+    "diagrams/*.py",
+    "diagrams/templates/[a-z]*",
     "grading/**/*.py",
     "grading/reports/templates/[a-z]*",
     "harness/*.py",

@@ -14,8 +14,8 @@ import jinja2
 
 from labtools.author import HOST
 from labtools.common.words import plain
-from labtools.grading.reports import pages
-from labtools.grading.reports.diagram import Row
+from labtools.diagrams import rendering
+from labtools.diagrams.sequence import Row
 from labtools.harness.pictures import as_json
 from labtools.watching import web_server
 from labtools.watching.disturbances import disturbance
@@ -38,10 +38,7 @@ _FOLDER = Path(__file__).with_name("page")
 
 @functools.cache
 def _templates() -> jinja2.Environment:
-    reports = pages.environment()
-    assert reports.loader
-    loader = jinja2.ChoiceLoader([jinja2.FileSystemLoader(_FOLDER), reports.loader])
-    templates = reports.overlay(loader=loader, auto_reload=False)
+    templates = rendering.environment(jinja2.FileSystemLoader(_FOLDER))
     templates.globals["as_json"] = as_json
     templates.globals["LONGEST_TEXT"] = LONGEST_TEXT
     return templates

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 from labtools.author import Box, Unsafe
 from labtools.common.words import cut
-from labtools.grading.reports.diagram import Row
+from labtools.diagrams.sequence import Row
 from labtools.harness.pictures import as_json
 
 LONGEST_TEXT = 1500  # characters of a text that the mouse or a click brings up

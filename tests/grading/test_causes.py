@@ -11,9 +11,9 @@ import pytest
 
 from labtools.datatypes.failures import Failure
 from labtools.datatypes.results import as_json, from_json
+from labtools.diagrams.pictures import layout
 from labtools.grading import reports
 from labtools.grading.reports import console, words
-from labtools.grading.reports.pictures import layout
 from labtools.records.trace import Event
 from tests.grading.failures import logs, ring, routing_loop, worth
 from tests.grading.samples import lab, result, write_reports

@@ -1,6 +1,6 @@
 """Which events of a run a sequence diagram shows, and which it folds."""
 
-from labtools.grading.reports.diagram import Diagram
+from labtools.diagrams.sequence import Diagram
 from labtools.records.trace import Event
 from tests.grading.samples import lost_ack
 

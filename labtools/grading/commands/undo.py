@@ -4,12 +4,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.common.words import counted, typed
+from labtools.common.words import counted, local_time, typed
 from labtools.grading import reports
 from labtools.grading.commands import lab_folders
 from labtools.grading.commands.settings import lines
 from labtools.grading.reports.marks import labs_in_order, most_by_lab
-from labtools.grading.reports.pages import local_time
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import saved_settings
 from labtools.grading.term.journal import Journal, Step

@@ -3,16 +3,14 @@
 import functools
 import io
 import re
-import time
 
 lazy import jinja2
 
 from labtools.catalog import label
 from labtools.common.words import plain
 from labtools.datatypes.results import BUSY, LOST
+from labtools.diagrams import rendering
 from labtools.grading.reports import own_lines, simulations, words
-from labtools.grading.reports.diagram import Diagram
-from labtools.grading.reports.pictures import layout
 
 
 def render(template: str, **values: object) -> str:
@@ -36,23 +34,10 @@ def markdown_text(text: str) -> str:
     return escaped.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
 
-def local_time(seconds: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M", time.localtime(seconds))
-
-
 @functools.cache
 def environment() -> jinja2.Environment:
-    jinja = jinja2.Environment(
-        loader=jinja2.PackageLoader("labtools.grading.reports"),
-        autoescape=jinja2.select_autoescape(["html"]),
-        undefined=jinja2.StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-        keep_trailing_newline=True,
-    )
-    jinja.filters.update(
-        number=words.number, label=label, plain=plain, text=markdown_text, date=local_time
-    )
-    jinja.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout)
-    jinja.globals.update(simulations=simulations, LOST=LOST, BUSY=BUSY)
+    jinja = rendering.environment(jinja2.PackageLoader("labtools.grading.reports"))
+    jinja.filters.update(number=words.number, label=label, plain=plain, text=markdown_text)
+    jinja.globals.update(words=words, own_lines=own_lines, simulations=simulations)
+    jinja.globals.update(LOST=LOST, BUSY=BUSY)
     return jinja

@@ -9,10 +9,10 @@ from labtools.common.words import counted, plain
 from labtools.datatypes.failures import Failure, Kind, gaps_due, split_off_output, summary_of
 from labtools.datatypes.jobs import WALK
 from labtools.datatypes.results import BUSY, LOST, NO_BUILD, NOT_FOUND, PASSED, LabResult, Result
+from labtools.diagrams.pictures import layout
 from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import own_lines
 from labtools.grading.reports.packages import installable, missing_files
-from labtools.grading.reports.pictures import layout
 from labtools.records.trace import Event
 
 STATUS = {

@@ -26,8 +26,8 @@ from labtools.sandbox.plain import Sandbox, family, processor_time_of
 _PROGRAM = "labtools.simulation.commands.for_grader"
 # The folders of labtools that it imports from. None has a solution.
 _FOLDERS = (
-    *("checks", "common", "datatypes", "grading", "harness", "records", "rules", "sandbox"),
-    *("simulation", "slicing", "watching"),
+    *("checks", "common", "datatypes", "diagrams", "grading", "harness", "records", "rules"),
+    *("sandbox", "simulation", "slicing", "watching"),
 )
 _PACKAGES = "greenlet", "msgspec", "psutil"  # that it needs beside those of the labs
 _PROCESSOR_TIME = 240.0  # s; load does not use this up, as it would a timeout

@@ -48,7 +48,7 @@ def clear_outdated(term: Term) -> None:
 def _code() -> str:
     """Return a hash of the grader with its templates, which a course may have edited."""
     hashed = hashlib.sha256(sys.version.encode())
-    paths = [*PACKAGE.rglob("*.py"), *PACKAGE.glob("grading/reports/templates/*")]
+    paths = [*PACKAGE.rglob("*.py"), *PACKAGE.glob("**/templates/*")]
     for path in sorted(paths):
         if path.is_file():
             hashed.update(path.read_bytes())

@@ -23,7 +23,7 @@ from labtools.catalog import HAS_SOLUTIONS, full_folder, plain_folder
 from labtools.common import system
 from labtools.common.words import plain
 from labtools.datatypes.jobs import Findings
-from labtools.grading.reports.diagram import Row
+from labtools.diagrams.sequence import Row
 from labtools.grading.runner.stubs import compile_protos
 from labtools.harness.protos import Services
 from labtools.launcher.children import show

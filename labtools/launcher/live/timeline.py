@@ -17,7 +17,7 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from labtools.author import Call, Failed, show
-from labtools.grading.reports.diagram import Row, Tally, shape_of
+from labtools.diagrams.sequence import Row, Tally, shape_of
 from labtools.harness.output import TRACEBACK
 from labtools.records.batch import CLIENT
 from labtools.records.trace import Event

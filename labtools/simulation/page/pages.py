@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from labtools.common.words import plain
-from labtools.grading.reports.diagram import Row
+from labtools.diagrams.sequence import Row
 from labtools.records.batch import CLIENT
 from labtools.simulation.page.circle import Circle
 from labtools.simulation.stepping.frames import ChangeView, Frame

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from labtools.grading.reports.diagram import Row
+from labtools.diagrams.sequence import Row
 from labtools.simulation.explaining.peer_indexes import PeerView
 from labtools.watching.views import LogsView, ServerView, ViolationView
 

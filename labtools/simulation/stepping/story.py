@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from labtools.common.words import cut, listed
-from labtools.grading.reports.diagram import Row
+from labtools.diagrams.sequence import Row
 from labtools.records.batch import CLIENT
 from labtools.rules.messages import items, numbers, stated_result, stated_term
 from labtools.rules.task import APPEND

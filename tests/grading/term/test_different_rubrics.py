@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.grading.reports.pages import local_time
+from labtools.common.words import local_time
 from tests.grading.term.works import CORRECTED, HIDING, RUBRIC, work
 
 CORRECTION = "week1.zip out --labs 1 --rubric corrected.csv"

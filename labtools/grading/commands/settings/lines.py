@@ -4,10 +4,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.common.words import counted
+from labtools.common.words import counted, local_time
 from labtools.grading.commands.settings.request import REMEMBERED
 from labtools.grading.commands.settings.resolver import Resolver, Settings
-from labtools.grading.reports.pages import local_time
 from labtools.grading.term.copies import as_typed
 from labtools.grading.term.record import Term
 from labtools.grading.term.saved_settings import LabOptions, SavedFile, SavedSettings, from_out
