@@ -282,7 +282,7 @@ $(INSTALLED)-demo: labtools/requirements.txt | _environment
 	-@touch $@
 
 # Compiling would take most of the time, and few of these modules are ever imported.
-$(INSTALLED)-requirements-dev.txt: requirements-dev.txt requirements.txt labtools/grading/term/requirements.txt $(INSTALLED)-demo
+$(INSTALLED)-requirements-dev.txt: requirements-dev.txt requirements.txt labtools/semester/similarity/requirements.txt $(INSTALLED)-demo
 	@echo "Installing the packages of $< ..."
 	@$(PIP_INSTALL) --no-compile --requirement $<
 	-@touch $@

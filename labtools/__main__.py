@@ -33,7 +33,7 @@ _FOR_TEACHERS = {
     "kit": ("labtools.course.kit", "write what a teacher gives out: labs kit course"),
     "rubric": ("labtools.course.rubric", "write the rubric to edit: labs rubric rubric.json"),
     "grade": (
-        "labtools.grading.commands.grade_class",
+        "labtools.semester.commands.grade_class",
         "grade a class: labs grade submissions grades",
     ),
     "author": ("labtools.course.authoring", "write a lab of your own: labs author new counter"),

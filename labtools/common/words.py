@@ -86,3 +86,8 @@ def for_shell(words: Iterable[str]) -> str:
 
 def local_time(seconds: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M", time.localtime(seconds))
+
+
+def number(value: float) -> str:
+    """Return points without needless digits."""
+    return f"{value:g}"

@@ -49,6 +49,8 @@ GRADER = (
     "rules/**/*.py",
     "sandbox/*.py",
     "scenarios/*.py",
+    "semester/**/*.py",
+    "semester/reports/templates/[a-z]*",
     "simulation/**/*.py",
     "slicing/*.py",
     "watching/*.py",

@@ -7,9 +7,9 @@ import pytest
 from labtools.author import Scene
 from labtools.datatypes.jobs import Job
 from labtools.grading.commands import check_lab, cli
-from labtools.grading.term import similarity
 from labtools.harness.protos import Services
 from labtools.sandbox.plain import Sandbox
+from labtools.semester.similarity import comparison
 from tests.grading.failing import CHECKS, PROTO, THREADS
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, lab1, write_rubric
@@ -37,7 +37,7 @@ def subs(tmp_path):
 @pytest.fixture
 def machine(monkeypatch):
     """Let commands here use a machine that starts no programs, and compare no sources."""
-    monkeypatch.setattr(similarity, "is_available", lambda: False)
+    monkeypatch.setattr(comparison, "is_available", lambda: False)
     scripted = ScriptedMachine()
     monkeypatch.setattr(cli, "this_machine", lambda args: contextlib.nullcontext(scripted))
     return scripted

@@ -9,11 +9,14 @@ from labtools.catalog import plain_folder
 from labtools.datatypes import results
 from labtools.datatypes.results import PASSED, LabResult, Result
 from labtools.grading import reports
-from labtools.grading.reports.marks import Sheet
-from labtools.grading.reports.review import Overview
-from labtools.grading.submissions import Overrides, Roster, Submission, tables
-from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
+from labtools.grading.marks import Override, Overrides, Sheet
+from labtools.grading.submissions import Submission, tables
 from labtools.records.trace import Event
+from labtools.semester.downloads.splitting import Roster
+from labtools.semester.overrides.rows import OPTIONAL, REQUIRED, apply_row
+from labtools.semester.reports.class_reports import write_class
+from labtools.semester.reports.review import Overview
+from labtools.semester.reports.student_reports import write_sheet
 
 
 def lab_files(lab, prefix=""):
@@ -121,6 +124,6 @@ def write_reports(out, graded, overrides="", known=()):
         decided = read_overrides(put(out, {"overrides.csv": overrides}) / "overrides.csv", rubric)
     for name, labs in graded.items():
         sheet = Sheet.of(roster.submissions[name], labs, decided)
-        reports.write_sheet(out, sheet, reports.write)
-    reports.write_class(out, roster, graded, decided, Overview(), reports.write)
+        write_sheet(out, sheet, reports.write)
+    write_class(out, roster, graded, decided, Overview(), reports.write)
     return {file.relative_to(out).as_posix(): file.read_text("utf-8") for file in out.rglob("*.*")}

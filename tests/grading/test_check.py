@@ -8,8 +8,8 @@ import pytest
 
 from labtools.datatypes.jobs import EXAMPLES, Outcome
 from labtools.grading.commands import check_lab
-from labtools.grading.commands import grade_class as grading
 from labtools.records.trace import Event
+from labtools.semester.commands import grade_class as grading
 from tests.grading.scripted import lab1, python, write_rubric
 from tests.grading.zoo.specimens import plant
 

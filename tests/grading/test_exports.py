@@ -2,7 +2,8 @@
 
 import pytest
 
-from labtools.grading.submissions import Student, Unusable, collect, digest, find, unpack
+from labtools.grading.submissions import Student, Unusable, digest, find, unpack
+from labtools.semester.downloads.splitting import collect
 from tests.grading.samples import lab_files, put, tarred, zipped
 
 LAB = lab_files(1)

@@ -12,13 +12,14 @@ from labtools.common.waiting import wait_until
 from labtools.datatypes.failures import Failure
 from labtools.datatypes.jobs import Outcome
 from labtools.grading import submissions
-from labtools.grading.commands import check_lab, cli, grade_class, last_failures
+from labtools.grading.commands import check_lab, cli, last_failures
 from labtools.grading.engine.grade import Grader, Listener, Options
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.harness.row_paths import RowPaths
 from labtools.harness.verdicts import LeftOut
+from labtools.semester.commands import grade_class
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 

@@ -13,6 +13,8 @@ from labtools.datatypes.jobs import WALK, Outcome
 from labtools.grading import reports, submissions
 from labtools.grading.engine import grade
 from labtools.grading.loader import known
+from labtools.grading.marks import Sheet
+from labtools.semester.reports.review import needs_review
 from tests.grading.scripted import ScriptedMachine
 from tests.support.marks import seeds
 
@@ -31,8 +33,8 @@ def graded(lab, outcomes):
 
 
 def to_review(lab):
-    sheet = reports.Sheet.of(submissions.Submission("ann", Path()), [lab])
-    return " ".join(one.text for _, reasons in reports.needs_review([sheet]) for one in reasons)
+    sheet = Sheet.of(submissions.Submission("ann", Path()), [lab])
+    return " ".join(one.text for _, reasons in needs_review([sheet]) for one in reasons)
 
 
 @pytest.mark.parametrize("seed", seeds(10))

@@ -10,7 +10,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from labtools.datatypes.jobs import Outcome
-from labtools.grading.commands import grade_class as grading
+from labtools.semester.commands import grade_class as grading
 from tests.grading.samples import contents
 from tests.grading.scripted import HANGS, lab1, python, running, scores
 

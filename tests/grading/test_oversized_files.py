@@ -15,8 +15,9 @@ from labtools.grading.loader import known
 from labtools.grading.runner import machine, stray_imports
 from labtools.grading.runner.given_lines import given_lines
 from labtools.grading.runner.source import Sources, breakpoints
-from labtools.grading.submissions import Unusable, collect, digest, find, find_lab, pack, unpack
-from labtools.grading.term.comparable import bare_code
+from labtools.grading.submissions import Unusable, digest, find, find_lab, pack, unpack
+from labtools.semester.downloads.splitting import collect
+from labtools.semester.similarity.comparable import bare_code
 from tests.grading.samples import lab_files, put, zipped
 from tests.grading.scripted import python
 from tests.support.edits import copy_to_edit

@@ -13,8 +13,8 @@ from labtools.datatypes.results import as_json, from_json
 from labtools.grading import reports
 from labtools.grading.engine import grade
 from labtools.grading.loader import known
-from labtools.grading.term.migrations.results import upgrade
 from labtools.harness.steps import Steps
+from labtools.semester.migrations.results import upgrade
 from tests.grading.failing import ASYNCIO, CHECKS, THREADS, failed
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python

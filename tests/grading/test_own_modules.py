@@ -9,9 +9,10 @@ from labtools.datatypes.jobs import Outcome
 from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
-from labtools.grading.reports import gradescope, review, words
-from labtools.grading.reports.marks import Sheet
+from labtools.grading.marks import Sheet
+from labtools.grading.reports import gradescope, words
 from labtools.grading.submissions import Submission, own_modules
+from labtools.semester.reports import review
 from tests.grading.samples import lab, lab_files, put, result
 from tests.grading.scripted import ScriptedMachine, lab1
 

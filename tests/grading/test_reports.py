@@ -9,8 +9,9 @@ import pytest
 from labtools.datatypes.results import BUSY, as_json, from_json
 from labtools.grading import reports
 from labtools.grading.submissions import Student, Submission
-from labtools.grading.term.migrations.results import upgrade
 from labtools.records.trace import Event
+from labtools.semester.migrations.results import upgrade
+from labtools.semester.reports.review import missing_packages
 from tests.grading.samples import a_class, lab, result, write_reports
 
 BUSY_OF_OLDER_RELEASES = "The machine was busy during each try: repeat this check on a calm one."
@@ -112,7 +113,7 @@ def test_missing_packages_are_counted_by_submission_and_own_files_are_none():
         "a": lacking("numpy", "numpy", "cv2"),
         "b": lacking("numpy", "a_pb2", "utils", "msvcrt"),
     }
-    assert reports.missing_packages(graded) == {"numpy": 2, "opencv-python": 1}
+    assert missing_packages(graded) == {"numpy": 2, "opencv-python": 1}
 
 
 def test_the_summary_has_names_and_ids_if_the_download_has_them(tmp_path):

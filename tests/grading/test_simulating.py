@@ -1,4 +1,4 @@
-"""Real searches of `labs grade --simulate`, in the sandbox. See also term/test_simulations.py."""
+"""Real searches of `labs grade --simulate`, in the sandbox. See also test_simulations.py."""
 
 import json
 import os

@@ -8,8 +8,10 @@ import pytest
 
 from labtools.catalog import REPLICATION
 from labtools.grading import submissions
-from labtools.grading.submissions import Roster, Student, Submission, Unusable
+from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.harness import commands
+from labtools.semester.downloads.splitting import Roster
+from labtools.semester.overrides.rows import read_map
 from tests.grading import samples
 from tests.grading.samples import put, result
 
@@ -41,13 +43,11 @@ def file(tmp_path):
 )
 def test_every_form_of_a_map_gives_the_same(file, text):
     for encoding in ENCODINGS[:3]:
-        assert submissions.read_map(file(text.encode(encoding)), ROSTER) == {
-            ("Ян", 3): "week3/final"
-        }
+        assert read_map(file(text.encode(encoding)), ROSTER) == {("Ян", 3): "week3/final"}
 
 
 def test_a_row_may_name_a_student_by_id_or_email(file):
-    mapped = submissions.read_map(file("12,6b,a\njane@example.org,1,b"), ROSTER)
+    mapped = read_map(file("12,6b,a\njane@example.org,1,b"), ROSTER)
     assert mapped == {("s2", REPLICATION): "a", ("s1", 1): "b"}
 
 
@@ -67,7 +67,7 @@ def test_a_row_may_name_a_student_by_id_or_email(file):
 )
 def test_an_unclear_map_is_refused_with_the_cause(file, content, complaint):
     with pytest.raises(Unusable, match=complaint):
-        submissions.read_map(file(content), ROSTER)
+        read_map(file(content), ROSTER)
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from labtools.grading.marks import Override
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
-from labtools.grading.submissions.overrides import Override, apply_row
+from labtools.semester.overrides.rows import apply_row
 from tests.grading.term.released import releases_since, unpack_handout
 
 FORMAT_1_RUBRIC = Path(__file__).with_name("rubric_of_format_1.json")
@@ -45,7 +46,7 @@ def test_old_and_new_titles_lead_to_their_check_with_an_old_or_a_new_rubric(
             rows_of_lab = [row for row in rows if row.lab == lab]
             if named(title, variation or lab, rows_of_lab) != check:
                 lost[title] = check
-    assert not lost, f"add to submissions/titles.py: {lost}"
+    assert not lost, f"add to overrides/titles.py: {lost}"
 
 
 def test_a_title_in_the_teacher_s_rubric_goes_before_ours():

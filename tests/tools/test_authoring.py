@@ -232,7 +232,7 @@ def test_gradescope_grades_it(counter, tmp_path):
 @pytest.mark.slow
 def test_a_dask_worker_gets_the_lab_with_its_task(counter, tmp_path):
     spread = pytest.importorskip(
-        "labtools.grading.commands.dask_workers", reason="needs the extra `cluster`"
+        "labtools.semester.commands.dask_workers", reason="needs the extra `cluster`"
     )
     work = pack(solved(counter, tmp_path / "mine"))
     lab = known.load(counter)

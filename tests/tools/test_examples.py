@@ -10,7 +10,7 @@ from labtools.catalog import OPTIONAL, REQUIRED, label
 from labtools.course.kit import for_students
 from labtools.course.starter import starter
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
-from labtools.grading.term.comparable import bare_code
+from labtools.semester.similarity.comparable import bare_code
 from tests.support.edits import change_once
 from tests.support.plain import compiled
 

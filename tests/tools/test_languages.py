@@ -182,7 +182,7 @@ def test_a_kit_has_no_solution_and_checks_the_lab(lab, tmp_path):
 @pytest.mark.slow
 def test_a_dask_worker_builds_it(lab, submission):
     spread = pytest.importorskip(
-        "labtools.grading.commands.dask_workers", reason="needs the extra `cluster`"
+        "labtools.semester.commands.dask_workers", reason="needs the extra `cluster`"
     )
     options = Options(["twice"], known.load(lab).rubric())
     sent = spread._own_labs(options)
@@ -217,7 +217,7 @@ def test_similarity_sees_through_new_names_and_comments_in_c():
         "copydetect", reason="needs copydetect: pip install -r requirements-dev.txt"
     )
     copy = C.replace("listener", "fd").replace("double it", "mine")
-    from labtools.grading.term.fingerprints import Reducer, runs_in
+    from labtools.semester.similarity.fingerprints import Reducer, runs_in
 
     runs = runs_in([Reducer({}).reduce("a.c", C)]).tolist()
     assert runs and runs == runs_in([Reducer({}).reduce("b.c", copy)]).tolist()

@@ -36,7 +36,7 @@ PROJECT = {
     "labtools/__init__.py": "def main(): print('labs 1')",
     "labtools/__main__.py": "import labtools; labtools.main()",
     "labtools/requirements.txt": "grpcio>=1\n",
-    "labtools/grading/term/requirements.txt": "",
+    "labtools/semester/similarity/requirements.txt": "",
     "requirements.txt": "-r labtools/requirements.txt\n",
     "requirements-dev.txt": "-r requirements.txt\n",
     "pyproject.toml": PYPROJECT,
@@ -72,7 +72,7 @@ def index(tmp_path, monkeypatch):
 def project(tmp_path, monkeypatch):
     """Work in a small project whose path has a space."""
     folder = tmp_path / "my labs"
-    (folder / "labtools/grading/term").mkdir(parents=True)
+    (folder / "labtools/semester").mkdir(parents=True)
     for name, text in PROJECT.items():
         (folder / name).write_text(text)
     command = "[console_scripts]\nlabs = labtools:main"

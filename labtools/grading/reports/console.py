@@ -11,14 +11,13 @@ from dataclasses import replace
 from textwrap import indent
 from typing import Any
 
-from labtools.common.words import counted, plain
+from labtools.common.words import counted, number, plain
 from labtools.datatypes.examples import FailedExample
 from labtools.datatypes.failures import Excerpt, Kind
 from labtools.datatypes.jobs import GATE, WALK
 from labtools.datatypes.results import BUSY, LOST, LabResult, Result
 from labtools.grading.reports import examples as example_texts
 from labtools.grading.reports import words
-from labtools.grading.reports.words import number
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
 _USUAL_SCREEN = 100, 40  # columns and rows, for output that is piped

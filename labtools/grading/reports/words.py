@@ -5,14 +5,15 @@ from collections.abc import Iterator
 from textwrap import indent
 
 from labtools.catalog import label
-from labtools.common.words import counted, plain
+from labtools.common.words import counted, number, plain
 from labtools.datatypes.failures import Failure, Kind, gaps_due, split_off_output, summary_of
 from labtools.datatypes.jobs import WALK
 from labtools.datatypes.results import BUSY, LOST, NO_BUILD, NOT_FOUND, PASSED, LabResult, Result
 from labtools.diagrams.pictures import layout
 from labtools.grading.engine.order import simplest_first
+from labtools.grading.marks import Mark
 from labtools.grading.reports import own_lines
-from labtools.grading.reports.packages import installable, missing_files
+from labtools.grading.submissions.packages import installable, missing_files
 from labtools.records.trace import Event
 
 STATUS = {
@@ -97,11 +98,6 @@ def is_cap_intermittent(lab: LabResult) -> bool:
     # A failure gets its code from a second run that fails in the same way.
     has_a_steady_one = any(failure.code and not failure.is_intermittent for failure in failures)
     return any(failure.is_intermittent for failure in failures) and not has_a_steady_one
-
-
-def number(value: float) -> str:
-    """Return points without needless digits."""
-    return f"{value:g}"
 
 
 def submissions(count: int) -> str:
@@ -238,19 +234,22 @@ def steps(result: Result, brief: bool = False) -> list[tuple[int, str, list[str]
     texts = result.failure.steps or result.tried
     if not brief:
         printed = dict(enumerate(result.failure.printed, 1))
-        return [(number, text, printed.get(number, [])) for number, text in enumerate(texts, 1)]
+        return [
+            (step_number, text, printed.get(step_number, []))
+            for step_number, text in enumerate(texts, 1)
+        ]
     wrong = max(wrong_step(result), 0) or len(texts)
     chosen = {wrong, len(texts)} - {0}
-    for number in range(max(wrong - _FEW, 0) + 1, wrong):
-        if not texts[number - 1].startswith("start:"):
-            chosen.add(number)
-    return [(number, texts[number - 1], []) for number in sorted(chosen)]
+    for step_number in range(max(wrong - _FEW, 0) + 1, wrong):
+        if not texts[step_number - 1].startswith("start:"):
+            chosen.add(step_number)
+    return [(step_number, texts[step_number - 1], []) for step_number in sorted(chosen)]
 
 
 def _numbered(result: Result, brief: bool) -> Iterator[str]:
-    for number, step, printed in steps(result, brief):
-        marker = ">" if number == wrong_step(result) else " "
-        yield f"{marker}{number:2}. {step}"
+    for step_number, step, printed in steps(result, brief):
+        marker = ">" if step_number == wrong_step(result) else " "
+        yield f"{marker}{step_number:2}. {step}"
         yield from (f"     | {line}" for line in printed)
 
 
@@ -420,6 +419,12 @@ def headline(lab: LabResult, score: float, judged: bool = True, scope: str = "")
     is_capped = score == lab.score and lab.score < lab.uncapped
     before = f", {number(lab.uncapped)} before the cap" if is_capped else ""
     return f"Lab {label(lab.lab)}: {points(score, lab.most, judged, scope)}{before}"
+
+
+def mark_headline(mark: Mark) -> str:
+    if mark.is_held:
+        return f"Lab {label(mark.lab.lab)}: no mark until the teacher has decided"
+    return headline(mark.lab, mark.score, mark.judged)
 
 
 def taken(lab: LabResult) -> str:

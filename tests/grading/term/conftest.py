@@ -14,8 +14,9 @@ import pytest
 
 from labtools.datatypes.jobs import Outcome
 from labtools.grading.commands import cli
-from labtools.grading.commands import grade_class as grading
-from labtools.grading.term import basis, similarity
+from labtools.semester.commands import grade_class as grading
+from labtools.semester.marks import basis
+from labtools.semester.similarity import comparison
 from tests.grading.samples import contents, put, zipped
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.term.released import unpack_course
@@ -100,7 +101,7 @@ class Teacher:
     def answer(self, arguments, reply, status=0):
         """Do as `run`, at a terminal at which the teacher types this if asked."""
         with (
-            mock.patch("labtools.grading.commands.removing.is_at_terminal", return_value=True),
+            mock.patch("labtools.semester.commands.removing.is_at_terminal", return_value=True),
             mock.patch("sys.stdin", io.StringIO(reply)),
         ):
             return self.run(arguments, status)
@@ -159,7 +160,7 @@ class Teacher:
 def teacher(tmp_path, monkeypatch, capsys):
     machine = ReadingMachine()
     monkeypatch.setattr(cli, "this_machine", lambda args: contextlib.nullcontext(machine))
-    monkeypatch.setattr(similarity, "is_available", lambda: False)
+    monkeypatch.setattr(comparison, "is_available", lambda: False)
     return Teacher(tmp_path, machine, capsys)
 
 

@@ -147,7 +147,7 @@ def test_a_file_manager_s_file_does_not_undo_an_appeal(teacher, litter):
 def test_a_digest_of_1_2_0_that_includes_such_a_file_is_recognised(teacher, monkeypatch):
     first = work("bob/lab1/", 1, 0) | {"bob/lab1/Thumbs.db": "pictures"}
     with monkeypatch.context() as earlier:
-        earlier.setattr("labtools.grading.term.downloads.LITTER", ())
+        earlier.setattr("labtools.semester.downloads.hand_ins.LITTER", ())
         teacher.grade(teacher.download("week1.zip", first, work("cy/lab1/")))
     appeal(teacher)
     teacher.grade("appeal")

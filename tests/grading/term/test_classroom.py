@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from labtools.grading.term.record import Term
+from labtools.semester.storage.record import Term
 from tests.grading.samples import put
 from tests.grading.term.works import canvas, work
 from tests.support.marks import next_stage, one_now

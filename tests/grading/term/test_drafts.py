@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading.term.class_lists import read_class_list
+from labtools.semester.students.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import moodle, work

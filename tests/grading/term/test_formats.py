@@ -14,7 +14,7 @@ from tests.tools.commands import python
 STORED = """
 import dataclasses, typing
 from labtools.grading.engine.grade import Options
-from labtools.grading.term import basis, record
+from labtools.semester import basis, record
 
 def shape(kind):
     if dataclasses.is_dataclass(kind):

@@ -10,9 +10,9 @@ import pytest
 
 from labtools.datatypes.jobs import SIMULATION, Outcome
 from labtools.datatypes.simulations import Simulation
-from labtools.grading.reports.formats import as_csv
 from labtools.grading.submissions import Student, tables
-from labtools.grading.term.class_lists import read_class_list
+from labtools.semester.reports.summaries import as_csv
+from labtools.semester.students.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.grading.term.works import canvas, work
 

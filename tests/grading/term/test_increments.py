@@ -7,10 +7,10 @@ from unittest import mock
 
 import pytest
 
-from labtools.grading import reports
-from labtools.grading.term import cache
-from labtools.grading.term.journal import Journal
-from labtools.grading.term.packed import pack
+from labtools.semester.reports import student_reports
+from labtools.semester.storage import cache
+from labtools.semester.storage.journal import Journal
+from labtools.semester.storage.packed import pack
 from tests.grading.samples import contents, result
 from tests.grading.term.works import canvas
 
@@ -23,7 +23,9 @@ def week1(teacher):
 
 def rendered(teacher, subs):
     """Grade a download; return the students whose reports were rendered."""
-    with mock.patch.object(reports, "write_sheet", wraps=reports.write_sheet) as write:
+    with mock.patch.object(
+        student_reports, "write_sheet", wraps=student_reports.write_sheet
+    ) as write:
         teacher.grade(subs)
     return sorted(call.args[1].submission.name for call in write.call_args_list)
 

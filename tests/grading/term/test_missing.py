@@ -13,7 +13,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
 from labtools.datatypes.jobs import Outcome
-from labtools.grading.term.journal import KEPT_STEPS
+from labtools.semester.storage.journal import KEPT_STEPS
 from tests.grading.term.conftest import READING, Killed
 from tests.grading.term.test_removal import (
     CLASS,

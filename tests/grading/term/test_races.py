@@ -7,7 +7,7 @@ import pytest
 
 from labtools.datatypes.failures import Excerpt, Failure, Kind
 from labtools.datatypes.jobs import Outcome
-from labtools.grading.term import basis
+from labtools.semester.marks import basis
 from tests.grading.term.works import work
 
 CHECK = "file_is_saved"

@@ -11,9 +11,9 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.grading import reports
-from labtools.grading.term import similarity
-from labtools.grading.term.record import Term
-from labtools.grading.term.removal import MissingStudents
+from labtools.semester.removal import MissingStudents
+from labtools.semester.similarity import comparison
+from labtools.semester.storage.record import Term
 from tests.grading.samples import contents, put
 from tests.grading.term.conftest import Killed
 from tests.grading.term.test_gradebooks import worksheet
@@ -286,7 +286,7 @@ def test_a_record_that_a_killed_run_has_not_written_is_no_removal(teacher):
 @pytest.fixture
 def comparing(teacher, monkeypatch):
     pytest.importorskip("copydetect", reason="needs the extra `similarity`")
-    monkeypatch.setattr(similarity, "is_available", lambda: True)
+    monkeypatch.setattr(comparison, "is_available", lambda: True)
     return teacher
 
 
@@ -307,7 +307,7 @@ def test_a_lab_that_is_not_due_keeps_its_other_pairs(comparing, monkeypatch, has
     hand_in_copies("lab03_zmq/client.py", "bob", "cy")
     comparing.grade("alike", "--labs", "1")
     remove(comparing)
-    monkeypatch.setattr(similarity, "is_available", lambda: has_extra)
+    monkeypatch.setattr(comparison, "is_available", lambda: has_extra)
     comparing.run(WEEK2)
     assert traces() == [] and pairs() == ["bob and cy"]
     assert re.findall(r"% like (\w+)", comparing.section("review")) == ["cy", "bob"]
@@ -332,6 +332,6 @@ def test_a_group_s_pair_passes_to_another_member(comparing, monkeypatch):
     comparing.grade("alike", "--labs", "1", "--roster", "teams.csv")
     remove(comparing, "Zed")
     Path("teams.csv").unlink()
-    monkeypatch.setattr(similarity, "is_available", lambda: False)
+    monkeypatch.setattr(comparison, "is_available", lambda: False)
     comparing.run(WEEK2)
     assert traces() == [] and pairs() == ["ann and bob"]

@@ -13,9 +13,9 @@ from labtools.datatypes import files
 from labtools.datatypes.results import LabResult
 from labtools.grading.loader import gaps
 from labtools.grading.submissions import Student
-from labtools.grading.submissions.exports import Receipt
-from labtools.grading.term import similarity
-from labtools.grading.term.record import Term, Work
+from labtools.grading.submissions.submission import Receipt
+from labtools.semester.similarity import comparison
+from labtools.semester.storage.record import Term, Work
 from tests.grading.samples import lab_files, put
 from tests.grading.term.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
@@ -28,7 +28,7 @@ def teacher(teacher, monkeypatch):
     pytest.importorskip(
         "copydetect", reason="needs copydetect: pip install -r requirements-dev.txt"
     )
-    monkeypatch.setattr(similarity, "is_available", lambda: True)
+    monkeypatch.setattr(comparison, "is_available", lambda: True)
     return teacher
 
 
@@ -127,7 +127,7 @@ def compared(teacher, lab, **works):
     for name, sources in works.items():
         work = Work(Receipt(), LabResult(lab, ""), upload=name, sources=sources)
         term.open_account(name, Student(name), "").works.append(work)
-    matches = similarity.compare(term, lab, True)
+    matches = comparison.compare(term, lab, True)
     return {(match.name, match.other): match.percent for match in matches}
 
 
@@ -227,9 +227,9 @@ def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher
 @pytest.mark.parametrize("release", releases_since("1.13.0"))
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL], ids=label)
 def test_nothing_of_an_earlier_starter_counts_as_a_students_own(teacher, tmp_path, lab, release):
-    from labtools.grading.term.pairing import Comparison
+    from labtools.semester.similarity.pairing import Comparison
 
-    _, given = similarity._solutions(lab, tmp_path)
+    _, given = comparison._solutions(lab, tmp_path)
     folder = unpack_handout(release, f"starters/lab{label(lab)}", tmp_path / "earlier")
     earlier = {path.name: path.read_text("utf-8") for path in folder.glob("*.py")}
     assert len(Comparison(given, {}).read("ann", "Ann", "ann", earlier).runs) == 0

@@ -9,7 +9,7 @@ from labtools import __version__
 from labtools.course.starter import starter
 from labtools.datatypes.jobs import SIMULATION, Outcome
 from labtools.datatypes.simulations import Simulation
-from labtools.grading.term import basis
+from labtools.semester.marks import basis
 from tests.grading.term.released import releases_since
 from tests.grading.term.works import RUBRIC, work
 

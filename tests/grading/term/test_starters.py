@@ -6,8 +6,8 @@ from labtools.catalog import DURABILITY, PACKAGE, REPLICATION, label, parse_lab
 from labtools.course.starter import starter
 from labtools.grading.loader import known
 from labtools.grading.submissions import find
-from labtools.grading.term import starters
-from labtools.grading.term.record import Term
+from labtools.semester.downloads import starters
+from labtools.semester.storage.record import Term
 from tests.grading.samples import put
 from tests.grading.term.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit

@@ -4,7 +4,7 @@ import pytest
 
 from labtools.datatypes.jobs import Outcome
 from labtools.grading.submissions import Unusable
-from labtools.grading.term.class_lists import read_class_list
+from labtools.semester.students.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import as_excel_saves, worksheet
 from tests.grading.term.works import canvas, moodle, work

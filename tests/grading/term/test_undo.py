@@ -10,7 +10,7 @@ from unittest import mock
 import pytest
 
 from labtools.datatypes.jobs import Outcome
-from labtools.grading.term.journal import KEPT_STEPS
+from labtools.semester.storage.journal import KEPT_STEPS
 from tests.grading.samples import contents
 from tests.grading.term.conftest import Killed, offered
 from tests.grading.term.works import RUBRIC, canvas

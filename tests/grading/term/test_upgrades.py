@@ -9,9 +9,9 @@ from labtools import __version__
 from labtools.catalog import OPTIONAL, label
 from labtools.course.starter import starter
 from labtools.datatypes.jobs import Outcome
-from labtools.grading.commands import grade_class
 from labtools.grading.submissions import DEFAULT_RUBRIC
-from labtools.grading.term import basis
+from labtools.semester.commands import grade_class
+from labtools.semester.marks import basis
 from tests.grading.samples import put, zipped
 from tests.grading.scripted import scores
 from tests.grading.term.released import releases_since

@@ -9,7 +9,8 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.datatypes.jobs import Outcome
-from labtools.grading.term import basis, intake
+from labtools.semester.downloads import intake
+from labtools.semester.marks import basis
 from tests.grading.samples import lab, put, result, write_reports
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 from tests.grading.test_busy_machine import LATE
@@ -280,7 +281,7 @@ def test_a_run_that_is_killed_at_any_write_loses_no_mark(week1):
 @pytest.mark.slow
 def test_a_second_run_on_the_same_out_is_refused(week1, spawn):
     hold = (
-        "import sys, pathlib, labtools.grading.term.record as r\n"
+        "import sys, pathlib, labtools.semester.storage.record as r\n"
         "with r.Term(pathlib.Path(sys.argv[1])): print('held', flush=True); sys.stdin.read()"
     )
     spawn(sys.executable, "-c", hold, week1.out, interpreter=(), cwd=ROOT).expect("held")

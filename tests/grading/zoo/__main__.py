@@ -20,10 +20,10 @@ from labtools.datatypes.editions import LATER_RULES, Task
 from labtools.datatypes.results import LabResult
 from labtools.grading import reports, submissions
 from labtools.grading.engine import grade, tries
-from labtools.grading.reports.marks import Sheet
-from labtools.grading.reports.review import needs_review
+from labtools.grading.marks import Sheet
 from labtools.grading.reports.words import status
 from labtools.grading.runner.machine import Machine
+from labtools.semester.reports.review import needs_review
 from tests.grading.zoo import specimens
 from tests.grading.zoo.specimens import Specimen
 from tests.grading.zoo.spinners import spinning

@@ -11,8 +11,9 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from labtools.grading.commands import cli, grade_class
-from labtools.grading.term import similarity
+from labtools.grading.commands import cli
+from labtools.semester.commands import grade_class
+from labtools.semester.similarity import comparison
 from tests.grading.samples import put, zipped
 from tests.grading.term.conftest import DAY, ReadingMachine
 
@@ -29,7 +30,7 @@ class Course(contextlib.ExitStack):
         self.enter_context(contextlib.chdir(self.enter_context(tempfile.TemporaryDirectory())))
         this_machine = contextlib.nullcontext(self.machine)
         self.enter_context(mock.patch.object(cli, "this_machine", lambda args: this_machine))
-        self.enter_context(mock.patch.object(similarity, "is_available", lambda: False))
+        self.enter_context(mock.patch.object(comparison, "is_available", lambda: False))
         self.enter_context(mock.patch("os.fsync", lambda file: None))
 
     def later(self):

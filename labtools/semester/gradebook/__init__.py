@@ -1,0 +1,154 @@
+"""Make the gradebook, which takes the marks into the LMS.
+
+The marks are filled into the file of --roster. Only that file tells the ids and the scale that an
+LMS expects, so without it the gradebook is a table for people, which no LMS accepts.
+
+cells    decides between our grade and one that a person has entered
+filling  collects what the teacher must know; moodle and canvas fill in the files of these systems
+"""
+
+from collections.abc import Container
+
+from labtools.catalog import LabId, label, slug
+from labtools.common.words import number
+from labtools.grading.submissions.tables import escape_formulas
+from labtools.semester.downloads.exports import CANVAS, MOODLE
+from labtools.semester.gradebook import canvas, columns, moodle
+from labtools.semester.gradebook.cells import final_marks
+from labtools.semester.gradebook.filling import Filling
+from labtools.semester.marks.sheets import labs_in_order
+from labtools.semester.reports.review import Overview, some
+from labtools.semester.reports.summaries import Table, as_csv
+from labtools.semester.storage.record import Account, Run, Term
+from labtools.semester.students.class_lists import ClassList, Line
+
+_ROSTERS = {MOODLE: "Moodle's grading worksheet", CANVAS: "Canvas's gradebook export"}
+
+
+def export(term: Term, run: Run, overview: Overview) -> None:
+    """Give the overview the text of gradebook.csv, and what the teacher must know about it."""
+    if not run.class_list:
+        _export_new(term, overview)
+        return
+    filled = _fill(term, run, run.class_list)
+    overview.gradebook = as_csv(iter(filled.table), verbatim=True)
+    # Canvas does not recognise "LastName" after a byte order mark, and misreads the columns.
+    if run.class_list.lms == CANVAS and filled.table[0][0].strip() != "Student":
+        overview.gradebook = overview.gradebook.removeprefix("\ufeff")
+    overview.facts += [f"gradebook.csv: {fact}" for fact in filled.facts]
+    overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
+    overview.holds += [f"gradebook.csv: {hold}" for hold in filled.holds()]
+    overview.is_complete &= filled.is_complete
+
+
+def _export_new(term: Term, overview: Overview) -> None:
+    accounts = sorted(term, key=lambda account: account.name)
+    overview.gradebook = as_csv(_new_table(accounts, _labs_with_marks(accounts)))
+    for lms, roster in _ROSTERS.items():
+        if any(account.lms == lms for account in accounts):
+            overview.facts.append(
+                f"gradebook.csv is not for import into {lms}: for that, repeat the run with "
+                f"{roster} as --roster"
+            )
+
+
+def _new_table(accounts: list[Account], labs: list[LabId]) -> Table:
+    """Yield a row for each student, with the marks of some labs."""
+    titles = [f"Lab {label(lab)}" for lab in labs]
+    yield ["Name", "SID", "Email", *titles, "Total"]
+    for account in accounts:
+        student = account.student
+        cells = [_cell(account, [lab]) for lab in labs]
+        yield [student.name, student.id, student.email, *cells, _cell(account, account.current)]
+
+
+def _cell(account: Account, labs: Container[LabId]) -> str:
+    """Return the sum of a student's marks in some labs, or nothing if it cannot be released."""
+    marks = final_marks(account, labs)
+    return number(sum(mark.score for mark in marks)) if marks else ""
+
+
+def _labs_with_marks(accounts: list[Account]) -> list[LabId]:
+    """Return the labs in which some student has a mark that can be released."""
+    labs: list[LabId] = []
+    for account in accounts:
+        labs += [lab for lab in account.current if final_marks(account, [lab])]
+    return labs_in_order(labs)
+
+
+def _fill(term: Term, run: Run, sheet: ClassList) -> Filling:
+    """Fill in a roster, in place."""
+    filled = Filling(term, run, sheet)
+    if sheet.lms == MOODLE:
+        moodle.fill(filled)
+    elif sheet.lms == CANVAS:
+        canvas.fill(filled, term.labs)
+    else:
+        _fill_class_list(filled, term.labs)
+    if filled.kept:
+        filled.doubts.append(
+            f"these grades are not from the grader, and stay: {'; '.join(filled.kept)}. To "
+            f"replace one, empty its cell in {sheet.path.name}, and repeat the run"
+        )
+    _guard_against_formulas(sheet, filled)
+    listed = {account.name for _, account in filled.rows}
+    unlisted = (account for account in term if account.name not in listed)
+    absent = [account.name for account in unlisted if final_marks(account, run.due)]
+    if absent:
+        filled.doubts.append(f"{sheet.path.name} has no row for the marks of: {some(absent)}")
+        filled.is_complete = False
+    return filled
+
+
+def _guard_against_formulas(sheet: ClassList, filled: Filling) -> None:
+    """Escape the formulas in a class list. Only warn of those in the file of an LMS.
+
+    The LMS would import the apostrophes, also into ids, notes and feedback.
+    """
+    if not sheet.lms:
+        filled.table = [escape_formulas(row) for row in filled.table]
+        return
+    names = [line.student.name for line in sheet.lines if escape_formulas(line.cells) != line.cells]
+    if names:
+        filled.facts.append(
+            f"import it without opening it in a spreadsheet. Like {sheet.path.name}, it has text "
+            f"that could run as a formula, in the row of: {some(names)}"
+        )
+
+
+def _fill_class_list(filled: Filling, labs: list[LabId]) -> None:
+    for lab in labs:
+        column = columns.of_lab(filled.sheet, lab)
+        if column is None:
+            column = _append_column(filled.table, f"Lab {label(lab)}")
+        for cell in filled.cells(lab, column):
+            text = filled.decide(cell, lab in filled.run.due)
+            if text is not None:
+                cell.line.cells[column] = text
+    _put_late_labs(filled.rows, labs, filled.table)
+
+
+def _put_late_labs(
+    rows: list[tuple[Line, Account]], labs: list[LabId], table: list[list[str]]
+) -> None:
+    """Fill in a column with the labs that each student has handed in late, if there are any."""
+    late = []
+    for _, account in rows:
+        late.append([lab for lab, work in account.current.items() if work.receipt.late])
+    if not any(late):
+        return
+    header = table[0]
+    column = header.index("Late") if "Late" in header else _append_column(table, "Late")
+    words = {word for line, _ in rows for word in line.cells[column].split()}
+    if words - {slug(lab) for lab in labs}:
+        column = _append_column(table, "Late labs")  # the other has the teacher's own notes
+    for (line, _), own in zip(rows, late, strict=True):
+        line.cells[column] = " ".join(map(slug, own))
+
+
+def _append_column(table: list[list[str]], title: str) -> int:
+    """Add an empty column to a table, and return its place."""
+    header = table[0]
+    for row in table:
+        row.append(title if row is header else "")
+    return len(header) - 1

@@ -1,0 +1,150 @@
+"""Write what is derived from the record: the teacher's page, the exports, and the feedback."""
+
+import copy
+from collections import Counter
+from collections.abc import Iterator
+from itertools import product
+from urllib.parse import quote
+
+from labtools.catalog import LabId, label, slug
+from labtools.common.words import counted
+from labtools.grading.marks import WHOLE_LAB, Sheet
+from labtools.semester import gradebook
+from labtools.semester.marks.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
+from labtools.semester.marks.notices import of_lab
+from labtools.semester.migrations import replaced_rows, results_files
+from labtools.semester.overrides import decisions, holds
+from labtools.semester.removal import REMOVED
+from labtools.semester.reports.class_reports import write_class
+from labtools.semester.reports.feedback import make_feedback
+from labtools.semester.reports.review import NEW_COMMENT, Overview, Reason, remaining_cap, some
+from labtools.semester.similarity import comparison
+from labtools.semester.storage.record import Account, Run, Term
+from labtools.semester.students import accounts
+
+_EXPLAIN = "To settle this, write a new comment on the lab, in a row without adjust."
+_KEPT = "To settle this, give the lab points, or grade with --new-marks."
+_ONLY_ONCE = "This needs no decision, and the next run does not list it."
+
+
+def publish(term: Term, run: Run) -> Overview:
+    """Write the files of the class; return what its page says."""
+    roster = term.roster()
+    graded = term.graded()
+    # The page sends the teacher to this file, which is made anew if it is missing.
+    overrides = term.overrides(None if run.overrides in run.stand_ins else run.overrides)
+    roster.strays = run.strays
+    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
+    facts = [*run.facts, *decisions.split_groups(term, run.due), *_remaining_caps(sheets, run.due)]
+    facts += decisions.without_effect(term, run.due)
+    overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(term, run)])
+    overview.settings = run.settings
+    overview.is_complete = not run.doubts
+    overview.holds += holds.awaiting_runs(term, run)
+    gradebook.export(term, run, overview)
+    feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
+    _write_feedback(term, feedback, overview)
+    overview.facts += feedback_facts
+    for account in term:
+        overview.reasons[account.name] = [
+            *(Reason(doubt) for name, doubt in run.doubts if name == account.name),
+            *_reasons(term, account),
+        ]
+        overview.history[account.name] = copy.deepcopy(account.history)
+    _compare(term, run, overview)
+    write_class(term.out, roster, graded, overrides, overview, term.journal.write)
+    for account in term:
+        for entry in account.history:
+            entry.listed = True
+        term.save(account)  # It also has the grades that were exported.
+    return overview
+
+
+def _remaining_caps(sheets: list[Sheet], labs: list[LabId]) -> Iterator[str]:
+    for sheet, lab in product(sheets, labs):
+        if lab not in sheet.marks:
+            continue
+        if cap := remaining_cap(sheet.marks[lab]):
+            yield f"{sheet.submission.name}: Lab {label(lab)}: {cap}"
+
+
+def _write_feedback(term: Term, feedback: bytes | None, overview: Overview) -> None:
+    """Leave no file of an earlier run that could be uploaded by mistake."""
+    path = term.out / "feedback.zip"
+    if feedback is None:
+        term.journal.remove(path)
+    else:
+        term.journal.write(path, feedback)
+        overview.files.append(path.name)
+
+
+def _notices(term: Term, run: Run) -> list[str]:
+    """Return what concerns many students."""
+    works = [work for account in term for work in account.current.values()]
+    sandboxes = Counter(work.sandbox for work in works if work.sandbox)
+    notices = [f"{counted(count, 'lab')} ran with {lacks}" for lacks, count in sandboxes.items()]
+    for lab in term.labs:
+        notices += of_lab(term, run, lab)
+    notices += results_files.notices(works)
+    for alike in accounts.doubles(term, run.class_list):
+        notices.append(
+            f"{some(list(map(_described, alike)))} may be one student. If so, delete the older "
+            "row's folder and its file in record/, and give its downloads again with today's "
+            "--roster. If not, give a --roster that has both"
+        )
+    return notices
+
+
+def _described(account: Account) -> str:
+    """Return a row's name in OUT, with what it does not tell of the student."""
+    words = account.student.name, account.student.email
+    about = ", ".join(word for word in words if word not in account.name)
+    return f"{account.name} ({about})" if about else account.name
+
+
+def _reasons(term: Term, account: Account) -> Iterator[Reason]:
+    """Yield the changes of a student's marks that the teacher should see, and doubtful rows."""
+    for lab, work in account.current.items():
+        yield from map(Reason, holds.unsettled(account, lab))
+        yield from _changes(account, lab)
+        if KEPT in work.basis and WHOLE_LAB not in work.override.points:
+            yield Reason(f"Lab {label(lab)}: {work.basis[KEPT]}", _KEPT)
+        lines = *decisions.combined(term.out, work), *replaced_rows.reminders(account, lab)
+        yield from (Reason(f"Lab {label(lab)}: {line}") for line in lines)
+
+
+def _changes(account: Account, lab: LabId) -> Iterator[Reason]:
+    """Yield each new change that no override has made, and a loss until it is reviewed."""
+    history = (entry for entry in account.history if entry.lab == lab)
+    entries = [entry for entry in history if entry.reasons != [OVERRIDE]]
+    for entry in filter(lambda entry: entry.is_change, entries):
+        is_unasked = {NEW_WORK, GRADER, TASK} & {*entry.reasons}
+        is_loss = entry is entries[-1] and entry.points < (entry.before or 0) and is_unasked
+        if is_loss and not account.mark(lab).is_reviewed_since(entry.comments):
+            yield Reason(entry.describe(), NEW_COMMENT)
+        elif not entry.listed:
+            yield Reason(entry.describe(), _ONLY_ONCE)
+
+
+def _compare(term: Term, run: Run, overview: Overview) -> None:
+    if not comparison.is_available():
+        overview.facts.append("similarity is not checked: it needs the extra `similarity`")
+    for lab in term.labs:
+        matches = comparison.compare(term, lab, lab in run.due)
+        for match in matches:
+            account = term.accounts.get(match.name)
+            work = account.current.get(lab) if account else None
+            if not account or not work:
+                continue  # The account was merged or begun anew since the comparison.
+            resembled = [pair.other for pair in matches if pair.name == match.name]
+            like = " and ".join(sorted(resembled))
+            if work.like != like:
+                # The next closest classmate takes a removed one's place without a new review.
+                if REMOVED not in work.like:
+                    work.comments_before_like = sorted(work.override.findings)
+                work.like = like
+                term.save(account)
+            if not work.override.findings.difference(work.comments_before_like):
+                text = f"Lab {label(lab)}: {match.percent} % like {match.other}"
+                link = quote(f"{comparison.FOLDER}/{slug(lab)}.html") + f"#{match.anchor}"
+                overview.reasons[match.name].append(Reason(text, _EXPLAIN, link))

@@ -1,0 +1,43 @@
+"""Tell whether OUT has had a run that its journal lacks, as when teachers share OUT without it.
+
+The journal has whole files, so taking back an earlier step would discard parts of that run.
+"""
+
+import json
+from pathlib import Path
+
+from labtools.semester.storage import saved_settings, seals
+from labtools.semester.storage.journal import Step
+from labtools.semester.storage.record import Term
+
+
+def has_run_after(term: Term, step: Step) -> bool:
+    """Tell whether a run has changed OUT since the journal's last step."""
+    if seal := term.journal.seal_of(step):
+        return seals.is_broken(seal, term.out)
+    # The step has no seal.
+    return _has_other_marks(term, step) or _has_other_download(term, step)
+
+
+def _has_other_marks(term: Term, step: Step) -> bool:
+    """Tell whether a record that the step has not changed has a later mark."""
+    changed = {name.stem for name in term.journal.names("record/*.json", step)}
+    others = (account for account in term if account.name not in changed)
+    return any(entry.date > step.date for account in others for entry in account.history)
+
+
+def _has_other_download(term: Term, step: Step) -> bool:
+    """Tell whether the settings have gained more than the one download that a step grades."""
+    if not term.journal.names(saved_settings.FILE, step):
+        return False
+    downloads = _downloads(term.out / saved_settings.FILE)
+    for path in term.journal.version_before(step).files(saved_settings.FILE).values():
+        downloads -= _downloads(path)
+    return len(downloads) > 1
+
+
+def _downloads(settings: Path) -> set[str]:
+    try:
+        return set(json.loads(settings.read_bytes())["downloads"])
+    except OSError, ValueError, LookupError, TypeError:
+        return set()
