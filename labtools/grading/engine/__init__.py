@@ -9,5 +9,6 @@ load          tells whether a busy machine can be the cause of a failure
 scenarios     joins the outcomes of a check's scenarios
 second_run    traces a failed scenario, for the student's own lines
 scoring       turns their outcomes into results: violations, excuses and caps
+rescoring     scores stored results by another rubric
 order         tells which failure to mend first
 """

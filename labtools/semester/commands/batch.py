@@ -26,7 +26,7 @@ from labtools.semester.marks.sheets import most_by_lab
 from labtools.semester.reports.student_reports import StudentReports
 from labtools.semester.settings.due_labs import in_words
 from labtools.semester.settings.resolver import Settings
-from labtools.semester.storage.record import STARTER, Term
+from labtools.semester.storage.record import STARTER, Semester
 lazy from labtools.semester.commands.dask_workers import over_a_cluster  # It needs Dask.
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
@@ -105,14 +105,14 @@ def _count_off(lines: Iterable[str], total: int) -> None:
             bar.write(reports.plain(f"{done} of {total}: {line}"), sys.stderr)
 
 
-def require_sandbox(settings: Settings, term: Term, hand_ins: list[HandIn]) -> None:
+def require_sandbox(settings: Settings, semester: Semester, hand_ins: list[HandIn]) -> None:
     """Raise Unusable if this run would start programs here without a sandbox, unless it may."""
     if settings.scheduler:  # Each worker answers for its own machine.
         return
     by_name = _by_name(hand_ins)
     parts = _parts(settings, by_name)
     may_search = any(_to_simulate(settings, part) for part in parts)
-    if may_search or any(_outdated(settings, term, by_name, part) for part in parts):
+    if may_search or any(_outdated(settings, semester, by_name, part) for part in parts):
         with cli.this_machine(settings) as machine:  # It warns now, before any progress bar.
             if not settings.no_sandbox:
                 safety.require_sandbox(machine)
@@ -120,7 +120,7 @@ def require_sandbox(settings: Settings, term: Term, hand_ins: list[HandIn]) -> N
 
 
 def bring_up_to_date(
-    settings: Settings, term: Term, hand_ins: list[HandIn], student_reports: StudentReports
+    settings: Settings, semester: Semester, hand_ins: list[HandIn], student_reports: StudentReports
 ) -> bool:
     """Grade the submissions that need it, and then search those that need that.
 
@@ -136,12 +136,12 @@ def bring_up_to_date(
         if len(parts) > 1:
             say(f"{in_words(part.labs)}:")
         in_time = _with_time_left(settings, begun)
-        is_all_judged &= _grade_outdated(in_time, term, by_name, part, student_reports)
+        is_all_judged &= _grade_outdated(in_time, semester, by_name, part, student_reports)
     is_late = settings.deadline is not None and time.monotonic() >= begun + settings.deadline
     # A search keeps a processor busy, which must not delay a check. So they come last.
     for part in parts:
         if labs := _to_simulate(settings, part):
-            _simulate_outdated(_with_time_left(settings, begun), term, by_name, part, labs)
+            _simulate_outdated(_with_time_left(settings, begun), semester, by_name, part, labs)
     return is_all_judged or not is_late
 
 
@@ -184,10 +184,12 @@ def _with_time_left(settings: Settings, begun: float) -> Settings:
     return replace(settings, deadline=max(seconds_left, sys.float_info.min))
 
 
-def _outdated(settings: Settings, term: Term, by_name: dict[str, HandIn], part: _Part) -> Work:
+def _outdated(
+    settings: Settings, semester: Semester, by_name: dict[str, HandIn], part: _Part
+) -> Work:
     work: Work = {}
     for name, (path, own) in part.planned.items():
-        outdated = by_name[name].outdated(term, own, part.packages, settings.new_marks)
+        outdated = by_name[name].outdated(semester, own, part.packages, settings.new_marks)
         if labs := [lab for lab in outdated if lab in part.labs]:
             work[name] = path, replace(own, labs=labs)
     return work
@@ -195,7 +197,7 @@ def _outdated(settings: Settings, term: Term, by_name: dict[str, HandIn], part: 
 
 def _grade_outdated(
     settings: Settings,
-    term: Term,
+    semester: Semester,
     by_name: dict[str, HandIn],
     part: _Part,
     student_reports: StudentReports,
@@ -204,7 +206,7 @@ def _grade_outdated(
 
     Return whether all their checks were judged.
     """
-    work = _outdated(settings, term, by_name, part)
+    work = _outdated(settings, semester, by_name, part)
     if before := len(by_name) - len(work):
         say(f"{reports.submissions(before)} graded before")
     warnings: list[str] = []
@@ -216,12 +218,12 @@ def _grade_outdated(
             unjudged.append(name)
         hand_in = by_name[name]
         is_forced = settings.new_marks or any(
-            one.name in term.to_regrade for one, _ in hand_in.works
+            one.name in semester.to_regrade for one, _ in hand_in.works
         )
         options, sandbox = work[name][1], "".join(warnings)
         accounts = hand_in.record(results, options, part.packages, sandbox, is_forced)
-        term.save(*accounts)
-        most = most_by_lab(term.graded())
+        semester.save(*accounts)
+        most = most_by_lab(semester.graded())
         for account in accounts:
             student_reports.update(account, most)
         marks = {result.lab: accounts[0].mark(result.lab) for result in results}
@@ -234,7 +236,7 @@ def _grade_outdated(
 
 def _simulate_outdated(
     settings: Settings,
-    term: Term,
+    semester: Semester,
     by_name: dict[str, HandIn],
     part: _Part,
     labs: list[LabId],
@@ -248,11 +250,11 @@ def _simulate_outdated(
         own = replace(options, ignored=ignored)
         due = []
         for lab in labs:
-            if not hand_in.needs_search(term, lab, own, part.packages):
+            if not hand_in.needs_search(semester, lab, own, part.packages):
                 continue
             if hand_in.of(lab).content == STARTER:  # Its gaps would count as bugs of the class.
                 skipped = Simulation(obstacle="it is still the starter")
-                term.save(*hand_in.record_search(lab, skipped, own, part.packages))
+                semester.save(*hand_in.record_search(lab, skipped, own, part.packages))
             else:
                 due.append(lab)
         if due:
@@ -264,7 +266,7 @@ def _simulate_outdated(
         for result in results:
             simulation = simulation_in(result)
             accounts = by_name[name].record_search(result.lab, simulation, options, part.packages)
-            term.save(*accounts)
+            semester.save(*accounts)
             verdicts.append(f"lab {label(result.lab)}: {simulations.verdict(simulation)}")
         return f"{name}, {'; '.join(verdicts)}"
 

@@ -14,23 +14,27 @@ from labtools.semester.marks import basis, upgrades
 from labtools.semester.marks.basis import KEPT, RUBRIC, SCORING, TASK, Basis
 from labtools.semester.overrides import decisions
 from labtools.semester.settings.resolver import Resolver, Settings
-from labtools.semester.storage.record import Term, Work
+from labtools.semester.storage.record import Semester, Work
 
 
 def correct_marks(
-    resolver: Resolver, settings: Settings, term: Term, hand_ins: list[HandIn], due: list[LabId]
+    resolver: Resolver,
+    settings: Settings,
+    semester: Semester,
+    hand_ins: list[HandIn],
+    due: list[LabId],
 ) -> None:
     """Raise Unusable if a row of the overrides does not fit the new rubric."""
     in_subs = {work for hand_in in hand_ins for _, work in hand_in.works}
     has_new_rubric = bool(settings.given.get("rubric"))
     for lab in due:
-        works = [account.current[lab] for account in term if lab in account.current]
+        works = [account.current[lab] for account in semester if lab in account.current]
         today = basis.basis(lab, settings.options, [])
         for work in in_subs.intersection(works):
             _correct(work, settings.options.tests(lab), today, has_new_rubric)
             work.has_own_scale &= not settings.new_marks
         for key, options in resolver.others_to_correct(lab):
-            intake.date_tasks(term, options)
+            intake.date_tasks(semester, options)
             today = basis.basis(lab, options, [])
             for work in works:
                 if work.download == key and work not in in_subs:

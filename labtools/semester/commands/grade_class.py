@@ -39,52 +39,52 @@ from labtools.semester.settings.request import REMEMBERED, Request
 from labtools.semester.settings.resolver import Resolver, Settings
 from labtools.semester.storage import saved_settings
 from labtools.semester.storage.copies import Copies
-from labtools.semester.storage.record import Run, Term
+from labtools.semester.storage.record import Run, Semester
 
 
 def grade_class(command: str, args: argparse.Namespace, scratch: Path) -> int:
-    """Add SUBS to the term, grade what needs it, and write the reports; return the exit status."""
+    """Add SUBS to the record, grade what needs it, and write the reports; return the status."""
     request = Request.of(command, args)
     say(f"grading {request.subs} into {request.out}")
-    with Term(request.out) as term:
-        migration = Migration(term)
-        missing = MissingStudents(term)
+    with Semester(request.out) as semester:
+        migration = Migration(semester)
+        missing = MissingStudents(semester)
         saved = migration.complete(lab_folders.default_rubric)
         if migration.lacks_class_list and "roster" not in request.given:
             raise Unusable(
-                f"earlier runs had a class list, which {term.out} has not saved: give --roster "
+                f"earlier runs had a class list, which {semester.out} has not saved: give --roster "
                 "FILE, or --reset roster to go without one"
             )
-        resolver = Resolver(request, term, saved, Copies(request.out, scratch), missing)
+        resolver = Resolver(request, semester, saved, Copies(request.out, scratch), missing)
         settings = resolver.resolve()
         run = _new_run(resolver, settings)
         run.notices += migration.notices
         hand_ins = intake.take_in(
-            term, run, settings.subs, scratch, settings.options, settings.maps
+            semester, run, settings.subs, scratch, settings.options, settings.maps
         )
         resolver.complete(settings, hand_ins, run.due)
-        correcting.correct_marks(resolver, settings, term, hand_ins, run.due)
-        _tell_settings(resolver, settings, term, run, hand_ins)
-        batch.require_sandbox(settings, term, hand_ins)
-        may_erase = removing.confirm(missing, term.out)
+        correcting.correct_marks(resolver, settings, semester, hand_ins, run.due)
+        _tell_settings(resolver, settings, semester, run, hand_ins)
+        batch.require_sandbox(settings, semester, hand_ins)
+        may_erase = removing.confirm(missing, semester.out)
         resolver.try_new_packages()
-        term.claim()  # Up to here, nothing of this run was written.
+        semester.claim()  # Up to here, nothing of this run was written.
         migration.keep_reports(say)
         resolver.save(settings, run.due)
         migration.remove_unused_files()
         run.named_labs = saved.named_labs()
-        run.out_of = rule.out_of(term, saved)
-        term.save()
-        student_reports = StudentReports(term)
-        has_finished = batch.bring_up_to_date(settings, term, hand_ins, student_reports)
+        run.out_of = rule.out_of(semester, saved)
+        semester.save()
+        student_reports = StudentReports(semester)
+        has_finished = batch.bring_up_to_date(settings, semester, hand_ins, student_reports)
         if may_erase and not has_finished:
             say("nobody is erased until a run has graded all submissions before its deadline")
             may_erase = False
         # This comes before the pages are written, since they would name an erased classmate.
-        removing.carry_out(missing, may_erase, term.out, run)
-        run.settings = list(lines.of_semester(saved, term))
-        status = _publish(settings, term, run, hand_ins, student_reports)
-        term.journal.end()
+        removing.carry_out(missing, may_erase, semester.out, run)
+        run.settings = list(lines.of_semester(saved, semester))
+        status = _publish(settings, semester, run, hand_ins, student_reports)
+        semester.journal.end()
         return status
 
 
@@ -105,56 +105,56 @@ def _new_run(resolver: Resolver, settings: Settings) -> Run:
 
 
 def _tell_settings(
-    resolver: Resolver, settings: Settings, term: Term, run: Run, hand_ins: list[HandIn]
+    resolver: Resolver, settings: Settings, semester: Semester, run: Run, hand_ins: list[HandIn]
 ) -> None:
     """Print what is in force, and give the reports what the teacher must know about it."""
     for line in lines.of_run(resolver, settings, run.due):
         say(f"  {line}")
-    if not any(term.out.glob("*")):
-        say(f"  {term.out} is a new folder, so no earlier option applies")
-    elif not (term.out / saved_settings.FILE).exists():
+    if not any(semester.out.glob("*")):
+        say(f"  {semester.out} is a new folder, so no earlier option applies")
+    elif not (semester.out / saved_settings.FILE).exists():
         examples = "such as --task-edition or --with"  # The record does not always show them.
-        say(f"  {term.out} has saved no options, so give any that is missing above, {examples}")
+        say(f"  {semester.out} has saved no options, so give any that is missing above, {examples}")
     run.facts += resolver.rubrics.remarks(run.due)
     if "labs" in settings.given:
         return
     if run.are_labs_named:
-        run.notices += due_labs.left_out(resolver.survey, term, hand_ins, run.labs)
+        run.notices += due_labs.left_out(resolver.survey, semester, hand_ins, run.labs)
     elif resolver.is_new:
-        run.warnings += due_labs.perhaps_not_due(term, resolver.saved, hand_ins, run.due)
+        run.warnings += due_labs.perhaps_not_due(semester, resolver.saved, hand_ins, run.due)
 
 
 def _publish(
     settings: Settings,
-    term: Term,
+    semester: Semester,
     run: Run,
     hand_ins: list[HandIn],
     student_reports: StudentReports,
 ) -> int:
-    most = most_by_lab(term.graded())
-    for account in term:
+    most = most_by_lab(semester.graded())
+    for account in semester:
         student_reports.update(account, most)
     run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
     for name, doubt in run.doubts:  # They make the exit status 2, so the terminal must say why.
         say(f"{name}: {doubt}")
     if run.left_out:
         run.facts.append(run.left_out)
-    run.facts += decisions.unread_files(term, settings.overrides)
-    overview = publishing.publish(term, run)
+    run.facts += decisions.unread_files(semester, settings.overrides)
+    overview = publishing.publish(semester, run)
     student_reports.remember(most)
     overview.notices = [notice for notice in overview.notices if notice not in run.warnings]
-    status = _conclude(settings, term, run, overview)
+    status = _conclude(settings, semester, run, overview)
     sys.stdout.flush()  # The warnings come last also in a log of both streams.
     for warning in run.warnings:
         say(warning)
     return status
 
 
-def _conclude(settings: Settings, term: Term, run: Run, overview: Overview) -> int:
+def _conclude(settings: Settings, semester: Semester, run: Run, overview: Overview) -> int:
     """Say where the results are, what has changed and what they lack; return the exit status."""
-    roster = term.roster()
-    graded = term.graded()
-    overrides = term.overrides()
+    roster = semester.roster()
+    graded = semester.graded()
+    overrides = semester.overrides()
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     if run.strays:
         say(f"not graded, no folder or archive: {', '.join(run.strays)}")
@@ -172,7 +172,7 @@ def _conclude(settings: Settings, term: Term, run: Run, overview: Overview) -> i
         say(f"submissions miss packages; if you know and allow them, add: --with {names}")
     if doubtful := overview.to_review(sheets):
         say(f'{counted(len(doubtful), "student")} under "Needs review" on that page')
-    for line in *_held(term), *overview.holds:
+    for line in *_held(semester), *overview.holds:
         say(line)
     unjudged = [sheet.submission.name for sheet in sheets if not _is_judged_or_held(sheet)]
     if unjudged:
@@ -181,9 +181,9 @@ def _conclude(settings: Settings, term: Term, run: Run, overview: Overview) -> i
     return 0 if has_all_marks and overview.is_complete and not run.strays else 2
 
 
-def _held(term: Term) -> Iterator[str]:
+def _held(semester: Semester) -> Iterator[str]:
     """Yield what to type for each mark that waits for a decision on its student."""
-    for account in term:
+    for account in semester:
         for lab in account.current:
             for line in holds.unsettled(account, lab):
                 yield f"{account.name}: {line}"

@@ -16,26 +16,26 @@ from labtools.semester.settings import lines
 from labtools.semester.storage import saved_settings
 from labtools.semester.storage.journal import Journal, Step
 from labtools.semester.storage.later_runs import has_run_after
-from labtools.semester.storage.record import Account, Term, locked, read_account
+from labtools.semester.storage.record import Account, Semester, locked, read_account
 from labtools.semester.storage.undone import Undone
 
 
 def undo(out: Path, number: int | None) -> int:
     """Take back the last step, which must have this number if one is given; return the status."""
-    term = Term(out)
-    if not term.folder.is_dir():
+    semester = Semester(out)
+    if not semester.folder.is_dir():
         raise Unusable(f"{out} is not a folder that `labs grade` has written")
     # An interrupted --undo has left the record between two states, so it cannot be read.
-    is_continued = term.journal.is_undoing
-    with locked(out) if is_continued else term:
-        step = _step_to_undo(term.journal, out, number)
+    is_continued = semester.journal.is_undoing
+    with locked(out) if is_continued else semester:
+        step = _step_to_undo(semester.journal, out, number)
         if not is_continued:
-            _prepare(term, step)
+            _prepare(semester, step)
         _say(f"taking back the run of {_describe(step)}")
-        discarded = term.journal.undo()
-        records = [path for path in sorted(discarded) if path == term.file_of(path.stem)]
+        discarded = semester.journal.undo()
+        records = [path for path in sorted(discarded) if path == semester.file_of(path.stem)]
         changes = [line for path in records for line in _changes(discarded[path], path)]
-    with Term(out) as restored:
+    with Semester(out) as restored:
         _write_deleted_reports(restored, {path.stem for path in records})
         absences = list(_absences(MissingStudents(restored)))
     for line in changes:
@@ -49,7 +49,7 @@ def undo(out: Path, number: int | None) -> int:
             _say("\n  ".join([heading, *lines.of_semester(saved, restored)]))
         else:
             _say("removed the settings, so give all your options again")
-    _say(f"the replaced files are in {term.journal.undone}, until a run changes something")
+    _say(f"the replaced files are in {semester.journal.undone}, until a run changes something")
     _say("Your own files are unchanged, so the next run applies the rows of your overrides again.")
     if changes:
         _say(
@@ -88,17 +88,17 @@ def _step_to_undo(journal: Journal, out: Path, number: int | None) -> Step:
     return step
 
 
-def _prepare(term: Term, step: Step) -> None:
+def _prepare(semester: Semester, step: Step) -> None:
     """Make sure that taking a step back discards no other run and restores no missing student."""
-    if has_run_after(term, step):
+    if has_run_after(semester, step):
         raise Unusable(
-            f"nothing was changed. {term.out} has had another run since the last one in its "
+            f"nothing was changed. {semester.out} has had another run since the last one in its "
             f"record/undo ({_describe(step)}), and would lose parts of it. Take that run back "
             "first, where it was made, or correct the mistake by grading again"
         )
-    MissingStudents(term).set_aside(step)
-    changed = {name.stem for name in term.journal.names("record/*.json", step)}
-    Undone(term).note([account for account in term if account.name in changed])
+    MissingStudents(semester).set_aside(step)
+    changed = {name.stem for name in semester.journal.names("record/*.json", step)}
+    Undone(semester).note([account for account in semester if account.name in changed])
 
 
 def _absences(missing: MissingStudents) -> Iterator[str]:
@@ -132,8 +132,8 @@ def _mark(account: Account, lab: LabId) -> str:
     return f"{text} (submission {count})" if count > 1 else text
 
 
-def _write_deleted_reports(term: Term, names: set[str]) -> None:
+def _write_deleted_reports(semester: Semester, names: set[str]) -> None:
     """Write the folders that the teacher had deleted, or the next run would regrade them again."""
-    most = most_by_lab(term.graded())
-    for name in term.to_regrade & names:
-        write_reports_of(term, term.accounts[name], most)
+    most = most_by_lab(semester.graded())
+    for name in semester.to_regrade & names:
+        write_reports_of(semester, semester.accounts[name], most)

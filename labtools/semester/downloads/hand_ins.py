@@ -27,7 +27,15 @@ from labtools.semester.marks import basis, upgrades, violations
 from labtools.semester.overrides.decisions import absent
 from labtools.semester.overrides.rows import read_map
 from labtools.semester.similarity.comparable import own_files, sources_among
-from labtools.semester.storage.record import NOTHING, PROGRAMS, STARTER, Account, Run, Term, Work
+from labtools.semester.storage.record import (
+    NOTHING,
+    PROGRAMS,
+    STARTER,
+    Account,
+    Run,
+    Semester,
+    Work,
+)
 from labtools.semester.students.accounts import Directory, Members
 
 _MAX_SOURCES = 30  # files of a submission that are compared with others
@@ -91,7 +99,7 @@ class HandIn:
         self.doubts.append((account.name, f"Lab {label(lab)}: {text}"))
 
     def outdated(
-        self, term: Term, options: Options, packages: list[str], new_marks: bool = False
+        self, semester: Semester, options: Options, packages: list[str], new_marks: bool = False
     ) -> list[LabId]:
         """Return the labs that have no result by today's rubric, grader and overrides."""
         labs = set()
@@ -101,7 +109,7 @@ class HandIn:
                 or work.needs_run
                 or basis.basis(work.lab, options, packages).items() - work.basis.items()
                 or (new_marks and basis.KEPT in work.basis)
-                or account.name in term.to_regrade
+                or account.name in semester.to_regrade
             ):
                 labs.add(work.lab)
         if self.submission.fault:
@@ -148,7 +156,9 @@ class HandIn:
         accounts = {account.name: account for account, _ in self.works}
         return list(accounts.values())
 
-    def needs_search(self, term: Term, lab: LabId, options: Options, packages: list[str]) -> bool:
+    def needs_search(
+        self, semester: Semester, lab: LabId, options: Options, packages: list[str]
+    ) -> bool:
         """Tell whether it has this lab, and today's simulation has yet to search that."""
         if self.submission.fault:
             return False
@@ -157,7 +167,7 @@ class HandIn:
             if work.lab == lab and work.result.has_run:
                 searched = work.result.simulation
                 is_current = searched and searched.is_final and searched.basis == today
-                if not is_current or account.name in term.to_regrade:
+                if not is_current or account.name in semester.to_regrade:
                     return True
         return False
 
@@ -216,9 +226,11 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
     return everything
 
 
-def follow_maps(term: Term, run: Run, hand_ins: list[HandIn], maps: dict[LabId, Path]) -> None:
+def follow_maps(
+    semester: Semester, run: Run, hand_ins: list[HandIn], maps: dict[LabId, Path]
+) -> None:
     """Scan the submissions that a lab's map names again, with the folders that it gives."""
-    roster = term.roster()
+    roster = semester.roster()
     for hand_in in hand_ins:
         for lab in hand_in.labs:
             for account, receipt in hand_in.members_in(lab):
@@ -227,7 +239,7 @@ def follow_maps(term: Term, run: Run, hand_ins: list[HandIn], maps: dict[LabId, 
         for (name, lab), folder in read_map(path, roster).items():
             if maps.get(lab) != path:
                 continue
-            account = term.accounts[name]
+            account = semester.accounts[name]
             own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
             for hand_in in own:
                 _follow_row(hand_in, account, lab, folder, run.labs, "map" in run.remembered)

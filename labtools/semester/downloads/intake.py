@@ -18,7 +18,7 @@ from labtools.semester.marks.sheets import labs_in_order
 from labtools.semester.migrations import digests
 from labtools.semester.overrides import decisions, holds
 from labtools.semester.storage.copies import reading
-from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Term, Work
+from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Semester, Work
 from labtools.semester.students import accounts, anonymous, groups
 from labtools.semester.students.accounts import Directory
 from labtools.semester.students.classroom import ClassroomDirectory
@@ -27,51 +27,58 @@ _Offer = tuple[HandIn, Work]
 
 
 def take_in(
-    term: Term, run: Run, subs: Path, scratch: Path, options: Options, maps: dict[LabId, Path]
+    semester: Semester,
+    run: Run,
+    subs: Path,
+    scratch: Path,
+    options: Options,
+    maps: dict[LabId, Path],
 ) -> list[HandIn]:
     """Add SUBS, the class list and the overrides to the semester; raise Unusable for a mistake.
 
     The tasks in `options` get what the record shows of their editions.
     """
-    date_tasks(term, options)
-    seen = {work for account in term for work in account.works}
+    date_tasks(semester, options)
+    seen = {work for account in semester for work in account.works}
     lines = run.class_list.lines if run.class_list else []
-    names_before = accounts.listed_names(term)
-    ids = {account.student.id for account in term}
+    names_before = accounts.listed_names(semester)
+    ids = {account.student.id for account in semester}
     ids |= {line.student.id for line in lines}
     has_logins = bool(run.class_list and run.class_list.has_logins)
-    roster = collect(subs, scratch, term.out, ids, has_logins)
+    roster = collect(subs, scratch, semester.out, ids, has_logins)
     directory = (
-        ClassroomDirectory(term, run, roster) if has_logins else Directory(term, run.class_list)
+        ClassroomDirectory(semester, run, roster)
+        if has_logins
+        else Directory(semester, run.class_list)
     )
     hand_ins = receive(roster, directory, run.labs)
     for line in lines:
         directory.of_line(line)
-    anonymous.join_revealed(term, hand_ins, run.class_list)
+    anonymous.join_revealed(semester, hand_ins, run.class_list)
     run.notices += accounts.renamings(names_before)
     for hand_in in hand_ins:
-        groups.keep_members(term, run, hand_in)
+        groups.keep_members(semester, run, hand_in)
     if maps:
         with reading("map", "map" in run.remembered):
-            follow_maps(term, run, hand_ins, maps)
+            follow_maps(semester, run, hand_ins, maps)
     digests.fill_in(hand_ins)
     if not run.are_labs_named:
-        assignments.leave_out_strays(term, run, hand_ins)
+        assignments.leave_out_strays(semester, run, hand_ins)
         earlier_labs.pass_over(hand_ins)
     _require_fitting_maps(hand_ins, maps)
-    _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
+    _enter(run, hand_ins, options, assignments.labs_of_others(semester, run.class_list))
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     for path in *run.more_overrides, run.overrides:
-        is_remembered = "overrides" in run.remembered and path != term.out / "overrides.csv"
+        is_remembered = "overrides" in run.remembered and path != semester.out / "overrides.csv"
         copy = run.stand_ins.get(path) if path else None
         with reading("overrides", is_remembered):
-            run.notices += decisions.tie(term, path, options, seen, due, copy, run.class_list)
-    holds.update(term, seen)
-    statuses.enter(term, run)
+            run.notices += decisions.tie(semester, path, options, seen, due, copy, run.class_list)
+    holds.update(semester, seen)
+    statuses.enter(semester, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
-    _require_a_lab(term, run, hand_ins, subs)
-    _add_notices(term, run, hand_ins, options)
+    _require_a_lab(semester, run, hand_ins, subs)
+    _add_notices(semester, run, hand_ins, options)
     roster_file = run.class_list and run.class_list.path
     paths = *run.more_overrides, run.overrides, *maps.values(), roster_file
     own = [path.name for path in paths if path]
@@ -81,10 +88,10 @@ def take_in(
     return hand_ins
 
 
-def date_tasks(term: Term, options: Options) -> None:
+def date_tasks(semester: Semester, options: Options) -> None:
     """Give the tasks what the record shows of their editions."""
     # The history keeps a mark's release also after --new-marks has replaced its result.
-    entries = [entry for account in term for entry in account.history]
+    entries = [entry for account in semester for entry in account.history]
     for lab, task in options.tasks.items():
         releases = [entry.release for entry in entries if entry.lab == lab]
         options.tasks[lab] = tasks.of_record(task, releases)
@@ -103,7 +110,7 @@ def _require_fitting_maps(hand_ins: list[HandIn], maps: dict[LabId, Path]) -> No
                 )
 
 
-def _require_a_lab(term: Term, run: Run, hand_ins: list[HandIn], subs: Path) -> None:
+def _require_a_lab(semester: Semester, run: Run, hand_ins: list[HandIn], subs: Path) -> None:
     """Raise Unusable if SUBS has nothing to grade, with the reason if one is known."""
     works = (work for hand_in in hand_ins for _, work in hand_in.works)
     has_commands = any(work.override.commands for work in works)
@@ -119,16 +126,16 @@ def _require_a_lab(term: Term, run: Run, hand_ins: list[HandIn], subs: Path) -> 
         why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
     elif run.left_out:
         why += f"; {run.left_out}"
-    elif "labs" in run.remembered and set(term.labs) - set(REQUIRED):
+    elif "labs" in run.remembered and set(semester.labs) - set(REQUIRED):
         why += f" among {', '.join(map(label, run.labs))}: name any other with --labs"
     raise Unusable(f"no submission in {subs} holds a lab{why}")
 
 
-def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:
+def _add_notices(semester: Semester, run: Run, hand_ins: list[HandIn], options: Options) -> None:
     for lab in options.labs:
         if lab not in run.labs and any(lab in hand_in.others for hand_in in hand_ins):
             run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no check of it")
-    for path in term.damaged:
+    for path in semester.damaged:
         run.notices.append(f"{path} was damaged, so that student's history starts again")
     first, *others = hand_ins
     has_rival = any(files.has_rival for files in first.files.values())

@@ -3,23 +3,23 @@
 from dataclasses import replace
 
 from labtools.semester.downloads.exports import MOODLE, moodle_owner
-from labtools.semester.storage.record import Account, Run, Term
+from labtools.semester.storage.record import Account, Run, Semester
 from labtools.semester.students.class_lists import Line
 
 
-def enter(term: Term, run: Run) -> None:
+def enter(semester: Semester, run: Run) -> None:
     """Record lateness, and name the drafts. The submissions must already have their overrides."""
     if run.class_list and run.class_list.lms == MOODLE:
-        _enter_lateness(term, run, run.class_list.lines)
-        _name_drafts(term, run, run.class_list.lines)
+        _enter_lateness(semester, run, run.class_list.lines)
+        _name_drafts(semester, run, run.class_list.lines)
 
 
-def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
+def _enter_lateness(semester: Semester, run: Run, lines: list[Line]) -> None:
     """Read from Moodle's worksheet which submissions were late. Canvas has that in file names."""
     late = []
     unclear = []
     for line in lines:
-        works = term.accounts[line.account].current.values()
+        works = semester.accounts[line.account].current.values()
         own = [work for work in works if work.receipt.id == line.student.id]
         if line.late is None:
             if own and line.may_be_late:
@@ -39,11 +39,11 @@ def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
         )
 
 
-def _name_drafts(term: Term, run: Run, lines: list[Line]) -> None:
+def _name_drafts(semester: Semester, run: Run, lines: list[Line]) -> None:
     """Add a notice of the students whose files are in the download, but were not submitted."""
     drafts = []
     for line in lines:
-        if line.draft and _has_unreviewed_upload(term.accounts[line.account], line, run):
+        if line.draft and _has_unreviewed_upload(semester.accounts[line.account], line, run):
             drafts.append(line)
     if not drafts:
         return

@@ -3,8 +3,10 @@
 The marks are filled into the file of --roster. Only that file tells the ids and the scale that an
 LMS expects, so without it the gradebook is a table for people, which no LMS accepts.
 
+moodle   fills in Moodle's worksheet; assignments tells which marks belong in it
+canvas   fills in Canvas's export; columns finds the column of each lab
 cells    decides between our grade and one that a person has entered
-filling  collects what the teacher must know; moodle and canvas fill in the files of these systems
+filling  collects what the teacher must know
 """
 
 from collections.abc import Container
@@ -19,18 +21,18 @@ from labtools.semester.gradebook.filling import Filling
 from labtools.semester.marks.sheets import labs_in_order
 from labtools.semester.reports.review import Overview, some
 from labtools.semester.reports.summaries import Table, as_csv
-from labtools.semester.storage.record import Account, Run, Term
+from labtools.semester.storage.record import Account, Run, Semester
 from labtools.semester.students.class_lists import ClassList, Line
 
 _ROSTERS = {MOODLE: "Moodle's grading worksheet", CANVAS: "Canvas's gradebook export"}
 
 
-def export(term: Term, run: Run, overview: Overview) -> None:
+def export(semester: Semester, run: Run, overview: Overview) -> None:
     """Give the overview the text of gradebook.csv, and what the teacher must know about it."""
     if not run.class_list:
-        _export_new(term, overview)
+        _export_new(semester, overview)
         return
-    filled = _fill(term, run, run.class_list)
+    filled = _fill(semester, run, run.class_list)
     overview.gradebook = as_csv(iter(filled.table), verbatim=True)
     # Canvas does not recognise "LastName" after a byte order mark, and misreads the columns.
     if run.class_list.lms == CANVAS and filled.table[0][0].strip() != "Student":
@@ -41,8 +43,8 @@ def export(term: Term, run: Run, overview: Overview) -> None:
     overview.is_complete &= filled.is_complete
 
 
-def _export_new(term: Term, overview: Overview) -> None:
-    accounts = sorted(term, key=lambda account: account.name)
+def _export_new(semester: Semester, overview: Overview) -> None:
+    accounts = sorted(semester, key=lambda account: account.name)
     overview.gradebook = as_csv(_new_table(accounts, _labs_with_marks(accounts)))
     for lms, roster in _ROSTERS.items():
         if any(account.lms == lms for account in accounts):
@@ -76,15 +78,15 @@ def _labs_with_marks(accounts: list[Account]) -> list[LabId]:
     return labs_in_order(labs)
 
 
-def _fill(term: Term, run: Run, sheet: ClassList) -> Filling:
+def _fill(semester: Semester, run: Run, sheet: ClassList) -> Filling:
     """Fill in a roster, in place."""
-    filled = Filling(term, run, sheet)
+    filled = Filling(semester, run, sheet)
     if sheet.lms == MOODLE:
         moodle.fill(filled)
     elif sheet.lms == CANVAS:
-        canvas.fill(filled, term.labs)
+        canvas.fill(filled, semester.labs)
     else:
-        _fill_class_list(filled, term.labs)
+        _fill_class_list(filled, semester.labs)
     if filled.kept:
         filled.doubts.append(
             f"these grades are not from the grader, and stay: {'; '.join(filled.kept)}. To "
@@ -92,7 +94,7 @@ def _fill(term: Term, run: Run, sheet: ClassList) -> Filling:
         )
     _guard_against_formulas(sheet, filled)
     listed = {account.name for _, account in filled.rows}
-    unlisted = (account for account in term if account.name not in listed)
+    unlisted = (account for account in semester if account.name not in listed)
     absent = [account.name for account in unlisted if final_marks(account, run.due)]
     if absent:
         filled.doubts.append(f"{sheet.path.name} has no row for the marks of: {some(absent)}")

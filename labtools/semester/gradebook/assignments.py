@@ -11,7 +11,7 @@ from labtools.catalog import LabId, label
 from labtools.semester.downloads.exports import MOODLE
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.reports.review import some
-from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Term, Work
+from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Semester, Work
 from labtools.semester.students.class_lists import ClassList, Line
 
 
@@ -85,7 +85,7 @@ def _of_most(handed_in: list[set[LabId]]) -> set[LabId]:
     return {lab for lab, count in counts.items() if count >= needed}
 
 
-def leave_out_strays(term: Term, run: Run, hand_ins: list[HandIn]) -> None:
+def leave_out_strays(semester: Semester, run: Run, hand_ins: list[HandIn]) -> None:
     """Keep the labs out of a run that only a few students have put into Moodle's assignment."""
     sheet = run.class_list
     if not sheet or sheet.lms != MOODLE:
@@ -100,7 +100,7 @@ def leave_out_strays(term: Term, run: Run, hand_ins: list[HandIn]) -> None:
             uploads.append((hand_in, labs))
             for account in members:
                 coming[account].update(labs)
-    rows = [(line, term.accounts[line.account]) for line in sheet.lines]
+    rows = [(line, semester.accounts[line.account]) for line in sheet.lines]
     usual = Assignment(rows, ()).labs(run.named_labs, coming)
     strays = defaultdict(list)
     for hand_in, labs in uploads:
@@ -125,11 +125,11 @@ def _from_other_assignments(hand_in: HandIn) -> set[LabId]:
     return labs
 
 
-def labs_of_others(term: Term, sheet: ClassList | None) -> set[LabId]:
+def labs_of_others(semester: Semester, sheet: ClassList | None) -> set[LabId]:
     """Return the labs that came through other assignments, if this one is known to have its own."""
     if not sheet or sheet.lms != MOODLE:
         return set()
-    rows = [(line, term.accounts[line.account]) for line in sheet.lines]
+    rows = [(line, semester.accounts[line.account]) for line in sheet.lines]
     own = set(Assignment(rows, ()).samples)
     assigned: set[LabId] = set()
     for _, account in rows:

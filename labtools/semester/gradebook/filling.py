@@ -7,18 +7,18 @@ from labtools.catalog import LabId, label, slug
 from labtools.common.words import number
 from labtools.semester.gradebook.cells import Cell, Export, Verdict
 from labtools.semester.reports.review import some
-from labtools.semester.storage.record import Run, Term, Work
+from labtools.semester.storage.record import Run, Semester, Work
 from labtools.semester.storage.undone import Undone
 from labtools.semester.students.class_lists import ClassList, Line, number_in
 
 
 class Filling:
-    def __init__(self, term: Term, run: Run, sheet: ClassList) -> None:
+    def __init__(self, semester: Semester, run: Run, sheet: ClassList) -> None:
         self.run = run
         self.sheet = sheet
         self.table = sheet.table
-        self.rows = [(line, term.accounts[line.account]) for line in sheet.lines]
-        self.export = Export(sheet, time.time(), Undone(term))
+        self.rows = [(line, semester.accounts[line.account]) for line in sheet.lines]
+        self.export = Export(sheet, time.time(), Undone(semester))
         self.facts: list[str] = []  # what was filled in
         self.doubts: list[str] = []  # for the teacher to review
         self.is_complete = True  # each mark of this run's labs has found its cell

@@ -13,14 +13,14 @@ from labtools.grading.submissions import tasks
 from labtools.semester.marks.basis import KEPT, RUBRIC, task_edition_of
 from labtools.semester.marks.upgrades import have_same_rows
 from labtools.semester.reports.review import some
-from labtools.semester.storage.record import NOTHING, Run, Term, Work
+from labtools.semester.storage.record import NOTHING, Run, Semester, Work
 
 _Works = dict[str, Work]  # by student
 
 
-def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
+def of_lab(semester: Semester, run: Run, lab: LabId) -> Iterator[str]:
     works = {}
-    for account in term:
+    for account in semester:
         work = account.current.get(lab)
         if work and _is_graded(work):
             works[account.name] = work

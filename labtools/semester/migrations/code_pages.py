@@ -9,13 +9,13 @@ import re
 
 from labtools.semester.storage.copies import ALL_COPIES
 from labtools.semester.storage.journal import Version
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 
 
-def convert_copies(term: Term) -> None:
+def convert_copies(semester: Semester) -> None:
     """Convert them in OUT and in the journal, since a removed student is cut out of both."""
-    journal = term.journal
-    for version in Version(term.out), *journal.versions(), *journal.undone_versions():
+    journal = semester.journal
+    for version in Version(semester.out), *journal.versions(), *journal.undone_versions():
         for path in version.files(ALL_COPIES).values():
             data = path.read_bytes()
             try:

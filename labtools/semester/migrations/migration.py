@@ -6,40 +6,40 @@ from labtools.catalog import slug
 from labtools.grading import reports
 from labtools.semester.migrations import code_pages, results_files, saved_options, set_aside
 from labtools.semester.storage import saved_settings
-from labtools.semester.storage.record import FORMAT, Term
+from labtools.semester.storage.record import FORMAT, Semester
 from labtools.semester.storage.saved_settings import SavedSettings
 
 
 class Migration:
-    """Make it as soon as the term is open, and `complete` the term before a run reads it."""
+    """Make it as soon as the semester is open, and `complete` that before a run reads it."""
 
-    def __init__(self, term: Term) -> None:
-        self._term = term
-        self._stored = saved_settings.read(term.out)
+    def __init__(self, semester: Semester) -> None:
+        self._semester = semester
+        self._stored = saved_settings.read(semester.out)
         self._unrecorded: dict[str, int] = {}  # the folders of formats 1 and 2
         self.notices: list[str] = []
-        self.lacks_class_list = not self._stored and saved_options.had_class_list(term)
+        self.lacks_class_list = not self._stored and saved_options.had_class_list(semester)
         if not self._stored or self._stored.format < FORMAT:
-            code_pages.convert_copies(term)
+            code_pages.convert_copies(semester)
 
     def complete(self, built_in: saved_options.BuiltIn) -> SavedSettings:
         """Enter the marks that OUT has outside of its record; return the options of all marks."""
-        self.notices += set_aside.take_back(self._term)
-        self._unrecorded = results_files.adopt(self._term)
-        return saved_options.completed(self._stored, self._term, built_in)
+        self.notices += set_aside.take_back(self._semester)
+        self._unrecorded = results_files.adopt(self._semester)
+        return saved_options.completed(self._stored, self._semester, built_in)
 
     def keep_reports(self, say: Callable[[str], None]) -> None:
         """Copy the reports of formats 1 and 2 before the run replaces them, and say where to."""
         if self._unrecorded:
-            place = results_files.keep_older(self._term.out, self._unrecorded)
+            place = results_files.keep_older(self._semester.out, self._unrecorded)
             count = reports.submissions(len(self._unrecorded))
             say(f"an older grader's results of {count} are kept in {place}")
 
     def remove_unused_files(self) -> None:
         """Remove what only older formats have. The run must have saved the settings."""
-        if not self._term.has_older_records:
+        if not self._semester.has_older_records:
             return
-        out = self._term.out
-        self._term.journal.remove(out / saved_options.COLUMNS)
-        for lab in self._term.labs:  # These have unscaled marks, which Canvas must not get.
-            self._term.journal.remove(out / "gradebooks" / f"{slug(lab)}.csv")
+        out = self._semester.out
+        self._semester.journal.remove(out / saved_options.COLUMNS)
+        for lab in self._semester.labs:  # These have unscaled marks, which Canvas must not get.
+            self._semester.journal.remove(out / "gradebooks" / f"{slug(lab)}.csv")

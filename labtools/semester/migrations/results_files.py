@@ -26,18 +26,18 @@ from labtools.semester.migrations import recovered_rows
 from labtools.semester.migrations.accounts import spared_files
 from labtools.semester.migrations.results import upgrade
 from labtools.semester.storage.history import Entry
-from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Term, Work
+from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Semester, Work
 from labtools.semester.students.accounts import Directory
 
 SUMMARIES = "index.html", "summary.csv", "gradebook.csv", "junit.xml"
 _RECORDED = 3  # the first format that has a record
 
 
-def _read(term: Term) -> dict[str, list[LabResult]]:
+def _read(semester: Semester) -> dict[str, list[LabResult]]:
     """Return the results in each folder that has no account; raise Unusable if they are too new."""
     found = {}
-    for path in sorted(term.out.glob("*/results.json")):
-        if path.parent.name in term.accounts:
+    for path in sorted(semester.out.glob("*/results.json")):
+        if path.parent.name in semester.accounts:
             continue
         try:
             stored = json.loads(path.read_bytes())["extra_data"]
@@ -68,24 +68,24 @@ def keep_older(out: Path, older: dict[str, int]) -> Path:
     return kept
 
 
-def adopt(term: Term) -> dict[str, int]:
+def adopt(semester: Semester) -> dict[str, int]:
     """Enter the results that the record lacks; return those of formats 1 and 2 for `keep_older`."""
-    stored = _read(term)
+    stored = _read(semester)
     if not stored:
         return {}
-    known = {word for account in term for word in account.aliases}
-    known |= {word for account in term for work in account.works for word in work.receipt.group}
-    download = _as_download(term.out, [name for name in stored if name not in known])
+    known = {word for account in semester for word in account.aliases}
+    known |= {word for account in semester for work in account.works for word in work.receipt.group}
+    download = _as_download(semester.out, [name for name in stored if name not in known])
     results = (result for of_folder in stored.values() for result in of_folder)
     labs = {result.lab for result in results if _was_found(result)}
-    members = Directory(term).of_download([submission for _, submission in download], ())
+    members = Directory(semester).of_download([submission for _, submission in download], ())
     for (name, _), [(account, receipt)] in zip(download, members, strict=True):
         account.aliases.append(name)
         for result in stored[name]:
             if result.lab in labs and (_was_found(result) or result.lab not in account.current):
-                _enter(account, receipt, result, term.out / name / "results.json")
-    for name in stored.keys() - term.accounts.keys():
-        term.drop(name)
+                _enter(account, receipt, result, semester.out / name / "results.json")
+    for name in stored.keys() - semester.accounts.keys():
+        semester.drop(name)
     formats = {name: of_folder[0].version for name, of_folder in stored.items()}
     return {name: number for name, number in formats.items() if number < _RECORDED}
 

@@ -17,7 +17,7 @@ from labtools.grading.submissions import Unusable, rubrics
 from labtools.semester.marks import basis
 from labtools.semester.marks.upgrades import have_same_rows
 from labtools.semester.storage.copies import ALL_COPIES
-from labtools.semester.storage.record import FOLDER, Term, Work
+from labtools.semester.storage.record import FOLDER, Semester, Work
 from labtools.semester.storage.saved_settings import (
     LAB_OPTIONS,
     Download,
@@ -31,12 +31,12 @@ COLUMNS = Path(FOLDER, "columns")  # where formats up to 9 have --column
 BuiltIn = Callable[[LabId], list[Test]]  # It returns a lab's checks in the built-in rubric.
 
 
-def completed(stored: SavedSettings | None, term: Term, built_in: BuiltIn) -> SavedSettings:
+def completed(stored: SavedSettings | None, semester: Semester, built_in: BuiltIn) -> SavedSettings:
     """Return the settings that were read, if any, with what their format lacks."""
-    saved = stored or SavedSettings(columns=_columns(term.out))
+    saved = stored or SavedSettings(columns=_columns(semester.out))
     if saved.format <= 13 and saved.class_list:
         saved.class_list = _last_class_list(saved)
-    graded = [work for lab in term.labs for work in term.last_graded(lab)]
+    graded = [work for lab in semester.labs for work in semester.last_graded(lab)]
     unsaved = defaultdict(list)
     for work in sorted(graded, key=lambda work: work.receipt.date):
         options = saved.downloads.get(work.download, Download()).options.get(work.lab)
@@ -49,18 +49,18 @@ def completed(stored: SavedSettings | None, term: Term, built_in: BuiltIn) -> Sa
         download = saved.downloads.get(key) or Download(Path(place) if place else None)
         download = downloads.setdefault(key, download)
         options = download.options.setdefault(lab, LabOptions(typed=list(LAB_OPTIONS)))
-        _enter_rubric(options, works, saved, term.out, built_in)
+        _enter_rubric(options, works, saved, semester.out, built_in)
         _enter_others(options, works)
     saved.downloads = downloads | saved.downloads  # These are the earlier ones.
-    for work in (work for account in term for work in reversed(account.works)):
+    for work in (work for account in semester for work in reversed(account.works)):
         if options := saved.downloads.get(work.download, Download()).options.get(work.lab):
             options.points = options.points or work.result.most  # Format 14 lacks them.
     return saved
 
 
-def had_class_list(term: Term) -> bool:
+def had_class_list(semester: Semester) -> bool:
     """Tell whether a student outside of an LMS has something that no download tells."""
-    for account in (account for account in term if not account.lms):
+    for account in (account for account in semester if not account.lms):
         has_login = any(alias.startswith("@") for alias in account.aliases)
         if has_login or account.student.id or account.student.email or not account.works:
             return True

@@ -20,19 +20,19 @@ from labtools.semester.migrations import digests
 from labtools.semester.overrides.rows import apply_row
 from labtools.semester.reports.review import some
 from labtools.semester.storage.history import Entry
-from labtools.semester.storage.record import Account, Term, Work, read_account
+from labtools.semester.storage.record import Account, Semester, Work, read_account
 from labtools.semester.students import identity
 from labtools.semester.students.accounts import add_aliases
 
 _ONE_RUN = 1.0  # s within which a run has renamed all its files
 
 
-def take_back(term: Term) -> list[str]:
+def take_back(semester: Semester) -> list[str]:
     """Enter each intact record among the *.damaged files, and return a notice if there is one.
 
     The next save removes those files.
     """
-    paths = sorted(term.folder.glob("*.damaged"), key=_time_of, reverse=True)
+    paths = sorted(semester.folder.glob("*.damaged"), key=_time_of, reverse=True)
     whole = {path: account for path in paths if (account := read_account(path))}
     oldest = {account.name: account for account in whole.values()}
     uploads = {work.upload for account in oldest.values() for work in account.works}
@@ -40,10 +40,10 @@ def take_back(term: Term) -> list[str]:
         beside = [
             whole[other] for other in whole if abs(_time_of(other) - _time_of(path)) < _ONE_RUN
         ]
-        for later in _successors(old, list(term), beside):
+        for later in _successors(old, list(semester), beside):
             _merge(old, later, uploads)
-            term.drop(later.name)
-        term.restore(old, path)
+            semester.drop(later.name)
+        semester.restore(old, path)
     if not oldest:
         return []
     return [

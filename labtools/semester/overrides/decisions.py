@@ -26,7 +26,7 @@ from labtools.semester.overrides import holds, override_files
 from labtools.semester.overrides.naming import Names
 from labtools.semester.overrides.override_files import name_of, normalized, quoted, said
 from labtools.semester.overrides.rows import OPTIONAL, REQUIRED, apply_row
-from labtools.semester.storage.record import NOTHING, Account, Term, Work
+from labtools.semester.storage.record import NOTHING, Account, Semester, Work
 from labtools.semester.storage.saved_settings import from_out
 from labtools.semester.storage.undone import Undone
 from labtools.semester.students.class_lists import ClassList
@@ -41,7 +41,7 @@ class _Row:
 
 
 def tie(
-    term: Term,
+    semester: Semester,
     path: Path | None,
     options: Options,
     seen: Container[Work],
@@ -58,15 +58,15 @@ def tie(
         due: those that this run grades by its rubric.
         copy: where to read the rows, if the file is gone.
     """
-    source = _source(term, path)
+    source = _source(semester, path)
     place = str(path.resolve()) if path and source else ""
     if place:
-        _rename(term, place, source)
-    rows = _read(term, copy or path, options, class_list) if path else {}
+        _rename(semester, place, source)
+    rows = _read(semester, copy or path, options, class_list) if path else {}
     date = (copy or path).stat().st_mtime if path else 0
-    undone = Undone(term)
+    undone = Undone(semester)
     notices: list[str] = []
-    for account in term:
+    for account in semester:
         for lab, current in account.current.items():
             read = rows.pop((account.name, lab), [])
             works = account.works_on(lab)
@@ -108,10 +108,10 @@ def combined(out: Path, work: Work) -> Iterator[str]:
         yield line
 
 
-def unread_files(term: Term, read: list[Path]) -> Iterator[str]:
+def unread_files(semester: Semester, read: list[Path]) -> Iterator[str]:
     """Yield a line on each kind of file that has overrides, and that this run has not read."""
-    sources = {_source(term, path) for path in read}
-    works = (work for account in term for work in account.current.values())
+    sources = {_source(semester, path) for path in read}
+    works = (work for account in semester for work in account.current.values())
     counting = {file for work in works for file, _ in override_files.in_force(work)}
     yield from recovered_rows.notices(counting)
     if names := ", ".join(map(name_of, sorted(counting - sources - {recovered_rows.FILE}))):
@@ -119,23 +119,23 @@ def unread_files(term: Term, read: list[Path]) -> Iterator[str]:
             f"the recorded rows of {names} still count; to change them, edit the file and give it "
             "as --overrides"
         )
-    in_out = term.out / "overrides.csv"
+    in_out = semester.out / "overrides.csv"
     if "" not in sources | counting and in_out.exists():
         lines = in_out.read_bytes().strip().splitlines()
         if len(lines) > 1:
             yield f"{in_out} has rows that do not count: only a run without --overrides reads it"
 
 
-def _source(term: Term, path: Path | None) -> str:
+def _source(semester: Semester, path: Path | None) -> str:
     """Return how the record names a file: from OUT, so that the course's folder can be moved."""
-    if not path or path.resolve() == (term.out / "overrides.csv").resolve():
+    if not path or path.resolve() == (semester.out / "overrides.csv").resolve():
         return ""
-    return from_out(path.resolve(), term.out)
+    return from_out(path.resolve(), semester.out)
 
 
-def _rename(term: Term, place: str, source: str) -> None:
+def _rename(semester: Semester, place: str, source: str) -> None:
     """Give a file today's name in the record. It has another if OUT has moved."""
-    for account in term:
+    for account in semester:
         for work in account.works:
             files = list(work.rows_by_file)
             old_name = files[-1] if files and work.rows_file == place else place
@@ -187,9 +187,9 @@ def _overruled(work: Work, read: list[_Row]) -> Iterator[str]:
             yield f"{row.place} ({said(row.cells)}) is overruled by a row in another file"
 
 
-def without_effect(term: Term, due: list[LabId]) -> Iterator[str]:
+def without_effect(semester: Semester, due: list[LabId]) -> Iterator[str]:
     """Yield a line for each row on these labs that neither counts nor holds a mark back."""
-    for account, lab in product(term, due):
+    for account, lab in product(semester, due):
         if lab not in account.current:
             continue
         *earlier, current = account.works_on(lab)
@@ -211,13 +211,13 @@ def _in_brief(row: tables.Row) -> str:
     return said(row) or "a comment"
 
 
-def split_groups(term: Term, due: list[LabId]) -> list[str]:
+def split_groups(semester: Semester, due: list[LabId]) -> list[str]:
     """Return a line for each group whose members' overrides give them different marks.
 
     A lab that is not due is left out, unless one of these marks is new.
     """
     groups = defaultdict(list)
-    for account in term:
+    for account in semester:
         for lab, work in account.current.items():
             mark = account.last_mark(lab)
             if work.receipt.group and mark:
@@ -236,11 +236,11 @@ def split_groups(term: Term, due: list[LabId]) -> list[str]:
 
 
 def _read(
-    term: Term, path: Path, options: Options, class_list: ClassList | None
+    semester: Semester, path: Path, options: Options, class_list: ClassList | None
 ) -> dict[tuple[str, LabId], list[_Row]]:
-    names = Names(term.roster(), class_list.groups if class_list else ())
+    names = Names(semester.roster(), class_list.groups if class_list else ())
     rows = defaultdict(list)
-    works = [work for account in term for work in account.current.values()]
+    works = [work for account in semester for work in account.current.values()]
     works.sort(key=lambda work: work.result.most)  # A resit's rubric may allow fewer points.
     graded = {work.lab: work.tests for work in works}
     for place, cells in tables.read_table(path, REQUIRED, OPTIONAL):
@@ -248,7 +248,7 @@ def _read(
             word = cells.pop("submission")
             lab = tables.parse_lab(cells.pop("lab"))
             cells = {column: cell for column, cell in cells.items() if column in OPTIONAL}
-            works_by_account = _works_of_row(term, names, word, lab, "command" in cells)
+            works_by_account = _works_of_row(semester, names, word, lab, "command" in cells)
             first = next(iter(works_by_account))
             if lab not in first.current:
                 tests = graded.get(lab) or options.tests(lab)
@@ -278,21 +278,23 @@ def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
 
 
 def _works_of_row(
-    term: Term, names: Names, word: str, lab: LabId, is_command: bool
+    semester: Semester, names: Names, word: str, lab: LabId, is_command: bool
 ) -> dict[Account, list[Work]]:
     """Return the students of a row, each with the submissions that it can be for.
 
     A group's row also reaches those who have since handed in alone, or with another group.
     """
     folders = names.students(word, lab)
-    work = term.accounts[folders[0]].current.get(lab)
+    work = semester.accounts[folders[0]].current.get(lab)
     group = work.receipt.group[:1] if work else ()
     # A group's submission runs once, so one command holds for all its members.
     if work and group and (is_command or recovered_rows.names_group_by_member(work)):
         folders = list(dict.fromkeys(folders + names.group_of(folders[0], lab)))
-    works = {term.accounts[folder]: term.accounts[folder].works_on(lab) for folder in folders}
+    works = {
+        semester.accounts[folder]: semester.accounts[folder].works_on(lab) for folder in folders
+    }
     if names.is_group(word, lab):
-        for account in term:
+        for account in semester:
             if own := [work for work in account.works_on(lab) if work.receipt.group[:1] == group]:
                 works[account] = own
     return works

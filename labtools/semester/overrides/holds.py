@@ -17,16 +17,16 @@ from labtools.grading.submissions.tables import Row
 from labtools.semester.overrides import override_files
 from labtools.semester.overrides.override_files import name_of, normalized, quoted, said
 from labtools.semester.reports.review import some
-from labtools.semester.storage.record import Account, Run, Term, Work
+from labtools.semester.storage.record import Account, Run, Semester, Work
 
 
-def update(term: Term, seen: Container[Work]) -> None:
+def update(semester: Semester, seen: Container[Work]) -> None:
     """Note the rows that new submissions leave unsettled, and drop those that are settled now.
 
     Args:
         seen: the submissions that the record had before this run.
     """
-    for account in term:
+    for account in semester:
         for lab in account.current:
             *earlier, current = account.works_on(lab)
             if earlier and current not in seen and earlier[-1] in seen:
@@ -76,10 +76,10 @@ def _choices(account: Account, replaced: Work) -> str:
     )
 
 
-def awaiting_runs(term: Term, run: Run) -> Iterator[str]:
+def awaiting_runs(semester: Semester, run: Run) -> Iterator[str]:
     """Yield for each lab the commands that release the marks whose checks have to run."""
-    for lab in term.labs:
-        works = {account.name: account.current.get(lab) for account in term}
+    for lab in semester.labs:
+        works = {account.name: account.current.get(lab) for account in semester}
         held = {name: work for name, work in works.items() if work and _awaits_run(work)}
         if held:
             text = (

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 
 from labtools.common.words import plain
 from labtools.grading.submissions import Student
-from labtools.semester.storage.record import Account, Term
+from labtools.semester.storage.record import Account, Semester
 from labtools.semester.students import identity
 
 REMOVED = "a removed student"
@@ -21,19 +21,19 @@ REMOVED = "a removed student"
 class Census:
     """Knows the names of the record, and collects those that other files have beyond them."""
 
-    def __init__(self, term: Term, at_start: Census | None = None) -> None:
+    def __init__(self, semester: Semester, at_start: Census | None = None) -> None:
         """`at_start` is this run's first census, if the run has entered its download since."""
         self._at_start = at_start
         self.removed: dict[str, set[str]] = {}  # each folder, with the names that its student had
         self.removed_words: set[str] = set()  # their folders, names, addresses and logins
         self._called: dict[str, list[Account]] = defaultdict(list)
-        for account in term:
+        for account in semester:
             for word in _words(account):
                 self._called[word].append(account)
         self._known_words = set(self._called)
-        unread = _unread_folders(term)
-        self._folders = set(map(_key, [*term.accounts, *unread]))
-        step = term.journal.last_step()
+        unread = _unread_folders(semester)
+        self._folders = set(map(_key, [*semester.accounts, *unread]))
+        step = semester.journal.last_step()
         self.was_interrupted = bool(step and not step.has_ended and not at_start)
         # Otherwise a row may belong to an account that is yet to be saved, adopted or restored.
         self._has_all_accounts = not (unread or self.was_interrupted)
@@ -112,16 +112,16 @@ class Census:
         return bool(self._accounts(login))  # A corrected list has given the login to a classmate.
 
 
-def _unread_folders(term: Term) -> set[str]:
+def _unread_folders(semester: Semester) -> set[str]:
     """Return the students who have only a results.json, or a record that this run has not read.
 
     Such a record is damaged, or has come back since the run began.
     """
-    folders = {path.parent.name for path in term.out.glob("*/results.json")}
-    folders.update(path.stem for path in term.folder.glob("*.json"))
-    folders -= term.accounts.keys()
-    folders.update(path.stem for path in term.damaged)
-    folders.update(path.stem.rpartition(".")[0] for path in term.folder.glob("*.damaged"))
+    folders = {path.parent.name for path in semester.out.glob("*/results.json")}
+    folders.update(path.stem for path in semester.folder.glob("*.json"))
+    folders -= semester.accounts.keys()
+    folders.update(path.stem for path in semester.damaged)
+    folders.update(path.stem.rpartition(".")[0] for path in semester.folder.glob("*.damaged"))
     return folders
 
 

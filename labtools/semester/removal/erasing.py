@@ -12,12 +12,12 @@ from labtools.semester.removal.pairs import Pairs
 from labtools.semester.similarity import comparison
 from labtools.semester.storage import cache
 from labtools.semester.storage.copies import ALL_COPIES
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 
 
 class Eraser:
-    def __init__(self, term: Term, files: Files, census: Census) -> None:
-        self._term = term
+    def __init__(self, semester: Semester, files: Files, census: Census) -> None:
+        self._semester = semester
         self._files = files
         self._census = census
 
@@ -26,8 +26,8 @@ class Eraser:
         for path in self._files.find("gradebook.csv"):
             sheets.note_students(path, self._census)
         # Its students are not removed but taken back, so it must not count in the census.
-        self._files.versions[:0] = self._term.journal.undone_versions()
-        cache.clear(self._term)
+        self._files.versions[:0] = self._semester.journal.undone_versions()
+        cache.clear(self._semester)
         self._cut_mentions()
         self._cut_reports()
         # The census is taken from the files below. They go last, so that a killed run is continued.
@@ -38,15 +38,15 @@ class Eraser:
 
     def _cut_mentions(self) -> None:
         named: set[str] = set()
-        for path in *self._files.find(ALL_COPIES), self._term.out / "overrides.csv":
+        for path in *self._files.find(ALL_COPIES), self._semester.out / "overrides.csv":
             named |= sheets.named_in(path, self._files.labs)
-        mentions = Mentions(self._term, self._census, named)
+        mentions = Mentions(self._semester, self._census, named)
         mentions.cut_accounts()
         for path in self._files.find("record/*.json"):
             self._rewrite(path, mentions.cut_record(path))
         for path in self._files.find("settings.json"):
             self._rewrite(path, mentions.cut_settings(path))
-        self._term.journal.edit_commands(self._census.masked)
+        self._semester.journal.edit_commands(self._census.masked)
 
     def _cut_reports(self) -> None:
         self._cut("index.html", pages.cut_index)
@@ -69,7 +69,7 @@ class Eraser:
 
     def _pairs(self, path: Path | None) -> Pairs:
         _, matches = comparison.read(path) if path else ("", [])
-        return Pairs(self._term, self._census, matches)
+        return Pairs(self._semester, self._census, matches)
 
     def _cut_copies(self) -> None:
         for path in self._files.teachers_tables():
@@ -81,9 +81,9 @@ class Eraser:
             for folder in version.top.iterdir():
                 if folder.name in removed and folder.is_dir():
                     shutil.rmtree(folder)
-        for temporary in self._term.folder.glob(".*.new"):  # A killed run has left it.
+        for temporary in self._semester.folder.glob(".*.new"):  # A killed run has left it.
             temporary.unlink()
-        self._term.journal.forget(lambda name: owner(name) in removed)
+        self._semester.journal.forget(lambda name: owner(name) in removed)
 
     def _cut(self, pattern: str, cut: Callable[[Path, Census], str | bytes | None]) -> None:
         for path in self._files.find(pattern):
@@ -91,4 +91,4 @@ class Eraser:
 
     def _rewrite(self, path: Path, content: str | bytes | None) -> None:
         if content is not None:
-            self._term.journal.rewrite(path, content)
+            self._semester.journal.rewrite(path, content)

@@ -12,7 +12,7 @@ from labtools.semester.removal.mentions import classmate_in
 from labtools.semester.similarity import comparison
 from labtools.semester.storage.copies import ALL_COPIES
 from labtools.semester.storage.journal import Version
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 
 MATCHES = f"{comparison.FOLDER}/*.json"
 
@@ -20,13 +20,13 @@ MATCHES = f"{comparison.FOLDER}/*.json"
 class Files:
     """The files of OUT, with their earlier versions. Nothing here writes to them."""
 
-    def __init__(self, term: Term) -> None:
-        self._term = term
-        self.labs = {*term.labs, *known.ids()}
+    def __init__(self, semester: Semester) -> None:
+        self._semester = semester
+        self.labs = {*semester.labs, *known.ids()}
         self.slugs = set(map(slug, self.labs))  # Files of other names are the teacher's.
-        self._present = Version(term.out)
-        self.older_graders = [Version(folder) for folder in _older_graders(term.out)]
-        self.versions = [*self.older_graders, *term.journal.versions(), self._present]
+        self._present = Version(semester.out)
+        self.older_graders = [Version(folder) for folder in _older_graders(semester.out)]
+        self.versions = [*self.older_graders, *semester.journal.versions(), self._present]
 
     def find(self, pattern: str) -> Iterator[Path]:
         for version in self.versions:
@@ -42,7 +42,7 @@ class Files:
                     self.slugs.update(list(row)[1 : list(row).index("points")])
         # A killed run may have noted a new record without writing it. Reports come after records.
         pattern = "*/report.md" if census.was_interrupted else "record/*.json"
-        for name in self._term.journal.names(pattern):
+        for name in self._semester.journal.names(pattern):
             census.note_folder(owner(name))
         matches = [match for path in self.find(MATCHES) for match in comparison.read(path)[1]]
         for match in matches:
@@ -62,7 +62,7 @@ class Files:
 
     def _note_likes(self, census: Census, compared: set[str]) -> None:
         """Note the classmates of whom a record tells, and whom no comparison has any more."""
-        for account in self._term:
+        for account in self._semester:
             for work in account.works:
                 classmate = classmate_in(work.like)
                 is_compared = classmate in compared or work.like in compared

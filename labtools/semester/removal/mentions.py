@@ -13,7 +13,7 @@ from pathlib import Path
 from labtools.semester.migrations.settings import mask_reasons
 from labtools.semester.removal.census import REMOVED, Census
 from labtools.semester.similarity import comparison
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 
 _DAMAGED = ValueError, LookupError, TypeError, AttributeError
 
@@ -33,15 +33,15 @@ def classmate_in(like: str) -> str:
 class Mentions:
     """Edits the places where a name can stand outside of its student's own files."""
 
-    def __init__(self, term: Term, census: Census, named: Container[str]) -> None:
+    def __init__(self, semester: Semester, census: Census, named: Container[str]) -> None:
         """`named` has the words by which the teacher's rows name submissions."""
-        self._term = term
+        self._semester = semester
         self._census = census
         self._named = named
 
     def cut_accounts(self) -> None:
         """Edit the accounts in memory, as `cut_record` edits their files."""
-        for account in self._term:
+        for account in self._semester:
             for work in account.works:
                 work.like = self._like(work.like)
                 work.receipt = replace(work.receipt, group=self._group(work.receipt.group))
@@ -59,7 +59,7 @@ class Mentions:
 
     def cut_settings(self, path: Path) -> str | None:
         """Rename downloads such as appeal-ann. Their options stay, since a digest finds them."""
-        places = {work.receipt.place for account in self._term for work in account.works}
+        places = {work.receipt.place for account in self._semester for work in account.works}
         in_use = {part for place in places for part in Path(place).parts}
         with contextlib.suppress(*_DAMAGED):
             stored = json.loads(path.read_bytes())

@@ -11,17 +11,17 @@ from labtools.semester.removal.census import Census
 from labtools.semester.removal.erasing import Eraser
 from labtools.semester.removal.files import Files, owner
 from labtools.semester.storage.journal import Step
-from labtools.semester.storage.record import Term, read_account
+from labtools.semester.storage.record import Semester, read_account
 
 
 class MissingStudents:
-    """Make it before anything is entered into the term."""
+    """Make it before anything is entered into the semester."""
 
-    def __init__(self, term: Term) -> None:
-        self._term = term
-        self._accounts_at_start = set(term)
-        self._files = Files(term)
-        self._at_start = Census(term)
+    def __init__(self, semester: Semester) -> None:
+        self._semester = semester
+        self._accounts_at_start = set(semester)
+        self._files = Files(semester)
+        self._at_start = Census(semester)
         self._files.take_census(self._at_start)
 
     def folders(self) -> list[str]:
@@ -31,7 +31,7 @@ class MissingStudents:
     def entered_anew(self) -> list[str]:
         """Return those of `folders` whose students this run has met, so they are not removed."""
         names = set()
-        for account in set(self._term) - self._accounts_at_start:
+        for account in set(self._semester) - self._accounts_at_start:
             names |= {account.name, account.student.name, *account.aliases}
         removed = self._at_start.removed
         return [folder for folder in self.folders() if names & {folder, *removed[folder]}]
@@ -40,15 +40,15 @@ class MissingStudents:
         """Return who is still missing: the folders, or else the names that are left of them."""
         if not self._at_start.removed_words:
             return []
-        return _names_in(self._census_now(Files(self._term)))
+        return _names_in(self._census_now(Files(self._semester)))
 
     def erase(self) -> list[str]:
         """Erase those who are still missing, and return them. All accounts must be saved."""
-        files = Files(self._term)
+        files = Files(self._semester)
         census = self._census_now(files)
         names = _names_in(census)
         if names:
-            Eraser(self._term, files, census).erase()
+            Eraser(self._semester, files, census).erase()
         return names
 
     def left_out_of(self, copy: Path) -> str | None:
@@ -59,12 +59,12 @@ class MissingStudents:
 
     def set_aside(self, step: Step) -> None:
         """Keep what a step has of the missing students, so that taking it back leaves them out."""
-        self._term.journal.set_aside(step, lambda name: owner(name) in self._at_start.removed)
+        self._semester.journal.set_aside(step, lambda name: owner(name) in self._at_start.removed)
 
     def how_to_bring_back(self, folder: str) -> str:
         """Keep the best version that is left of a missing record, and say how to restore it."""
-        record = self._term.file_of(folder)
-        advice = f"To bring {folder} back, restore {self._term.out / folder} and {record}."
+        record = self._semester.file_of(folder)
+        advice = f"To bring {folder} back, restore {self._semester.out / folder} and {record}."
         regrade = "grade the student's downloads again"
         if version := self._keep_latest_version(record):
             copy = f"copy the earlier version {version} to {record}"
@@ -76,8 +76,8 @@ class MissingStudents:
 
         This very run may delete the step that has it, as the oldest.
         """
-        journal = self._term.journal
-        name = record.relative_to(self._term.out)
+        journal = self._semester.journal
+        name = record.relative_to(self._semester.out)
         counts = {}
         for version in reversed(journal.versions()):
             path = version.path_of(name)
@@ -86,7 +86,7 @@ class MissingStudents:
         return journal.keep_aside(max(counts, key=counts.__getitem__), name) if counts else None
 
     def _census_now(self, files: Files) -> Census:
-        census = Census(self._term, self._at_start)
+        census = Census(self._semester, self._at_start)
         census.spare(self.entered_anew())
         files.take_census(census)
         return census

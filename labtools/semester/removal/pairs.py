@@ -11,7 +11,7 @@ from labtools.semester.removal.census import Census
 from labtools.semester.removal.pages import read_page
 from labtools.semester.similarity import comparison
 from labtools.semester.similarity.comparison import Match
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 
 _SECTION = re.compile(r'<section id="(pair\d+)">.*?</section>\n?', re.S)
 _SIDE = re.compile(r"(?<=<h3>).*?(?=</h3>)")
@@ -22,8 +22,8 @@ _COUNT = re.compile(r"\d+ pairs?(?=</h1>)")
 class Pairs:
     """Decides by the matches of one comparison which of its pairs stay."""
 
-    def __init__(self, term: Term, census: Census, matches: list[Match]) -> None:
-        self._term = term
+    def __init__(self, semester: Semester, census: Census, matches: list[Match]) -> None:
+        self._semester = semester
         self._census = census
         self._matches = matches
         self._remaining = [match for match in matches if match.name not in census.removed]
@@ -62,7 +62,7 @@ class Pairs:
     def _teammate(self, removed: Match) -> str:
         """Return the name of a student who remains on the same side of a pair, or nothing."""
         for match in self._remaining:
-            account = self._term.accounts.get(match.name)
+            account = self._semester.accounts.get(match.name)
             is_same_side = (match.anchor, match.other) == (removed.anchor, removed.other)
             if account and is_same_side and any(work.receipt.group for work in account.works):
                 return account.student.name

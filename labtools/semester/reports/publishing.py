@@ -19,7 +19,7 @@ from labtools.semester.reports.class_reports import write_class
 from labtools.semester.reports.feedback import make_feedback
 from labtools.semester.reports.review import NEW_COMMENT, Overview, Reason, remaining_cap, some
 from labtools.semester.similarity import comparison
-from labtools.semester.storage.record import Account, Run, Term
+from labtools.semester.storage.record import Account, Run, Semester
 from labtools.semester.students import accounts
 
 _EXPLAIN = "To settle this, write a new comment on the lab, in a row without adjust."
@@ -27,36 +27,40 @@ _KEPT = "To settle this, give the lab points, or grade with --new-marks."
 _ONLY_ONCE = "This needs no decision, and the next run does not list it."
 
 
-def publish(term: Term, run: Run) -> Overview:
+def publish(semester: Semester, run: Run) -> Overview:
     """Write the files of the class; return what its page says."""
-    roster = term.roster()
-    graded = term.graded()
+    roster = semester.roster()
+    graded = semester.graded()
     # The page sends the teacher to this file, which is made anew if it is missing.
-    overrides = term.overrides(None if run.overrides in run.stand_ins else run.overrides)
+    overrides = semester.overrides(None if run.overrides in run.stand_ins else run.overrides)
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
-    facts = [*run.facts, *decisions.split_groups(term, run.due), *_remaining_caps(sheets, run.due)]
-    facts += decisions.without_effect(term, run.due)
-    overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(term, run)])
+    facts = [
+        *run.facts,
+        *decisions.split_groups(semester, run.due),
+        *_remaining_caps(sheets, run.due),
+    ]
+    facts += decisions.without_effect(semester, run.due)
+    overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(semester, run)])
     overview.settings = run.settings
     overview.is_complete = not run.doubts
-    overview.holds += holds.awaiting_runs(term, run)
-    gradebook.export(term, run, overview)
+    overview.holds += holds.awaiting_runs(semester, run)
+    gradebook.export(semester, run, overview)
     feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
-    _write_feedback(term, feedback, overview)
+    _write_feedback(semester, feedback, overview)
     overview.facts += feedback_facts
-    for account in term:
+    for account in semester:
         overview.reasons[account.name] = [
             *(Reason(doubt) for name, doubt in run.doubts if name == account.name),
-            *_reasons(term, account),
+            *_reasons(semester, account),
         ]
         overview.history[account.name] = copy.deepcopy(account.history)
-    _compare(term, run, overview)
-    write_class(term.out, roster, graded, overrides, overview, term.journal.write)
-    for account in term:
+    _compare(semester, run, overview)
+    write_class(semester.out, roster, graded, overrides, overview, semester.journal.write)
+    for account in semester:
         for entry in account.history:
             entry.listed = True
-        term.save(account)  # It also has the grades that were exported.
+        semester.save(account)  # It also has the grades that were exported.
     return overview
 
 
@@ -68,25 +72,25 @@ def _remaining_caps(sheets: list[Sheet], labs: list[LabId]) -> Iterator[str]:
             yield f"{sheet.submission.name}: Lab {label(lab)}: {cap}"
 
 
-def _write_feedback(term: Term, feedback: bytes | None, overview: Overview) -> None:
+def _write_feedback(semester: Semester, feedback: bytes | None, overview: Overview) -> None:
     """Leave no file of an earlier run that could be uploaded by mistake."""
-    path = term.out / "feedback.zip"
+    path = semester.out / "feedback.zip"
     if feedback is None:
-        term.journal.remove(path)
+        semester.journal.remove(path)
     else:
-        term.journal.write(path, feedback)
+        semester.journal.write(path, feedback)
         overview.files.append(path.name)
 
 
-def _notices(term: Term, run: Run) -> list[str]:
+def _notices(semester: Semester, run: Run) -> list[str]:
     """Return what concerns many students."""
-    works = [work for account in term for work in account.current.values()]
+    works = [work for account in semester for work in account.current.values()]
     sandboxes = Counter(work.sandbox for work in works if work.sandbox)
     notices = [f"{counted(count, 'lab')} ran with {lacks}" for lacks, count in sandboxes.items()]
-    for lab in term.labs:
-        notices += of_lab(term, run, lab)
+    for lab in semester.labs:
+        notices += of_lab(semester, run, lab)
     notices += results_files.notices(works)
-    for alike in accounts.doubles(term, run.class_list):
+    for alike in accounts.doubles(semester, run.class_list):
         notices.append(
             f"{some(list(map(_described, alike)))} may be one student. If so, delete the older "
             "row's folder and its file in record/, and give its downloads again with today's "
@@ -102,14 +106,14 @@ def _described(account: Account) -> str:
     return f"{account.name} ({about})" if about else account.name
 
 
-def _reasons(term: Term, account: Account) -> Iterator[Reason]:
+def _reasons(semester: Semester, account: Account) -> Iterator[Reason]:
     """Yield the changes of a student's marks that the teacher should see, and doubtful rows."""
     for lab, work in account.current.items():
         yield from map(Reason, holds.unsettled(account, lab))
         yield from _changes(account, lab)
         if KEPT in work.basis and WHOLE_LAB not in work.override.points:
             yield Reason(f"Lab {label(lab)}: {work.basis[KEPT]}", _KEPT)
-        lines = *decisions.combined(term.out, work), *replaced_rows.reminders(account, lab)
+        lines = *decisions.combined(semester.out, work), *replaced_rows.reminders(account, lab)
         yield from (Reason(f"Lab {label(lab)}: {line}") for line in lines)
 
 
@@ -126,13 +130,13 @@ def _changes(account: Account, lab: LabId) -> Iterator[Reason]:
             yield Reason(entry.describe(), _ONLY_ONCE)
 
 
-def _compare(term: Term, run: Run, overview: Overview) -> None:
+def _compare(semester: Semester, run: Run, overview: Overview) -> None:
     if not comparison.is_available():
         overview.facts.append("similarity is not checked: it needs the extra `similarity`")
-    for lab in term.labs:
-        matches = comparison.compare(term, lab, lab in run.due)
+    for lab in semester.labs:
+        matches = comparison.compare(semester, lab, lab in run.due)
         for match in matches:
-            account = term.accounts.get(match.name)
+            account = semester.accounts.get(match.name)
             work = account.current.get(lab) if account else None
             if not account or not work:
                 continue  # The account was merged or begun anew since the comparison.
@@ -143,7 +147,7 @@ def _compare(term: Term, run: Run, overview: Overview) -> None:
                 if REMOVED not in work.like:
                     work.comments_before_like = sorted(work.override.findings)
                 work.like = like
-                term.save(account)
+                semester.save(account)
             if not work.override.findings.difference(work.comments_before_like):
                 text = f"Lab {label(lab)}: {match.percent} % like {match.other}"
                 link = quote(f"{comparison.FOLDER}/{slug(lab)}.html") + f"#{match.anchor}"

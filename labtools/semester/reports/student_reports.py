@@ -11,7 +11,7 @@ from labtools.grading.marks import Sheet
 from labtools.grading.reports import results_json
 from labtools.grading.reports.pages import render
 from labtools.semester.storage import cache
-from labtools.semester.storage.record import STUDENT_FILES, Account, Term, overrides_of
+from labtools.semester.storage.record import STUDENT_FILES, Account, Semester, overrides_of
 
 Writer = Callable[[Path, str | bytes], None]
 _CACHE = "reports"
@@ -20,10 +20,10 @@ _CACHE = "reports"
 class StudentReports:
     """Knows by a digest which reports were made from the record that a student has now."""
 
-    def __init__(self, term: Term) -> None:
-        self._term = term
+    def __init__(self, semester: Semester) -> None:
+        self._semester = semester
         # By student: that digest, and the points of the class's labs that the headings show.
-        self._written = cache.load(term, _CACHE)
+        self._written = cache.load(semester, _CACHE)
 
     def update(self, account: Account, most: Mapping[LabId, float]) -> None:
         """Bring the reports of a saved account up to date. `most` has the points of each lab."""
@@ -31,11 +31,11 @@ class StudentReports:
             return
         digest, most_before = self._written.get(account.name, ("", []))
         if digest != self._digest(account):
-            write_reports_of(self._term, account, most)
+            write_reports_of(self._semester, account, most)
         elif dict(most_before) != most:
             before = _sheet(account, dict(most_before))
             now = _sheet(account, most)
-            replace_headings(self._term.out, before, now, self._term.journal.write)
+            replace_headings(self._semester.out, before, now, self._semester.journal.write)
         else:
             return
         self._written[account.name] = self._digest(account), list(most.items())
@@ -43,21 +43,23 @@ class StudentReports:
     def remember(self, most: Mapping[LabId, float]) -> None:
         """Tell the next run that all reports are up to date with the records as they are now."""
         points = list(most.items())
-        written = {account.name: (self._digest(account), points) for account in self._term}
-        cache.save(self._term, _CACHE, written)
-        cache.clear_outdated(self._term)  # They may have the tokens of a removed student.
+        written = {account.name: (self._digest(account), points) for account in self._semester}
+        cache.save(self._semester, _CACHE, written)
+        cache.clear_outdated(self._semester)  # They may have the tokens of a removed student.
 
     def _digest(self, account: Account) -> str:
         """Return the checksums of a student's record and reports, as they are on the disk."""
-        paths = [self._term.file_of(account.name)]
-        paths += [self._term.out / account.name / name for name in STUDENT_FILES]
+        paths = [self._semester.file_of(account.name)]
+        paths += [self._semester.out / account.name / name for name in STUDENT_FILES]
         return " ".join(f"{zlib.crc32(path.read_bytes()):x}" for path in paths if path.is_file())
 
 
-def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] = {}) -> None:
+def write_reports_of(
+    semester: Semester, account: Account, most: Mapping[LabId, float] = {}
+) -> None:
     """Write a student's folder. `most` has the points of the labs that the class has had."""
     if account.works:
-        write_sheet(term.out, _sheet(account, most), term.journal.write)
+        write_sheet(semester.out, _sheet(account, most), semester.journal.write)
 
 
 def _sheet(account: Account, most: Mapping[LabId, float]) -> Sheet:

@@ -1,6 +1,6 @@
 """Which options hold in a run of `labs grade`. docs/teachers/settings.md states the rule.
 
-semester/storage/saved_settings.py has what OUT remembers. Read that first, and then these in their order:
+storage/saved_settings.py has what OUT remembers. Read that first, and then these in their order:
 
 request       what the teacher has typed
 survey        which of the saved downloads SUBS is

@@ -10,7 +10,7 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import Unusable
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.settings.survey import Survey
-from labtools.semester.storage.record import PROGRAMS, STARTER, Term
+from labtools.semester.storage.record import PROGRAMS, STARTER, Semester
 from labtools.semester.storage.saved_settings import SavedSettings
 
 
@@ -22,9 +22,11 @@ def load_own(labs: list[LabId], saved: SavedSettings) -> None:
             raise Unusable(f"lab {label(lab)} is no longer in {folder}: give its folder in --labs")
 
 
-def left_out(survey: Survey, term: Term, hand_ins: list[HandIn], named: list[LabId]) -> list[str]:
+def left_out(
+    survey: Survey, semester: Semester, hand_ins: list[HandIn], named: list[LabId]
+) -> list[str]:
     """Return a notice if the remembered labs leave out one of the download that has no marks."""
-    unmarked = {lab for hand_in in hand_ins for lab in hand_in.others} - _with_marks(term)
+    unmarked = {lab for hand_in in hand_ins for lab in hand_in.others} - _with_marks(semester)
     begun = [lab for lab in survey.labs() if lab in unmarked] if unmarked else []
     if not begun:
         return []
@@ -36,12 +38,12 @@ def left_out(survey: Survey, term: Term, hand_ins: list[HandIn], named: list[Lab
 
 
 def perhaps_not_due(
-    term: Term, saved: SavedSettings, hand_ins: list[HandIn], due: list[LabId]
+    semester: Semester, saved: SavedSettings, hand_ins: list[HandIn], due: list[LabId]
 ) -> list[str]:
     """Return a warning if a new download has several labs, and --labs may have been forgotten."""
     is_usual = any(download.labs for download in saved.downloads.values())
     has_others = any(hand_in.others for hand_in in hand_ins)
-    unmarked = set(due) - _with_marks(term)
+    unmarked = set(due) - _with_marks(semester)
     is_early = any(_is_mostly_starters(lab, hand_ins) for lab in unmarked)
     if not (is_usual and has_others) and not (len(due) > 1 and (is_usual or is_early)):
         return []
@@ -49,7 +51,7 @@ def perhaps_not_due(
         f"Without --labs, this run has graded {in_words(due)}. If you meant other labs, take it "
         "back, and repeat it with --labs:"
     )
-    return [with_commands(text, [typed(["grade", "--undo", term.out])])]
+    return [with_commands(text, [typed(["grade", "--undo", semester.out])])]
 
 
 def in_words(labs: list[LabId]) -> str:
@@ -63,5 +65,5 @@ def _is_mostly_starters(lab: LabId, hand_ins: list[HandIn]) -> bool:
     return contents.count(STARTER) >= contents.count(PROGRAMS) > 0
 
 
-def _with_marks(term: Term) -> set[LabId]:
-    return {entry.lab for account in term for entry in account.history}
+def _with_marks(semester: Semester) -> set[LabId]:
+    return {entry.lab for account in semester for entry in account.history}

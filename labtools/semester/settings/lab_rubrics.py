@@ -11,7 +11,7 @@ from labtools.grading.submissions.rubrics import Rubric
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.settings.rule import Choice
 from labtools.semester.storage.copies import Copies, as_typed, reading
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import SavedFile, SavedSettings
 
 _ADVICE = "give another --rubric, or --reset rubric for the built-in one"
@@ -58,10 +58,15 @@ class LabRubrics:
         return self._load(self._copies.to_read(version) if version else DEFAULT_RUBRIC)
 
     def keep_hidden(
-        self, lab: LabId, choice: Choice, term: Term, saved: SavedSettings, hand_ins: list[HandIn]
+        self,
+        lab: LabId,
+        choice: Choice,
+        semester: Semester,
+        saved: SavedSettings,
+        hand_ins: list[HandIn],
     ) -> None:
         """Hide the checks that were hidden elsewhere: nobody can take back what students read."""
-        hidden = _hidden_in_reports(term, hand_ins, lab)
+        hidden = _hidden_in_reports(semester, hand_ins, lab)
         files = [choice.options.rubric, *(saved.rubrics if choice.is_new_lab else [])]
         for path in sorted({path for file in files if file for path in (file.copy, file.path)}):
             with contextlib.suppress(Unusable):  # It is gone, or half edited.
@@ -104,11 +109,11 @@ class LabRubrics:
         return self._copies.to_read(version)
 
 
-def _hidden_in_reports(term: Term, hand_ins: list[HandIn], lab: LabId) -> dict[str, str]:
+def _hidden_in_reports(semester: Semester, hand_ins: list[HandIn], lab: LabId) -> dict[str, str]:
     """Return what the reports on these submissions hide; if one is new, all reports on the lab."""
     own = [work for hand_in in hand_ins for _, work in hand_in.works if work.lab == lab]
     recorded = [work for work in own if work.basis or work.download]
     if len(recorded) < len(own):
-        recorded += term.last_graded(lab)
+        recorded += semester.last_graded(lab)
     tests = (test for work in recorded for test in work.tests)
     return {test.test: test.visibility for test in tests if test.visibility != "visible"}

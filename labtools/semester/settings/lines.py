@@ -8,7 +8,7 @@ from labtools.common.words import counted, local_time
 from labtools.semester.settings.request import REMEMBERED
 from labtools.semester.settings.resolver import Resolver, Settings
 from labtools.semester.storage.copies import as_typed
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import LabOptions, SavedFile, SavedSettings, from_out
 
 _GONE = "the saved copy of {}, which is gone"
@@ -79,20 +79,22 @@ def _plain_values(options: LabOptions) -> dict[str, str]:
     return {name: text for name, text in values.items() if text is not None}
 
 
-def of_semester(saved: SavedSettings, term: Term) -> Iterator[str]:
+def of_semester(saved: SavedSettings, semester: Semester) -> Iterator[str]:
     """Yield the options of each download from which marks come, and those of all downloads."""
-    in_use = {(work.lab, work.download) for account in term for work in account.current.values()}
-    for lab in term.labs:
+    in_use = {
+        (work.lab, work.download) for account in semester for work in account.current.values()
+    }
+    for lab in semester.labs:
         for key, download in saved.downloads.items():
             if (lab, key) in in_use and lab in download.options:
-                where = f" in {from_out(download.path, term.out)}" if download.path else ""
-                flags = _as_flags(download.options[lab], saved, term.out)
+                where = f" in {from_out(download.path, semester.out)}" if download.path else ""
+                flags = _as_flags(download.options[lab], saved, semester.out)
                 yield f"Lab {label(lab)}{where}: {flags}"
-    yield f"Class list: {from_out(saved.class_list.path, term.out) if saved.class_list else 'none'}"
+    yield f"Class list: {from_out(saved.class_list.path, semester.out) if saved.class_list else 'none'}"
     for lab, title in saved.columns.items():
         yield f"Column of lab {label(lab)}: {title}"
     if saved.overrides:
-        yield f"Overrides: {from_out(saved.overrides.path, term.out)}"
+        yield f"Overrides: {from_out(saved.overrides.path, semester.out)}"
     if saved.no_sandbox:
         yield f"--no-sandbox: {_NO_SANDBOX}"
 

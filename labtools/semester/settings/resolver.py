@@ -25,7 +25,7 @@ from labtools.semester.settings.survey import Survey
 from labtools.semester.settings.table_files import TableFiles
 from labtools.semester.storage import saved_settings
 from labtools.semester.storage.copies import Copies, reading
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, LabOptions, SavedSettings
 from labtools.semester.students.class_lists import ClassList
 
@@ -49,20 +49,20 @@ class Resolver:
     def __init__(
         self,
         request: Request,
-        term: Term,
+        semester: Semester,
         saved: SavedSettings,
         copies: Copies,
         missing: MissingStudents,
     ) -> None:
         self.request = request
         self.saved = saved
-        self._term = term
+        self._semester = semester
         self._copies = copies
         self.survey = Survey(request.subs, request.out)
-        self._key = self.survey.identify(term, saved, request.given.get("labs") or [])
+        self._key = self.survey.identify(semester, saved, request.given.get("labs") or [])
         self.download = saved.downloads.get(self._key) or Download()
         self.is_new = not self.download.options
-        self.tables = TableFiles(term, saved, self.download, copies, missing)
+        self.tables = TableFiles(semester, saved, self.download, copies, missing)
         self.rubrics = LabRubrics(copies, "rubric" in request.given)
         self.choices: dict[LabId, rule.Choice] = {}
         self._tried_packages = [options.packages for options in saved.lab_options()]
@@ -81,7 +81,7 @@ class Resolver:
             due_labs.load_own(self.download.labs, self.saved)
         wanted = self.download.labs or list(REQUIRED)
         for lab in wanted:
-            self.choices[lab] = rule.choose(self._term, self.saved, self.download, lab, given)
+            self.choices[lab] = rule.choose(self._semester, self.saved, self.download, lab, given)
             self.rubrics.add(lab, self.choices[lab], bool(self.download.labs))
         by_lab = {lab: self.choices[lab].options for lab in self.rubrics.by_lab}
         with reading("roster", "roster" not in given):
@@ -106,11 +106,13 @@ class Resolver:
         for lab in due:
             self._require_options(lab)
             if "rubric" not in settings.given:
-                self.rubrics.keep_hidden(lab, self.choices[lab], self._term, self.saved, hand_ins)
+                self.rubrics.keep_hidden(
+                    lab, self.choices[lab], self._semester, self.saved, hand_ins
+                )
         wishes = settings.given.get("column", [])
         earlier = self.saved.columns
         if wishes is None:
-            others = set(self._term.labs) - set(due)
+            others = set(self._semester.labs) - set(due)
             earlier = {lab: title for lab, title in earlier.items() if lab in others}
         self.saved.columns = columns.choose(settings.class_list, wishes or [], earlier)
         self._enter_options(settings, hand_ins, due)
@@ -139,7 +141,7 @@ class Resolver:
         """Begin this run's changes to OUT with its settings, which now hold for the labs `due`."""
         saved = self.saved
         download = self.download
-        journal = self._term.journal
+        journal = self._semester.journal
         key = hashed(self.survey.digest, download, saved.columns, settings.new_marks)
         journal.begin(settings.command, key)
         for table in self.tables.opened:
@@ -153,7 +155,9 @@ class Resolver:
     def _enter_options(self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]) -> None:
         saved = self.saved
         download = self.download
-        self._of_class = [lab for lab in due if rule.class_of(self._term, saved, lab) is download]
+        self._of_class = [
+            lab for lab in due if rule.class_of(self._semester, saved, lab) is download
+        ]
         saved.downloads[self._key] = download
         download.path = settings.subs.resolve()
         before = download.options.copy()
@@ -185,7 +189,7 @@ class Resolver:
         if options.lost:
             name = options.lost[0]
             raise Unusable(
-                f"{needs} --{name} of an earlier run, which {self._term.out} has not saved: give "
+                f"{needs} --{name} of an earlier run, which {self._semester.out} has not saved: give "
                 f"--{name} FILE, or --reset {name} for the default"
             )
         if options.packages and self.request.scheduler:

@@ -12,7 +12,7 @@ from typing import Any
 
 from labtools.catalog import LabId, label, order
 from labtools.semester.storage.copies import as_typed
-from labtools.semester.storage.record import NOTHING, Term
+from labtools.semester.storage.record import NOTHING, Semester
 from labtools.semester.storage.saved_settings import (
     LAB_OPTIONS,
     Download,
@@ -35,12 +35,12 @@ class Choice:
 
 
 def choose(
-    term: Term, saved: SavedSettings, download: Download, lab: LabId, given: dict[str, Any]
+    semester: Semester, saved: SavedSettings, download: Download, lab: LabId, given: dict[str, Any]
 ) -> Choice:
     """Apply the rule to a lab of a download. In `given`, None stands for an option's default."""
-    own_class = class_of(term, saved, lab)
-    source_lab = lab if own_class else _newest_lab(term, saved) or lab
-    source = own_class or class_of(term, saved, source_lab)
+    own_class = class_of(semester, saved, lab)
+    source_lab = lab if own_class else _newest_lab(semester, saved) or lab
+    source = own_class or class_of(semester, saved, source_lab)
     of_class = source.options[source_lab] if source else LabOptions()
     own = download.options.get(lab) or _for_further_lab(download, "labs" in given)
 
@@ -61,10 +61,10 @@ def choose(
     return Choice(options, not own_class, origin)
 
 
-def class_of(term: Term, saved: SavedSettings, lab: LabId) -> Download | None:
+def class_of(semester: Semester, saved: SavedSettings, lab: LabId) -> Download | None:
     """Return the download that has brought a lab of most students; in a tie, the earlier one."""
     students: Counter[str] = Counter()
-    for account in term:
+    for account in semester:
         works = (work for work in account.works_on(lab) if work.content != NOTHING)
         students.update({key for work in works for key in (work.download, *work.earlier_downloads)})
     keys = [key for key, download in saved.downloads.items() if lab in download.options]
@@ -102,11 +102,11 @@ def pass_on(
             options.task_edition = now.task_edition
 
 
-def out_of(term: Term, saved: SavedSettings) -> dict[tuple[str, LabId], float]:
+def out_of(semester: Semester, saved: SavedSettings) -> dict[tuple[str, LabId], float]:
     """Return `Run.out_of`: the class's points, for each download with a rubric of its own."""
     points: dict[tuple[str, LabId], float] = {}
-    for lab in term.labs:
-        of_class = class_of(term, saved, lab)
+    for lab in semester.labs:
+        of_class = class_of(semester, saved, lab)
         if not of_class:
             continue
         keys = [""]  # Points for a student who has handed in nothing come from no download.
@@ -118,10 +118,10 @@ def out_of(term: Term, saved: SavedSettings) -> dict[tuple[str, LabId], float]:
     return points
 
 
-def _newest_lab(term: Term, saved: SavedSettings) -> LabId | None:
+def _newest_lab(semester: Semester, saved: SavedSettings) -> LabId | None:
     """Return the lab that was the last to get its first mark."""
     first_marks = {lab: math.inf for one in saved.downloads.values() for lab in one.options}
-    for entry in (entry for account in term for entry in account.history):
+    for entry in (entry for account in semester for entry in account.history):
         if entry.lab in first_marks:
             first_marks[entry.lab] = min(first_marks[entry.lab], entry.date)
     return max(first_marks, key=lambda lab: (first_marks[lab], order(lab)), default=None)

@@ -17,7 +17,7 @@ from labtools.semester.downloads import hand_ins
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.downloads.splitting import collect
 from labtools.semester.marks.basis import hashed
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, SavedSettings
 
 
@@ -41,12 +41,12 @@ class Survey:
         """Return the labs that the submissions have."""
         return hand_ins.labs_in(self._hand_ins, known.ids())
 
-    def identify(self, term: Term, saved: SavedSettings, named: list[LabId]) -> str:
+    def identify(self, semester: Semester, saved: SavedSettings, named: list[LabId]) -> str:
         """Return the key of the download in the settings; for a new one, that is its digest."""
         if self.digest in saved.downloads:
             return self.digest
         uploads = defaultdict(set)
-        for work in (work for account in term for work in account.works):
+        for work in (work for account in semester for work in account.works):
             uploads[work.download].add((work.receipt.name, work.upload))
         overlaps = {}
         for key, download in saved.downloads.items():

@@ -8,7 +8,7 @@ from labtools.catalog import LabId
 from labtools.grading import reports
 from labtools.semester.removal import MissingStudents
 from labtools.semester.storage.copies import Copies, as_typed
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, LabOptions, SavedFile, SavedSettings
 from labtools.semester.students.class_lists import ClassList, read_class_list
 
@@ -18,13 +18,13 @@ class TableFiles:
 
     def __init__(
         self,
-        term: Term,
+        semester: Semester,
         saved: SavedSettings,
         download: Download,
         copies: Copies,
         missing: MissingStudents,
     ) -> None:
-        self._term = term
+        self._semester = semester
         self._saved = saved
         self._download = download
         self._copies = copies
@@ -55,7 +55,7 @@ class TableFiles:
         files = [self._saved.overrides]
         if self._download.overrides not in (own, *files):  # The download's own file was edited.
             files.insert(0, self._download.overrides)
-        in_out = self._term.out / "overrides.csv"
+        in_out = self._semester.out / "overrides.csv"
         paths = [in_out] if in_out.exists() else []
         stand_ins = {}
         for file in filter(None, files):
@@ -106,7 +106,7 @@ class TableFiles:
     def _lacks_a_student(self, class_list: SavedFile) -> bool:
         """Tell whether a list lacks a student of this download, as that of a resit does."""
         listed = {line.student.name for line in self._read(self._copies.newest(class_list)).lines}
-        unlisted = (account for account in self._term if account.student.name not in listed)
+        unlisted = (account for account in self._semester if account.student.name not in listed)
         keys = {work.download for account in unlisted for work in account.current.values()}
         return any(self._saved.downloads.get(key) is self._download for key in keys)
 

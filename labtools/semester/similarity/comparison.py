@@ -17,7 +17,7 @@ from labtools.semester.marks.basis import hashed
 from labtools.semester.reports.class_pages import render_encoded
 from labtools.semester.similarity.comparable import Sources, source_files
 from labtools.semester.storage import cache
-from labtools.semester.storage.record import Term, Work
+from labtools.semester.storage.record import Semester, Work
 lazy from labtools.semester.similarity.pairing import Comparison, Pair  # needs its extra
 
 FOLDER = "similarity"
@@ -45,14 +45,14 @@ def is_solution(title: str) -> bool:
     return bool(re.fullmatch(r"(your|the plain|the full) solution|the solution .+", title))
 
 
-def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
+def compare(semester: Semester, lab: LabId, is_due: bool) -> list[Match]:
     """Return the submissions on a lab that resemble another, and write the page that shows them.
 
     A lab that is not due in this run keeps its last comparison, unless a student was removed from
     it: those who were closest to that student may resemble each other.
     """
-    page = term.out / FOLDER / f"{catalog.slug(lab)}.html"
-    works = {account.name: account.current[lab] for account in term if lab in account.current}
+    page = semester.out / FOLDER / f"{catalog.slug(lab)}.html"
+    works = {account.name: account.current[lab] for account in semester if lab in account.current}
     stored_key, stored_matches = read(page.with_suffix(".json")) if page.is_file() else ("", [])
     is_wanted = is_due or (stored_key == OUTDATED and lab in known.ids())
     if not (is_wanted and is_available() and any(work.sources for work in works.values())):
@@ -62,10 +62,10 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     key = hashed(state, ours, starter, _METHOD)
     if key == stored_key:
         return stored_matches
-    matches, content = _compare_anew(term, lab, works, ours, starter)
-    term.journal.write(page, content)
+    matches, content = _compare_anew(semester, lab, works, ours, starter)
+    semester.journal.write(page, content)
     stored = {"key": key, "matches": list(map(asdict, matches))}
-    term.journal.write(page.with_suffix(".json"), json.dumps(stored))
+    semester.journal.write(page.with_suffix(".json"), json.dumps(stored))
     return matches
 
 
@@ -79,17 +79,21 @@ def read(path: Path) -> tuple[str, list[Match]]:
 
 
 def _compare_anew(
-    term: Term, lab: LabId, works: dict[str, Work], ours: dict[str, Sources], starter: Sources
+    semester: Semester,
+    lab: LabId,
+    works: dict[str, Work],
+    ours: dict[str, Sources],
+    starter: Sources,
 ) -> tuple[list[Match], bytes]:
     """Return the matches in a lab, and the page that shows them."""
     cache_name = f"tokens-{catalog.slug(lab)}"
-    comparison = Comparison(starter, cache.load(term, cache_name))
+    comparison = Comparison(starter, cache.load(semester, cache_name))
     texts = []
     for name, work in sorted(works.items()):
-        title = term.accounts[name].student.name
+        title = semester.accounts[name].student.name
         texts.append(comparison.read(name, title, work.receipt.name + work.upload, work.sources))
     solutions = [comparison.read(title, title, title, ours[title]) for title in ours]
-    cache.save(term, cache_name, comparison.reducer.used)
+    cache.save(semester, cache_name, comparison.reducer.used)
     matches = []
     shown: dict[frozenset[str], tuple[str, Pair]] = {}
     for pair in comparison.pairs(texts, solutions):

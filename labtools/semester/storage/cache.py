@@ -13,31 +13,31 @@ from typing import Any
 
 from labtools.catalog import PACKAGE
 from labtools.grading import reports
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 
 
-def load(term: Term, name: str) -> dict[str, Any]:
+def load(semester: Semester, name: str) -> dict[str, Any]:
     """Return the entries of a cache; none if it is damaged, or if other code has written it."""
     try:
-        stored = json.loads((term.folder / "cache" / name).read_bytes())
+        stored = json.loads((semester.folder / "cache" / name).read_bytes())
         return dict(stored[_code()])
     except OSError, ValueError, LookupError, TypeError:
         return {}
 
 
-def save(term: Term, name: str, entries: dict[str, Any]) -> None:
+def save(semester: Semester, name: str, entries: dict[str, Any]) -> None:
     text = json.dumps({_code(): entries}, sort_keys=True)
-    reports.write(term.folder / "cache" / name, text)
+    reports.write(semester.folder / "cache" / name, text)
 
 
-def clear(term: Term) -> None:
-    shutil.rmtree(term.folder / "cache", ignore_errors=True)
+def clear(semester: Semester) -> None:
+    shutil.rmtree(semester.folder / "cache", ignore_errors=True)
 
 
-def clear_outdated(term: Term) -> None:
+def clear_outdated(semester: Semester) -> None:
     """Delete the caches that other code has written, which no run will read."""
     start = f'{{"{_code()}":'.encode()
-    for path in filter(Path.is_file, term.folder.glob("cache/*")):
+    for path in filter(Path.is_file, semester.folder.glob("cache/*")):
         with path.open("rb") as file:
             is_outdated = file.read(len(start)) != start
         if is_outdated:

@@ -230,7 +230,7 @@ class Run:
     warnings: list[str] = field(default_factory=list)  # notices that also end the run's output
 
 
-class Term(contextlib.ExitStack):
+class Semester(contextlib.ExitStack):
     """The record in an OUT folder. Nothing is written before `save`."""
 
     def __init__(self, out: Path) -> None:
@@ -248,7 +248,7 @@ class Term(contextlib.ExitStack):
         self._rubric_rows: dict[tuple[object, ...], Test] = {}
         self._is_locked = False
 
-    def __enter__(self) -> Term:
+    def __enter__(self) -> Semester:
         with contextlib.ExitStack() as on_error:
             on_error.callback(self.close)
             if self.folder.is_dir():

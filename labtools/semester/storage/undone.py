@@ -19,15 +19,15 @@ from labtools.grading.submissions.tables import Row
 from labtools.semester.downloads.exports import MOODLE
 from labtools.semester.marks.basis import hashed
 from labtools.semester.overrides.override_files import normalized
-from labtools.semester.storage.record import Account, Exported, Term, Work
+from labtools.semester.storage.record import Account, Exported, Semester, Work
 
 
 class Undone:
     """What the records had before --undo replaced them."""
 
-    def __init__(self, term: Term) -> None:
-        self._ties_file = term.folder / "undo" / "ties"
-        self._exports_file = term.folder / "undo" / "exports"
+    def __init__(self, semester: Semester) -> None:
+        self._ties_file = semester.folder / "undo" / "ties"
+        self._exports_file = semester.folder / "undo" / "exports"
         text = self._ties_file.read_text("ascii", "replace") if self._ties_file.exists() else ""
         self._ties = set(text.split())
         self._exports: dict[str, list[Exported]] = {}

@@ -17,7 +17,7 @@ from labtools.datatypes.files import portable
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.grading.submissions.submission import Receipt
 from labtools.semester.downloads.exports import ANONYMOUS_IN_CANVAS, CANVAS, GRADESCOPE, MOODLE
-from labtools.semester.storage.record import PROGRAMS, Account, Term
+from labtools.semester.storage.record import PROGRAMS, Account, Semester
 from labtools.semester.students import identity
 from labtools.semester.students.class_lists import ClassList, Line
 from labtools.semester.students.group_names import lines_of_group
@@ -33,8 +33,8 @@ Members = list[tuple[Account, Receipt]]
 class Directory:
     """Finds accounts, and opens those that are missing."""
 
-    def __init__(self, term: Term, class_list: ClassList | None = None) -> None:
-        self._term = term
+    def __init__(self, semester: Semester, class_list: ClassList | None = None) -> None:
+        self._semester = semester
         self._list = class_list
         self._lines = class_list.lines if class_list else []
         self._listed = Counter(line.student.name for line in self._lines)
@@ -86,14 +86,14 @@ class Directory:
     def of_line(self, line: Line) -> Account:
         """Return the account of a row in the class list."""
         assert self._list
-        if line.account not in self._term.accounts:
+        if line.account not in self._semester.accounts:
             student = line.student
             lms = self._list.lms
             account = self._known(line, self._list.lms)
             name = line.identifier if _is_anonymous(student, [line.identifier]) else student.name
-            account = account or self._term.open_account(portable(name), student, lms)
+            account = account or self._semester.open_account(portable(name), student, lms)
             self._enrol(account, line)
-        return self._term.accounts[line.account]
+        return self._semester.accounts[line.account]
 
     def _known(self, line: Line, lms: str) -> Account | None:
         student = line.student
@@ -162,10 +162,12 @@ class Directory:
             # A newcomer's folder may have the name of one that another student has handed in.
             if account and line and not lms and self._is_another(account, line):
                 account = None
-        listed = self._term.accounts.get(line.account if line else "")
+        listed = self._semester.accounts.get(line.account if line else "")
         if listed and not (is_common or lms == listed.lms == CANVAS):
             account = account or listed
-        account = account or self._term.open_account(name or portable(student.name), student, lms)
+        account = account or self._semester.open_account(
+            name or portable(student.name), student, lms
+        )
         if lms == MOODLE or (lms == CANVAS and account.lms != CANVAS) or (lms and not account.lms):
             _update(account, student, lms)
         if line:
@@ -204,11 +206,11 @@ class Directory:
             else:
                 known = (work.receipt.group for account in accounts for work in account.works)
                 words = next((group for group in known if name in group[:1]), words)
-        stand_in = self._term.accounts.get(name)
+        stand_in = self._semester.accounts.get(name)
         if stand_in and stand_in not in accounts and not stand_in.student.email:
             for account in accounts:
                 _take_over(account, stand_in, words)
-            self._term.drop(stand_in.name)
+            self._semester.drop(stand_in.name)
         return [
             (account, replace(submission.receipt, id=id_, group=words)) for account, id_ in members
         ]
@@ -224,7 +226,7 @@ class Directory:
         """Return the members that a group had last. Their ids in this assignment are not known."""
         members = []
         former = []
-        for account in self._term:
+        for account in self._semester:
             works = [work for work in account.works if work.lab in labs]
             latest = (works or account.works)[-1:]
             if any(name in work.receipt.group_names for work in latest):
@@ -255,7 +257,7 @@ class Directory:
     def _by_key(self, student: Student, lms: str) -> Account | None:
         """Return the account with a student's email address or id, if that names one person."""
         has_id = not identity.is_placeholder(student.id)
-        for account in self._term:
+        for account in self._semester:
             known = account.student
             has_email = student.email and student.email.casefold() == known.email.casefold()
             if has_email and self._shows_same_person(student.email, account, student, lms):
@@ -295,7 +297,7 @@ class Directory:
         folded = key.casefold()
         if identity.is_placeholder(key) or folded in self._shared:
             return False
-        holders = [account for account in self._term if _has_had(account, folded)]
+        holders = [account for account in self._semester if _has_had(account, folded)]
         return len({letters(account.student.name) for account in holders}) < 2
 
     def _has_other_email(self, account: Account, email: str) -> bool:
@@ -314,15 +316,15 @@ class Directory:
 
     def _by_submission(self, name: str, email: str) -> Account | None:
         """Return the account that has had a submission of this name."""
-        fitting = [account for account in self._term if name == account.name]
-        fitting = fitting or [account for account in self._term if name in account.aliases]
+        fitting = [account for account in self._semester if name == account.name]
+        fitting = fitting or [account for account in self._semester if name in account.aliases]
         if len(fitting) != 1 or self._has_other_email(fitting[0], email):
             return None
         return fitting[0]
 
     def _by_name(self, student: Student, lms: str, labs: Collection[LabId] = ()) -> Account | None:
         """Return the only account with a student's name, unless it has these labs already."""
-        fitting = [account for account in self._term if account.student.name == student.name]
+        fitting = [account for account in self._semester if account.student.name == student.name]
         if len(fitting) != 1 or self._has_other_email(fitting[0], student.email):
             return None
         [known] = fitting
@@ -341,12 +343,12 @@ def _students_from(lms: str, download: list[Submission]) -> list[Student]:
     return students
 
 
-def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...]]:
+def doubles(semester: Semester, class_list: ClassList | None) -> list[tuple[Account, ...]]:
     """Return the sets of accounts that share a name, login or id, and may be one student's."""
     lines = class_list.lines if class_list else []
     listed = {line.account for line in lines}
     called = defaultdict(list)
-    for account in term:
+    for account in semester:
         if _is_anonymous(account.student, account.aliases):
             continue
         ids = [account.student.id] if account.lms != MOODLE else []
@@ -380,10 +382,10 @@ def _is_anonymous(student: Student, identifiers: list[str]) -> bool:
     return bool(student.id) and any(spelling in identifiers for spelling in spellings)
 
 
-def listed_names(term: Term) -> dict[Account, str]:
+def listed_names(semester: Semester) -> dict[Account, str]:
     """Return the students' names that are more than the name of a folder or of Canvas's file."""
     names = {}
-    for account in term:
+    for account in semester:
         has_login = any(alias.startswith("@") for alias in account.aliases)
         has_key = has_login or account.student.id or account.student.email
         if account.works and has_key and account.lms != CANVAS:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from labtools.grading.submissions.submission import Receipt
 from labtools.semester.downloads.exports import ANONYMOUS_IN_CANVAS, CANVAS, MOODLE
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.storage.record import Account, Term
+from labtools.semester.storage.record import Account, Semester
 from labtools.semester.students import merging
 from labtools.semester.students.class_lists import ClassList
 from labtools.semester.students.identity import letters
@@ -16,25 +16,25 @@ from labtools.semester.students.identity import letters
 _PSEUDONYMS = "Participant", ANONYMOUS_IN_CANVAS  # in a download
 
 
-def join_revealed(term: Term, hand_ins: list[HandIn], roster: ClassList | None) -> None:
+def join_revealed(semester: Semester, hand_ins: list[HandIn], roster: ClassList | None) -> None:
     """Merge each anonymous account into the one that this run has found for its student."""
     in_this_run = {account for hand_in in hand_ins for account, _ in hand_in.members}
     if roster:
-        in_this_run.update(term.accounts[line.account] for line in roster.lines)
-    unmet = [account for account in term if account not in in_this_run]
+        in_this_run.update(semester.accounts[line.account] for line in roster.lines)
+    unmet = [account for account in semester if account not in in_this_run]
     pairs = dict(_by_download(unmet, hand_ins))
     if roster and roster.lms == MOODLE:
-        pairs.update(_by_worksheet(term, unmet, roster))
+        pairs.update(_by_worksheet(semester, unmet, roster))
     for nameless, account in pairs.items():
         # An earlier run may have entered the same files under the name.
         uploads = {(work.lab, work.upload) for work in account.works}
         labs = [lab for lab, work in nameless.current.items() if (lab, work.upload) not in uploads]
         account.pseudonym = nameless.student.name
-        merging.merge(term, account, nameless, labs)
+        merging.merge(semester, account, nameless, labs)
 
 
 def _by_worksheet(
-    term: Term, unmet: list[Account], worksheet: ClassList
+    semester: Semester, unmet: list[Account], worksheet: ClassList
 ) -> Iterator[tuple[Account, Account]]:
     """Yield each account that is called like a row's identifier, with that row's account."""
     by_identifier = {}
@@ -43,7 +43,7 @@ def _by_worksheet(
             by_identifier[letters(account.student.name + account.student.id)] = account
     for line in worksheet.lines:
         if nameless := by_identifier.get(letters(line.identifier)):
-            yield nameless, term.accounts[line.account]
+            yield nameless, semester.accounts[line.account]
 
 
 def _by_download(unmet: list[Account], hand_ins: list[HandIn]) -> Iterator[tuple[Account, Account]]:

@@ -12,7 +12,7 @@ from labtools.catalog import LabId, label
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.semester.downloads.exports import MOODLE
 from labtools.semester.downloads.splitting import Roster
-from labtools.semester.storage.record import NOTHING, Account, Run, Term, Work
+from labtools.semester.storage.record import NOTHING, Account, Run, Semester, Work
 from labtools.semester.students import identity, merging
 from labtools.semester.students.accounts import Directory, Members, add_aliases, removal
 from labtools.semester.students.class_lists import Line
@@ -24,17 +24,17 @@ _FORM = "ASSIGNMENT-submissions/ASSIGNMENT-LOGIN"
 class ClassroomDirectory(Directory):
     """Also knows folders by a login in their name, and tells the run what is unclear."""
 
-    def __init__(self, term: Term, run: Run, roster: Roster) -> None:
-        super().__init__(term, run.class_list)
+    def __init__(self, semester: Semester, run: Run, roster: Roster) -> None:
+        super().__init__(semester, run.class_list)
         self._notices = run.notices
         folders = [*map(_folder_of, roster.submissions.values())]
-        works = [work for account in term for work in account.works]
+        works = [work for account in semester for work in account.works]
         folders += map(_recorded_folder, works)
         self._of_teams = {work.receipt.name for work in works if work.receipt.group}
         self._names = {name.lower() for _, name in folders}
         self._clones = Clones(self._lines, folders)
         self._enrol_known()
-        for account in term:
+        for account in semester:
             if account.works and account.student == Student(account.works[0].receipt.name):
                 self._join_its_owner(account)
 
@@ -45,7 +45,7 @@ class ClassroomDirectory(Directory):
                 self.of_line(line)
         for line in self._lines:
             tag = f"@{line.login.lower()}"
-            holders = [account for account in self._term if tag in account.aliases]
+            holders = [account for account in self._semester if tag in account.aliases]
             for account in holders:
                 own_row = self._row_of(account)
                 if own_row and own_row.login.lower() == line.login.lower():
@@ -165,7 +165,7 @@ class ClassroomDirectory(Directory):
         # An earlier run may have merged some labs, and was then killed.
         works = folder.current.values()
         new = [work for work in works if (work.lab, work.receipt.name, work.upload) not in merged]
-        merging.merge(self._term, account, folder, [work.lab for work in new])
+        merging.merge(self._semester, account, folder, [work.lab for work in new])
         for work in new:
             own = earlier.get(work.lab)
             if own and NOTHING not in (own.content, work.content):

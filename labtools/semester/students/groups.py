@@ -8,12 +8,12 @@ from dataclasses import replace
 
 from labtools.catalog import LabId, label
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.storage.record import PROGRAMS, Account, Run, Term, Work
+from labtools.semester.storage.record import PROGRAMS, Account, Run, Semester, Work
 from labtools.semester.students.class_lists import Line
 from labtools.semester.students.group_names import is_of_group
 
 
-def keep_members(term: Term, run: Run, hand_in: HandIn) -> None:
+def keep_members(semester: Semester, run: Run, hand_in: HandIn) -> None:
     """Give a group's submission its members for each lab in which they are not today's."""
     _, receipt = hand_in.members[0]
     if not receipt.group or len(hand_in.submission.students) > 1:  # Gradescope names the members.
@@ -24,7 +24,7 @@ def keep_members(term: Term, run: Run, hand_in: HandIn) -> None:
     if sheet and sheet.lms:
         ids = {line.account: line.student.id for line in sheet.lines}
     for lab in run.labs:
-        members = _members(term, hand_in, lab, today, sheet.lines if sheet else [])
+        members = _members(semester, hand_in, lab, today, sheet.lines if sheet else [])
         if set(members) == set(today):
             continue
         receipts = (replace(receipt, id=ids.get(account.name, "")) for account in members)
@@ -38,7 +38,7 @@ def keep_members(term: Term, run: Run, hand_in: HandIn) -> None:
 
 
 def _members(
-    term: Term, hand_in: HandIn, lab: LabId, today: list[Account], lines: list[Line]
+    semester: Semester, hand_in: HandIn, lab: LabId, today: list[Account], lines: list[Line]
 ) -> list[Account]:
     """Return the students for whom one lab of a group's submission counts."""
     submission = hand_in.submission
@@ -48,7 +48,7 @@ def _members(
         is_handed_in = work.content == PROGRAMS or work.upload == hand_in.upload
         return is_handed_in and is_of_group(work.receipt, submission.title, submission.lms, lines)
 
-    works = {account: own for account in term if (own := account.works_on(lab))}
+    works = {account: own for account in semester if (own := account.works_on(lab))}
     last = {account: own[-1] for account, own in works.items()}
     # A submission of a student's own ends the membership, unless the class list keeps it.
     recorded = []

@@ -4,21 +4,21 @@ from dataclasses import replace
 
 from labtools.catalog import LabId
 from labtools.semester.marks.basis import NEW_WORK
-from labtools.semester.storage.record import Account, Term, Work
+from labtools.semester.storage.record import Account, Semester, Work
 from labtools.semester.students.accounts import add_aliases
 
 
-def merge(term: Term, account: Account, other: Account, labs: list[LabId]) -> None:
+def merge(semester: Semester, account: Account, other: Account, labs: list[LabId]) -> None:
     """Give an account the names of another and these of its labs, and drop the other."""
-    if other.works and other.name in term.to_regrade:
-        term.to_regrade.add(account.name)
+    if other.works and other.name in semester.to_regrade:
+        semester.to_regrade.add(account.name)
     elif not account.works:  # It had no reports that the teacher could have deleted.
-        term.to_regrade.discard(account.name)
+        semester.to_regrade.discard(account.name)
     for lab in labs:
         _merge_lab(account, other, lab)
     account.exported = other.exported | account.exported
     add_aliases(account, {other.name, *other.aliases})
-    term.drop(other.name)
+    semester.drop(other.name)
 
 
 def _merge_lab(account: Account, other: Account, lab: LabId) -> None:

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from tests.grading.samples import put
 from tests.grading.term.works import canvas, work
 from tests.support.marks import next_stage, one_now
@@ -170,7 +170,7 @@ def test_rows_that_were_graded_without_a_roster_join_with_all_their_marks(teache
     teacher.grade(last)
     for _ in teacher.killed_at_each_write(last, *roster(teacher)):
         assert filled(teacher) == {ANN: "100,60", BOB: "55,"} and len(teacher.marks()) == 4
-        with Term(teacher.out) as term:
+        with Semester(teacher.out) as term:
             marks = [(entry.lab, entry.work, entry.points) for entry in term.accounts[ANN].history]
         assert sorted(marks) == [(1, 1, 40), (1, 2, 100), (2, 1, 60)]
     assert not teacher.graded

@@ -13,7 +13,7 @@ from labtools.catalog import ROOT
 from labtools.grading import reports
 from labtools.semester.removal import MissingStudents
 from labtools.semester.similarity import comparison
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from tests.grading.samples import contents, put
 from tests.grading.term.conftest import Killed
 from tests.grading.term.test_gradebooks import worksheet
@@ -277,7 +277,7 @@ def test_a_record_that_a_killed_run_has_not_written_is_no_removal(teacher):
 
     with mock.patch.object(reports, "write", write_until_zed), pytest.raises(Killed):
         teacher.run(WEEK1)
-    with Term(teacher.out) as term:
+    with Semester(teacher.out) as term:
         assert MissingStudents(term).to_erase() == []
     assert Path("out/record/undo/1/files/record/zed.json.none").exists()
     assert copy_of("class.csv") == CLASS + ZED

@@ -15,7 +15,7 @@ from labtools.grading.loader import gaps
 from labtools.grading.submissions import Student
 from labtools.grading.submissions.submission import Receipt
 from labtools.semester.similarity import comparison
-from labtools.semester.storage.record import Term, Work
+from labtools.semester.storage.record import Semester, Work
 from tests.grading.samples import lab_files, put
 from tests.grading.term.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
@@ -123,7 +123,7 @@ def plain(lab):
 
 def compared(teacher, lab, **works):
     """Return the percent of each match among these sources, by its two names."""
-    term = Term(teacher.out)
+    term = Semester(teacher.out)
     for name, sources in works.items():
         work = Work(Receipt(), LabResult(lab, ""), upload=name, sources=sources)
         term.open_account(name, Student(name), "").works.append(work)

@@ -7,7 +7,7 @@ from labtools.course.starter import starter
 from labtools.grading.loader import known
 from labtools.grading.submissions import find
 from labtools.semester.downloads import starters
-from labtools.semester.storage.record import Term
+from labtools.semester.storage.record import Semester
 from tests.grading.samples import put
 from tests.grading.term.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
@@ -25,7 +25,7 @@ def hand_in(teacher, lab, files, counts=True):
     name = f"{len(earlier_downloads)}.zip"
     subs = teacher.download(name, {f"ann/{file}": files[file] for file in files})
     teacher.grade(subs, "--labs", own.folder or label(lab), status=0 if counts else 2)
-    with Term(teacher.out) as term:
+    with Semester(teacher.out) as term:
         assert term.accounts["ann"].current[lab].receipt.place.endswith(name) == counts
     assert ("the submission before it counts" in teacher.section("review")) != counts
 

@@ -282,7 +282,7 @@ def test_a_run_that_is_killed_at_any_write_loses_no_mark(week1):
 def test_a_second_run_on_the_same_out_is_refused(week1, spawn):
     hold = (
         "import sys, pathlib, labtools.semester.storage.record as r\n"
-        "with r.Term(pathlib.Path(sys.argv[1])): print('held', flush=True); sys.stdin.read()"
+        "with r.Semester(pathlib.Path(sys.argv[1])): print('held', flush=True); sys.stdin.read()"
     )
     spawn(sys.executable, "-c", hold, week1.out, interpreter=(), cwd=ROOT).expect("held")
     assert "another run is writing" in week1.grade("week1.zip", status=2)
