@@ -43,7 +43,7 @@ test: venv
 # timers of Raft, and the grader then takes several times as long for all checks of a lab. So these
 # run first, one by one. That also compiles the test files once, and not in each worker.
 ## The tests that .ci/run adds to `make test` for every commit
-test-ci: venv $(INSTALLED)-for-grading
+test-ci: venv $(INSTALLED)-for-semester
 	$(RUN) -m pytest -m "slow and ci and alone" -n 0
 	$(RUN) -m pytest -m "((further and not slow) or (slow and ci)) and not alone" -n 6
 
@@ -56,7 +56,7 @@ test-release:
 MARKS := slow
 FOLDERS :=
 ## All slow tests, or those in FOLDERS=tests/lab05
-test-slow: venv $(INSTALLED)-for-grading
+test-slow: venv $(INSTALLED)-for-semester
 	$(RUN) -m pytest -m "$(MARKS)" -n 3 $(FOLDERS)
 
 FROM ?= wheel
@@ -65,7 +65,7 @@ test-install: venv
 	bash .ci/install $(RUN) $(FROM)
 
 ## The whole suite
-test-all: venv $(INSTALLED)-for-grading
+test-all: venv $(INSTALLED)-for-semester
 	$(RUN) -m pytest -m "slow or not slow" -n 3
 
 CORES := tests/lab0*/test_core.py \
@@ -94,7 +94,7 @@ test-lossy: venv
 	$(OWN_NETWORK) $(RUN) -m tests.support.namespaces $(LOSS) $(RUN) -m pytest $(LOSSY)
 
 # One run of each command, and tests that need addresses, /proc or stubs.
-MAC_TESTS ?= tests/commands tests/grading/test_scene.py \
+MAC_TESTS ?= tests/commands tests/harness/test_scene.py \
 	tests/all_labs/test_addresses.py tests/all_labs/test_stubs.py
 MAC_LABS ?= 2
 ON_A_MAC := $(RUN) -m tests.mac
@@ -173,7 +173,7 @@ wine:
 JOBS ?=
 ## Test the grader with right and wrong programs: ZOO="1 6"
 zoo: venv
-	$(RUN) -m tests.grading.zoo $(ZOO)$(if $(JOBS), --jobs $(JOBS))
+	$(RUN) -m tests.checks.zoo $(ZOO)$(if $(JOBS), --jobs $(JOBS))
 
 ## Draw the pictures of the docs; needs the browser
 pictures: venv

@@ -18,7 +18,10 @@ TESTS = ROOT / "tests"
 # ROOT with the links by which pytest has come. By a second path it would load this file twice.
 GIVEN_ROOT = Path(__file__).parent
 # Plain `pytest` does not even import these folders of TESTS, since every worker would have to.
-FURTHER = "all_labs", "designs", "grading", "simulation", "tools", "tutorial"
+FURTHER = (
+    *("all_labs", "checks", "designs", "grading", "harness", "sandbox", "semester"),
+    *("simulation", "tools", "tutorial"),
+)
 OURS = (  # in TESTS; every other test is a user's
     *(lab[:5] for lab in LABS),
     "commands",

@@ -72,7 +72,10 @@ class NeedsUnix(pytest.File):
 
 
 def pytest_collect_directory(path, parent):
-    need_tools = "commands", "designs", "grading", "simulation", "tools", "tutorial", "windows"
+    need_tools = (
+        *("checks", "commands", "designs", "grading", "harness", "sandbox", "semester"),
+        *("simulation", "tools", "tutorial", "windows"),
+    )
     if MISSING & TOOLS and path.name in need_tools:
         return NeedsTools.from_parent(parent, path=path)
     return None

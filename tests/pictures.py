@@ -19,7 +19,7 @@ from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
 from labtools.course.tutorial import CHAPTERS, SOURCE
 from labtools.grading.commands import check_lab
-from tests.grading.zoo.specimens import plant, read
+from tests.checks.zoo.specimens import plant, read
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.catalog import label
 from labtools.grading.submissions import read_rubric
-from tests.grading.term.released import releases_since, unpack_handout
+from tests.semester.released import releases_since, unpack_handout
 from tests.support.marks import next_stage
 from tests.support.releases import LATEST, RELEASES, labs_since, plain_of, unpacked
 from tests.tools.commands import labs, score

@@ -23,7 +23,7 @@ from labtools.datatypes.simulations import SIMULATED_LABS
 from tests.benchmarks import semester
 from tests.benchmarks.measure import Goal, Peer, Row
 from tests.benchmarks.processes import earlier_release, folder
-from tests.grading.zoo import specimens
+from tests.checks.zoo import specimens
 from tests.support.releases import LATEST
 
 CLASS_SIZE = int(os.environ.get("CLASS", 30))  # make bench-grader CLASS=6 is quicker

@@ -22,7 +22,7 @@ from typing import NamedTuple
 from labtools.catalog import OPTIONAL, ROOT, label
 from tests.benchmarks.findings import changed_lines, shows_any
 from tests.benchmarks.processes import folder
-from tests.grading.zoo import specimens
+from tests.checks.zoo import specimens
 
 HELD_OUT = Path(__file__).with_name("held_out_bugs.json")
 ROWS = 40

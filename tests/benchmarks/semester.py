@@ -17,7 +17,7 @@ from typing import NamedTuple
 from labtools.catalog import ROOT
 from labtools.common.waiting import Failure
 from tests.benchmarks.processes import folder
-from tests.grading.zoo import specimens
+from tests.checks.zoo import specimens
 from tests.support.releases import LATEST
 
 STUDENTS = 300

@@ -10,8 +10,8 @@ from labtools.datatypes.jobs import EXAMPLES, Outcome
 from labtools.grading.commands import check_lab
 from labtools.records.trace import Event
 from labtools.semester.commands import grade_class as grading
+from tests.checks.zoo.specimens import plant
 from tests.grading.scripted import lab1, python, write_rubric
-from tests.grading.zoo.specimens import plant
 
 FAILURE = Outcome("failed", "an ack", "none", trace=[Event(0, "message", "a", "hello", "b")])
 

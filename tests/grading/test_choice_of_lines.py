@@ -12,10 +12,10 @@ from labtools.grading.loader import known
 from labtools.grading.runner import source
 from labtools.grading.runner.given_lines import given_lines, starter_lines
 from labtools.grading.runner.routine import is_routine
+from tests.checks.zoo import specimens
 from tests.grading.failing import THREADS, planted, traced
 from tests.grading.samples import put
 from tests.grading.scripted import python
-from tests.grading.zoo import specimens
 
 
 @pytest.mark.parametrize(

@@ -11,10 +11,10 @@ from labtools.grading import reports
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.tries import concluded
 from labtools.grading.runner.judge import verdict
-from tests.grading.memory_raft import failure_of
+from tests.checks.memory_raft import failure_of
+from tests.checks.zoo.__main__ import notices
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.test_tries import CERTAIN, CUT_OFF, DELAYED, DELAYED_PASS, UNDELAYED, graded, row
-from tests.grading.zoo.__main__ import notices
 
 PASS = Outcome("passed")
 NOT_REACHED = verdict(None, mock.Mock(side_effect=NotReached("too late")))

@@ -15,8 +15,8 @@ from labtools.grading.engine.grade import Grader
 from labtools.grading.engine.options import Options
 from labtools.grading.reports import console
 from labtools.harness.verdicts import Failed
+from tests.checks.memory_raft import empty_scene
 from tests.grading.failing import ASYNCIO, planted
-from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 from tests.support.edits import copy_to_edit

@@ -15,7 +15,7 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 from labtools.grading.submissions.rubrics import load_rubric
 from tests.grading.samples import put
-from tests.grading.term.released import unpack_handout
+from tests.semester.released import unpack_handout
 from tests.support.edits import copy_to_edit
 from tests.tools.commands import labs, score
 

@@ -15,7 +15,7 @@ from labtools.grading.loader import known
 from labtools.grading.reports.words import progress, to_repeat
 from labtools.grading.runner.machine import Machine
 from labtools.harness.scenarios import RowCount
-from tests.grading.memory_raft import empty_scene
+from tests.checks.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 from tests.support.marks import one_row_now

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labtools.catalog import OPTIONAL, label
+from tests.checks.zoo import specimens
 from tests.designs import catalog
-from tests.grading.zoo import specimens
 from tests.simulation.planted import CASES, planted, read_cases
 
 GUIDE_CASES = read_cases("guide_cases.json")

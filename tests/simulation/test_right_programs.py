@@ -4,7 +4,7 @@ import pytest
 
 from labtools.catalog import OPTIONAL, label
 from labtools.simulation.world.chance import Seed
-from tests.grading.zoo import specimens
+from tests.checks.zoo import specimens
 from tests.simulation.planted import edited, planted, read_cases, searching, with_asyncio
 
 pytestmark = pytest.mark.slow

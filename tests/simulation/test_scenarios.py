@@ -7,8 +7,8 @@ import pytest
 
 from labtools.catalog import label, plain_folder
 from labtools.scenarios import lab6, lab6b, lab6c
+from tests.checks.zoo import specimens
 from tests.designs.catalog import right_programs
-from tests.grading.zoo import specimens
 from tests.simulation.bugs import all_bugs
 from tests.simulation.planted import edited, planted, with_asyncio
 from tests.simulation.test_right_programs import HABITS, RIGHT_CASES

@@ -9,7 +9,7 @@ from labtools.simulation.cluster.lab import SIZES, USUAL_SIZE
 from labtools.simulation.faults.mix import mix_of
 from labtools.simulation.search.shrinking import simplify
 from labtools.simulation.world.chance import Seed
-from tests.grading.zoo import specimens
+from tests.checks.zoo import specimens
 from tests.simulation.bugs import HARMLESS, all_bugs
 from tests.simulation.planted import edited, searching
 

@@ -90,7 +90,8 @@ def of_semester(saved: SavedSettings, semester: Semester) -> Iterator[str]:
                 where = f" in {from_out(download.path, semester.out)}" if download.path else ""
                 flags = _as_flags(download.options[lab], saved, semester.out)
                 yield f"Lab {label(lab)}{where}: {flags}"
-    yield f"Class list: {from_out(saved.class_list.path, semester.out) if saved.class_list else 'none'}"
+    class_list = from_out(saved.class_list.path, semester.out) if saved.class_list else "none"
+    yield f"Class list: {class_list}"
     for lab, title in saved.columns.items():
         yield f"Column of lab {label(lab)}: {title}"
     if saved.overrides:

@@ -189,8 +189,8 @@ class Resolver:
         if options.lost:
             name = options.lost[0]
             raise Unusable(
-                f"{needs} --{name} of an earlier run, which {self._semester.out} has not saved: give "
-                f"--{name} FILE, or --reset {name} for the default"
+                f"{needs} --{name} of an earlier run, which {self._semester.out} has not saved: "
+                f"give --{name} FILE, or --reset {name} for the default"
             )
         if options.packages and self.request.scheduler:
             raise Unusable(
