@@ -6,11 +6,11 @@ from pathlib import Path
 
 from labtools.catalog import HAS_SOLUTIONS, LabId, label
 from labtools.common.todos import open_gaps
+from labtools.common.used_code import files_in_use
 from labtools.common.words import typed
 from labtools.datatypes.results import LabResult, Test
 from labtools.datatypes.simulations import SIMULATED_LABS
 from labtools.grading.reports import words
-from labtools.grading.runner.imports import files_in_use
 from labtools.grading.runner.source import Sources, parse
 from labtools.grading.submissions import Found
 

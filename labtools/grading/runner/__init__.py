@@ -9,7 +9,6 @@ lines       finds the wrong step of a traced run; line_log reads that, and excer
 routine     tells the steps that only log or connect, which a screen leaves out
 given_lines tells the student's statements from the starter's, for excerpts
 examples    runs the doctests of a student's files for `labs check`, in place of a check
-imports     finds the files that the programs use
 simulating  runs the search of `labs grade --simulate` in a sandbox, in place of a check
 attached    runs a check with a server that the student has started
 lacks       tells whether the machine, and not the student's program, has caused a failure;

@@ -16,9 +16,9 @@ from typing import Any
 
 from labtools import sandbox
 from labtools.common.todos import open_gaps
+from labtools.common.used_code import files_in_use
 from labtools.datatypes.examples import FailedExample
 from labtools.datatypes.jobs import Outcome
-from labtools.grading.runner.imports import files_in_use
 from labtools.grading.runner.source import Sources, parse
 from labtools.sandbox.plain import Sandbox
 

@@ -21,13 +21,16 @@ TASK = "task edition"
 Basis = dict[str, str]  # a hash for each of these causes, by which a mark can change
 KEPT = "kept"  # a further key, while an earlier grader's mark counts: see upgrades.py
 SCORING = "scoring"  # a further key, for the part of the rubric that is not wording
+_CHECKING = (  # the code that decides whether a check passes
+    *("checks/**/*.py", "harness/*.py", "records/*.py", "rules/**/*.py"),
+    *("common/used_code.py", "raft_cluster.py"),
+)
 
 
 @functools.cache
 def edition() -> str:
     """Return the release with a hash of its checks, which a course may have edited."""
-    folders = (PACKAGE / name for name in ("checks", "harness", "records", "rules"))
-    sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
+    sources = sorted(path for pattern in _CHECKING for path in PACKAGE.glob(pattern))
     text = "".join(path.read_text(encoding="utf-8") for path in sources)
     return f"{__version__}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
 
