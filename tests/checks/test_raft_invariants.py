@@ -7,7 +7,7 @@ from google.protobuf import message_factory
 
 from labtools.author import Call, History
 from labtools.catalog import plain_folder
-from labtools.checks.lab06.programs.runs import Formed, Restarted, runs
+from labtools.checks.lab06.programs.runs import Formed, runs
 from labtools.rules import elections
 
 RULES = [
@@ -91,13 +91,10 @@ def test_a_right_history_breaks_no_rule(led):
     assert led.broken() == set()
 
 
-@pytest.mark.parametrize("restarts", [False, True])
-def test_a_second_vote_is_a_fault_unless_the_voter_was_restarted(story, restarts):
+def test_a_second_vote_is_a_fault(story):
     story.elect(0, 1, 1)
-    if restarts:
-        story.history.add(Restarted(time=next(story.clock)))
     story.elect(2, 1, 1)
-    assert story.broken() == (set() if restarts else {"second_votes", "second_leaders"})
+    assert story.broken() == {"second_votes", "second_leaders"}
 
 
 @pytest.mark.parametrize("leads", [False, True])

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import grpc
+from google.protobuf.descriptor import MethodDescriptor
 
 from labtools import lab_folder
 from labtools.common.words import listed
@@ -22,6 +23,7 @@ from labtools.harness.cluster import Cluster
 from labtools.harness.program import HOST, Program
 from labtools.harness.protos import Services
 from labtools.harness.tracebacks import Traceback
+from labtools.raft_cluster import RaftCluster
 from labtools.records.calls import Call
 from labtools.records.messages import fill
 from labtools.rules import startup
@@ -62,9 +64,14 @@ class Failure:
     guess: str = ""
 
 
-class _Cluster(Cluster):
+class _Cluster(RaftCluster):
     def await_port(self, program: Program) -> None:
         """Do not wait: a server that never listens elects no leader."""
+
+    def reigns(self, since: float = 0.0) -> set[tuple[int, int]]:
+        """Count only a leader that another server has followed. Two of three are a majority."""
+        answered = (beat for beat in self.sent(APPEND, since) if beat.call.reply)
+        return {(beat.term, beat.sender) for beat in answered if is_followed(beat.call)}
 
 
 class RealCluster:
@@ -87,18 +94,21 @@ class RealCluster:
             "LABS_NO_SYNC": "1",
             "TMPDIR": str(self._scene.sandbox.home),
         }
-        self._servers: Cluster
+        self._servers: RaftCluster
         self._client = ThreadPoolExecutor(1)
         self._last_write: Future[bool] | None = None
 
     def run(self) -> Failure | None:
         with self._client, self._scene:  # The end of the servers ends a write that still waits.
-            self._servers = _Cluster(self._scene, "server", USUAL_SIZE, start=self._start)
+            self._servers = _Cluster(self._scene, USUAL_SIZE, self._name_of, start=self._start)
             if not self._until(self._leader):
                 return self._failure(Goal.LEADER)
             if self._habits.lab != "6" and not self._until(self._commits):
                 return self._failure(Goal.COMMIT)
         return None
+
+    def _name_of(self, method: MethodDescriptor) -> str | None:
+        return self._lab.rpcs.get(method.full_name)
 
     def _start(self, servers: Cluster, number: int) -> Program:
         folder = self._scene.copy_folder()
@@ -118,15 +128,10 @@ class RealCluster:
         return True
 
     def _leader(self) -> Program | None:
-        """Return the server that another has last followed. Two of three are a majority."""
-        calls = self._scene.history.of(Call)
-        for call in reversed(calls):
-            if call.began < calls[0].began + _SETTLING:
-                break
-            is_append = self._lab.rpcs.get(call.method.full_name) == APPEND
-            if is_append and call.reply and call.sender != call.receiver and is_followed(call):
-                return self._servers[self._servers.lanes.index(call.sender)]
-        return None
+        """Return the leader, once the servers have had time to settle."""
+        calls = self._servers.calls()
+        found = calls and self._servers.latest_leader(since=calls[0].began + _SETTLING)
+        return self._servers[found[0]] if found else None
 
     def _commits(self) -> bool:
         """Keep a write going. It may wait for a slow heartbeat, but must not hold `_until` up."""

@@ -10,7 +10,6 @@ import time
 from collections import Counter
 from collections.abc import Callable
 
-from labtools import author
 from labtools.author import (
     Call,
     Failed,
@@ -25,7 +24,7 @@ from labtools.author import (
 from labtools.checks.lab06.programs.added_rpcs import Greetings, awaiting_an_election
 from labtools.checks.lab06.programs.habits import Habits
 from labtools.checks.lab06.programs.invariants import one_leader
-from labtools.checks.lab06.programs.runs import Announced, Formed, Killed, Restarted
+from labtools.checks.lab06.programs.runs import Announced, Formed, Killed
 from labtools.checks.lab06.programs.server import (
     Server,
     choose_ports,
@@ -35,6 +34,7 @@ from labtools.checks.lab06.programs.server import (
     times_of,
 )
 from labtools.checks.lab06.programs.settings import Settings
+from labtools.raft_cluster import RaftCluster
 from labtools.rules.messages import agrees, stated_term
 from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.requests import Sent, number_of, sent
@@ -54,29 +54,23 @@ def _has_met_a_later_term(request: Sent) -> bool:
     return term_of_reply > request.term
 
 
-class Cluster:
+class Cluster(RaftCluster):
     """The submission's servers."""
 
     def __init__(self, scene: Scene, size: int = 3) -> None:
-        self.scene = scene
         self.relayed = not scene.known(Habits).fixed_port
-        self.ports = choose_ports(scene, size)
+        ports = choose_ports(scene, size)
         self.servers: dict[int, Server] = {}  # that run
-        self._read: dict[tuple[int, int], list[Sent]] = {}
         self._filter: Fault | None = None
-        scene.note_step(f"write {scene.known(Settings).config} with the ports {self.ports}")
-        scene.history.add(Formed(size, offered(scene)))
-        self._all = author.Cluster(scene, "server", size, start=self._start, ports=self.ports)
+        scene.note_step(f"write {scene.known(Settings).config} with the ports {ports}")
+        names = offered(scene)
+        scene.history.add(Formed(size, names))
+        super().__init__(scene, size, names.get, start=Cluster._run_server, ports=ports)
         pairs = itertools.permutations(range(size), 2) if self.relayed else ()
-        self.links = {(i, j): self._all.relay(f"server {i}", j) for i, j in pairs}
+        self.links = {(i, j): self.relay(f"server {i}", j) for i, j in pairs}
 
-    def start(self, *ids: int) -> None:
-        """Start servers again that were killed."""
-        self.scene.history.add(Restarted())
-        self._all.start(*ids)
-
-    def _start(self, programs: author.Cluster, i: int) -> Program:
-        ports = programs.ports_for(i) if self.relayed else self.ports
+    def _run_server(self, i: int) -> Program:
+        ports = self.ports_for(i) if self.relayed else self.ports
         self.servers[i] = Server(self.scene, i, ports)
         return self.servers[i].program
 
@@ -233,19 +227,8 @@ class Cluster:
     # What has happened
 
     def sent(self, name: str, since: float = 0.0) -> list[Sent]:
-        """Return the requests of one kind so far, also the lost ones, but no pre-vote."""
-        for (i, j), link in self.links.items():
-            read = self._read.setdefault((i, j), [])
-            read += [sent(i, j, call) for call in link.calls[len(read) :]]
-        method = described(self.scene, name)
-        requests = itertools.chain(*self._read.values())
-        return [
-            request
-            for request in requests
-            if request.call.method is method
-            and request.call.began >= since
-            and not is_pre_vote(request.call)
-        ]
+        described(self.scene, name)  # A check that needs this RPC fails without it.
+        return super().sent(name, since)
 
     def printed(self, state: str) -> set[tuple[int, int]]:
         """Return each (term, server) that was printed with this state."""
@@ -254,17 +237,14 @@ class Cluster:
             found.update((term, i) for printed, term in server.states() if printed == state)
         return found
 
-    def reigns(self) -> set[tuple[int, int]]:
-        """Return each (term, leader) so far. Printed lines count only after real elections."""
-        if beats := {(beat.term, beat.sender) for beat in self.sent(APPEND)}:
+    def reigns(self, since: float = 0.0) -> set[tuple[int, int]]:
+        """Return each (term, leader). Printed lines count only after real elections."""
+        if beats := super().reigns(since):
             return beats
         return self.printed("leader") if self.scene.known(Habits).asks_for_votes else set()
 
     def elections(self) -> set[tuple[int, int]]:
-        """Return each (term, candidate) so far."""
-        if not self.relayed:
-            return self.printed("candidate")
-        return {(asked.term, asked.sender) for asked in self.sent(VOTE)}
+        return super().elections() if self.relayed else self.printed("candidate")
 
     def voters(self, term: int, candidate: int) -> list[int]:
         """Return the peers that have voted for a candidate."""
@@ -285,8 +265,7 @@ class Cluster:
         raise failure(expected, seen, *programs)
 
     def _latest(self, among: list[int], above: int) -> tuple[int, int] | None:
-        leaders = [(term, i) for term, i in self.reigns() if i in among]
-        term, leader = max(leaders, default=(-1, 0))
+        leader, term = self.latest_leader(among) or (0, -1)
         is_over = any(other_term > term and i in among for other_term, i in self.elections())
         return (leader, term) if term > above and not is_over else None
 

@@ -1,7 +1,7 @@
 """Labs 6 and 6b: read a history as runs of a cluster, for the invariants to judge.
 
-A run ends where a server is restarted. The labs have no disk, so that server has forgotten its vote
-and its log, and Raft promises nothing from there on.
+A run ends where the next cluster is formed. No check restarts a single server: these labs have no
+disk, so it would forget its vote and its log, and Raft would promise nothing from there on.
 """
 
 import functools
@@ -22,13 +22,6 @@ class Formed(Record):
 
     size: int
     names: dict[MethodDescriptor, str]
-    time: float = field(default_factory=time.perf_counter)
-
-
-@dataclass(eq=False)
-class Restarted(Record):
-    """A server of the cluster is started again."""
-
     time: float = field(default_factory=time.perf_counter)
 
 
@@ -85,7 +78,6 @@ def runs(history: History) -> list[Run]:
     now = time.perf_counter()  # the servers run on, and a later reply may rest on later calls
     clusters = history.of(Formed)
     starts = [formed.time for formed in clusters]
-    starts += [restart.time for restart in history.of(Restarted)]
     found = []
     for formed in clusters:
         end = min((start for start in starts if start > formed.time), default=now)

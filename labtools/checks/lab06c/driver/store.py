@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import os
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, NamedTuple
@@ -10,7 +11,6 @@ from typing import Any, NamedTuple
 from labtools.author import (
     GRADER,
     Call,
-    Cluster,
     ClusterClient,
     Failed,
     Fault,
@@ -29,12 +29,14 @@ from labtools.checks.lab06.programs.added_rpcs import Greetings, awaiting_an_ele
 from labtools.checks.lab06.programs.settings import HEARTBEAT
 from labtools.checks.lab06b.driver.store import pair
 from labtools.common.processor_waits import ProcessorWait
+from labtools.raft_cluster import RaftCluster
 from labtools.rules.pre_votes import is_pre_vote
 from labtools.rules.specs import lab6c as spec
 from labtools.rules.task import APPEND, VOTE
 
 TIMEOUT = 6.0  # s for a result; that is many elections
 SENDING_TIME = 0.5  # s after which a leader that has not sent a new entry is not going to
+_RECENT_CALLS = 50
 
 
 def new_key(scene: Scene) -> str:
@@ -55,8 +57,7 @@ class Servers:
 
     def __init__(self, scene: Scene, down: Sequence[int] = (), size: int = 3) -> None:
         self.scene = scene
-        self._earlier = len(scene.history.of(Call))  # calls of earlier tries of the scenario
-        self.cluster = Cluster(scene, "server", size, config="config.conf", down=down)
+        self.cluster = RaftCluster(scene, size, config="config.conf", down=down)
         self.grader = ClusterClient(scene, self.cluster, lane=GRADER, timeout=TIMEOUT)
 
     def each(self, rows: Iterable[Any], steps: Callable[..., None], goes_on: bool = False) -> None:
@@ -75,19 +76,14 @@ class Servers:
         # After a failure, the servers' state is unknown, unless the steps see to it.
         each_row(scene, rows, take, most_failures=0 if goes_on else 1)
 
-    def sent(self, *names: str, of_last: int = 0) -> list[tuple[int, Any]]:
-        """Return each request of these RPCs that a server has made, after that server's id."""
-        calls = self.scene.history.of(Call)[self._earlier :][-of_last:]
-        lanes = self.cluster.lanes
-        own = (call for call in calls if call.method.name in names and call.sender in lanes)
-        return [(lanes.index(call.sender), call.request) for call in own if not is_pre_vote(call)]
-
     def watch(self, number: int, *names: str) -> Callable[[], list[Any]]:
-        """Return a function that lists such requests of a server from now on."""
-        known = len(self.sent(*names))
+        """Return a function that lists a server's requests of these RPCs from now on."""
+        now = time.perf_counter()
 
         def new_requests() -> list[Any]:
-            return [request for sender, request in self.sent(*names)[known:] if sender == number]
+            new = [request for name in names for request in self.cluster.sent(name, since=now)]
+            new.sort(key=lambda request: request.call.began)
+            return [request.call.request for request in new if request.sender == number]
 
         return new_requests
 
@@ -111,7 +107,7 @@ class Servers:
 
     def doubt_after(self, term: int) -> None:
         """Ask for another try if a later election has begun, which can hide a bug."""
-        self.scene.is_in_doubt |= any(request.term > term for _, request in self.sent(VOTE))
+        self.scene.is_in_doubt |= any(later > term for later, _ in self.cluster.elections())
 
     def measure_delay(self) -> Delay:
         """Begin to measure how long a busy machine holds up a server or the grader."""
@@ -170,13 +166,13 @@ class Store(Servers):
         """Wait until a server that is not cut off sends heartbeats; return it, and set `term`."""
 
         def latest() -> tuple[int, int] | None:
-            beats = self.sent(APPEND, of_last=50)
-            if not beats:
-                return None
-            term, leader = max((request.term, sender) for sender, request in beats)
-            return (term, leader) if leader in self.connected() else None
+            # Only recent calls count, since servers that forget their terms begin again at 0.
+            recent = self.cluster.calls()[-_RECENT_CALLS:]
+            since = min((call.began for call in recent), default=0.0)
+            found = self.cluster.latest_leader(since=since)
+            return found if found and found[0] in self.connected() else None
 
-        self.term, leader = self.until(latest, f"the servers {self.connected()} elect a leader")
+        leader, self.term = self.until(latest, f"the servers {self.connected()} elect a leader")
         return leader
 
     def follower(self) -> int:
@@ -246,7 +242,8 @@ class Store(Servers):
     def entries(self, key: str) -> dict[tuple[int, int], Any]:
         """Return the entries with a key that were sent so far, by index and term."""
         found = {}
-        for _, request in self.sent(APPEND):
+        for beat in self.cluster.sent(APPEND):
+            request: Any = beat.call.request
             for index, entry in enumerate(request.entries, request.prev_log_index + 1):
                 if entry.key == key:
                     found[index, entry.term] = entry
