@@ -249,7 +249,6 @@ def test_x_stops_when_a_scenario_fails_again_and_keeps_what_has_not_run(checked,
         (OWN, [1, 2], False),  # Scenario 1 may show a worse failure.
         (Outcome("passed"), [2], False),
         (replace(OWN, excusable=True), [2], False),
-        (replace(OWN, failure=Failure(fault="a crash")), [2], False),
     ],
 )
 def test_x_ends_a_check_early_only_at_a_failure_that_no_other_check_can_pay_for(

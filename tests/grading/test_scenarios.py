@@ -96,13 +96,11 @@ def test_only_the_late_scenario_is_repeated_and_none_of_a_later_milestone_runs(g
 
 
 @pytest.mark.parametrize("hunts, seed", [(False, 0), (True, 5)])
-def test_a_teacher_s_walk_fails_the_check_that_it_names_and_only_a_hunt_varies_it(
-    graded, hunts, seed
-):
+def test_a_walk_costs_no_points_and_only_a_hunt_varies_it(graded, hunts, seed):
     machine = ByScenario(**{WALK: [FOUND]})
     lab = graded(machine, seed=5, hunts=hunts)
-    assert lab.capped_by.test.test == "rule" and machine.jobs[WALK][0].seed == seed
-    assert to_repeat(lab, lab.capped_by) == f"labs check several --repeat 1 --seed {seed}"
+    assert lab.score == lab.most and machine.jobs[WALK][0].seed == seed
+    assert to_repeat(lab, lab.finding) == f"labs check several --repeat 1 --seed {seed}"
 
 
 def test_the_walk_counts_neither_beside_a_failure_nor_for_a_part_of_the_lab(graded):

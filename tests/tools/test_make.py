@@ -72,7 +72,7 @@ def index(tmp_path, monkeypatch):
 def project(tmp_path, monkeypatch):
     """Work in a small project whose path has a space."""
     folder = tmp_path / "my labs"
-    (folder / "labtools/semester").mkdir(parents=True)
+    (folder / "labtools/semester/similarity").mkdir(parents=True)
     for name, text in PROJECT.items():
         (folder / name).write_text(text)
     command = "[console_scripts]\nlabs = labtools:main"
