@@ -21,8 +21,9 @@ def files_in_use(files: Mapping[str, bytes], scripts: Collection[str]) -> list[s
     """Return the Python files among the scripts, and those that they import, also indirectly.
 
     An import counts also in a function that nothing calls, since the program may be unfinished.
+    A file's name in a string does not, since an old copy may have the same name.
     """
-    reader = _Reader(files, tree_of)
+    reader = _Reader(files, tree_of, follows_file_names=False)
     reader.begin(scripts)
     while reader.waiting:
         reader.read_waiting_code({name for name, _, _ in reader.waiting})
@@ -34,7 +35,7 @@ def names_in_use(files: Mapping[str, bytes], script: str) -> set[str]:
 
     Points depend on these, so files of any size are read.
     """
-    reader = _Reader(files, _whole_tree)
+    reader = _Reader(files, _whole_tree, follows_file_names=True)
     reader.begin([script] if script in files else files)  # A teacher's command may start any.
     while reader.read_waiting_code({word for name in reader.names for word in name.split(".")}):
         pass
@@ -85,7 +86,10 @@ class _Module:
 class _Reader:
     """Follows a program from its script into the modules and definitions that it names."""
 
-    def __init__(self, files: Mapping[str, bytes], parser: _Parser) -> None:
+    def __init__(
+        self, files: Mapping[str, bytes], parser: _Parser, follows_file_names: bool
+    ) -> None:
+        self._follows_file_names = follows_file_names  # as in runpy.run_path("real.py")
         self._modules = [_Module(file, code, parser) for file, code in files.items()]
         self._script_folder = PurePosixPath()
         self.loaded: dict[_Module, None] = {}  # in the order in which they were found
@@ -141,7 +145,7 @@ class _Reader:
             case ast.Call(ast.Name(loader) | ast.Attribute(_, loader), [ast.Constant(str(name))]):
                 if loader in _LOADERS:
                     self._import(name, module)
-            case ast.Constant(str(text)) if text.endswith(".py"):
+            case ast.Constant(str(text)) if self._follows_file_names and text.endswith(".py"):
                 name = PurePosixPath(text).name
                 self._run([own for own in self._modules if own.path.name == name])
             case ast.Expr(ast.Constant()):  # a docstring

@@ -203,7 +203,7 @@ class Scene(contextlib.ExitStack):
         """Return True if the student's task lacked this requirement, and then add a remark.
 
         This is for our own checks. `demand` quotes words that a release has added to a task, as
-        common/editions.py lists them.
+        datatypes/editions.py lists them.
         """
         task = self._job.task
         if not task.lacks(demand):

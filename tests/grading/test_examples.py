@@ -131,6 +131,7 @@ def test_neither_output_nor_an_open_gap_is_a_failure(examples_in, tmp_path, body
     [
         ("import halves", "halves.py"),
         ("import maths  # not server_old\nimport halves", "halves.py"),
+        ("import halves\nNAME = 'server.py'", "halves.py"),
         ("def main():\n    from halves import half", "halves.py"),
         ("from lib import (\n    thirds,\n)", "lib/thirds.py"),
         ("import sys; sys.path.append('lib'); import thirds", "lib/thirds.py"),

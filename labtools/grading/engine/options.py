@@ -30,7 +30,7 @@ class Options:
     foremost: list[str] = field(default_factory=list)  # of `first`, those that run before the rest
     # Of the run before, the most urgent first. Unlike `first`, they take no retry away.
     failed_cases: FailedCases = field(default_factory=dict, kw_only=True)
-    # By lab: the rules that its simulation goes past; see common/seen_rules.py.
+    # By lab: the rules that its simulation goes past; see datatypes/seen_rules.py.
     ignored: dict[LabId, list[str]] = field(default_factory=dict, kw_only=True)
 
     def tests(self, lab: LabId) -> list[Test]:

@@ -26,5 +26,5 @@ replaced_rows   up to format 9, a file of overrides replaced the rows of all oth
 recovered_rows  results_files has only a report from which to read the overrides
 exports         up to format 12, the record does not have the grades that went into a roster
 
-To change a stored field, raise VERSION in common/results.py, and add a step for the format before.
+To change a stored field, raise VERSION in datatypes/results.py. Add a step for the format before.
 """
