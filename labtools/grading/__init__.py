@@ -1,6 +1,7 @@
 """Grade one submission: find its labs, run their checks, and report the result.
 
 Each part imports only those below it. semester/ builds on this package to grade a class.
+gradescope.py is only the name by which Gradescope starts commands/gradescope.py.
 
 commands     `labs check`, and Gradescope's autograder
 reports      the terminal's output, the student's pages, and results.json

@@ -22,7 +22,7 @@ from labtools.grading.marks import Sheet
 from labtools.grading.reports import simulations
 from labtools.semester.commands import safety
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.marks.sheets import most_by_lab
+from labtools.semester.recorded_marks.sheets import most_by_lab
 from labtools.semester.reports.student_reports import StudentReports
 from labtools.semester.settings.due_labs import in_words
 from labtools.semester.settings.resolver import Settings

@@ -10,9 +10,9 @@ from labtools.datatypes.results import Test
 from labtools.grading.engine.rescoring import rescored
 from labtools.semester.downloads import intake
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.marks import basis, upgrades
-from labtools.semester.marks.basis import KEPT, RUBRIC, SCORING, TASK, Basis
-from labtools.semester.overrides import decisions
+from labtools.semester.overrides import matching
+from labtools.semester.recorded_marks import basis, upgrades
+from labtools.semester.recorded_marks.basis import KEPT, RUBRIC, SCORING, TASK, Basis
 from labtools.semester.settings.resolver import Resolver, Settings
 from labtools.semester.storage.record import Semester, Work
 
@@ -72,4 +72,4 @@ def _rescore(work: Work, tests: list[Test]) -> None:
     work.basis |= {RUBRIC: basis.hashed(tests), SCORING: basis.scoring(tests)}
     if KEPT in work.basis:  # Its figures were those of the earlier rubric.
         work.basis[KEPT] = f"kept the results of {result.release}; the new grader gives others"
-    decisions.apply(work, tests)
+    matching.apply(work, tests)

@@ -27,9 +27,9 @@ from labtools.semester.commands.batch import say
 from labtools.semester.commands.undo import undo
 from labtools.semester.downloads import intake
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.marks.sheets import describe_class, most_by_lab
 from labtools.semester.migrations.migration import Migration
-from labtools.semester.overrides import decisions, holds
+from labtools.semester.overrides import holds, matching
+from labtools.semester.recorded_marks.sheets import describe_class, most_by_lab
 from labtools.semester.removal import MissingStudents
 from labtools.semester.reports import class_simulations, publishing
 from labtools.semester.reports.review import Overview, lacks, undecided_packages
@@ -139,7 +139,7 @@ def _publish(
         say(f"{name}: {doubt}")
     if run.left_out:
         run.facts.append(run.left_out)
-    run.facts += decisions.unread_files(semester, settings.overrides)
+    run.facts += matching.unread_files(semester, settings.overrides)
     overview = publishing.publish(semester, run)
     student_reports.remember(most)
     overview.notices = [notice for notice in overview.notices if notice not in run.warnings]

@@ -7,7 +7,7 @@ from labtools.catalog import LabId
 from labtools.common.words import typed
 from labtools.grading.commands import cli
 from labtools.semester.downloads.exports import MOODLE
-from labtools.semester.marks import basis
+from labtools.semester.recorded_marks import basis
 from labtools.semester.settings.resolver import Settings
 from labtools.semester.storage.record import Run, Work
 

@@ -8,8 +8,8 @@ from labtools.common.words import counted, local_time, typed
 from labtools.grading import reports
 from labtools.grading.commands import lab_folders
 from labtools.grading.submissions import Unusable
-from labtools.semester.marks.sheets import labs_in_order, most_by_lab
 from labtools.semester.migrations import saved_options
+from labtools.semester.recorded_marks.sheets import labs_in_order, most_by_lab
 from labtools.semester.removal import MissingStudents
 from labtools.semester.reports.student_reports import write_reports_of
 from labtools.semester.settings import lines

@@ -23,9 +23,9 @@ from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.grading.submissions.packages import installable
 from labtools.semester.downloads import programs, starters
 from labtools.semester.downloads.splitting import Roster
-from labtools.semester.marks import basis, upgrades, violations
-from labtools.semester.overrides.decisions import absent
+from labtools.semester.overrides.matching import absent
 from labtools.semester.overrides.rows import read_map
+from labtools.semester.recorded_marks import basis, safety_violations, upgrades
 from labtools.semester.similarity.comparable import own_files, sources_among
 from labtools.semester.storage.record import (
     NOTHING,
@@ -135,7 +135,7 @@ class HandIn:
                 result = absent(work.lab, options, "there is only a starter with open gaps")
             today = basis.basis(work.lab, options, packages)
             checks = basis.checks(work.lab, options)
-            result = violations.with_earlier(result, account, work, today, checks)
+            result = safety_violations.with_earlier(result, account, work, today, checks)
             if result.has_run and work.basis.get(basis.OVERRIDE) == today[basis.OVERRIDE]:
                 result = replace(result, simulation=work.result.simulation)
             new = Mark(result, work.override)

@@ -14,9 +14,9 @@ from labtools.semester.downloads.exports import MOODLE
 from labtools.semester.downloads.hand_ins import HandIn, follow_maps, have_other_libraries, receive
 from labtools.semester.downloads.splitting import collect
 from labtools.semester.gradebook import assignments
-from labtools.semester.marks.sheets import labs_in_order
 from labtools.semester.migrations import digests
-from labtools.semester.overrides import decisions, holds
+from labtools.semester.overrides import holds, matching
+from labtools.semester.recorded_marks.sheets import labs_in_order
 from labtools.semester.storage.copies import reading
 from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Semester, Work
 from labtools.semester.students import accounts, anonymous, groups
@@ -72,7 +72,7 @@ def take_in(
         is_remembered = "overrides" in run.remembered and path != semester.out / "overrides.csv"
         copy = run.stand_ins.get(path) if path else None
         with reading("overrides", is_remembered):
-            run.notices += decisions.tie(semester, path, options, seen, due, copy, run.class_list)
+            run.notices += matching.tie(semester, path, options, seen, due, copy, run.class_list)
     holds.update(semester, seen)
     statuses.enter(semester, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}

@@ -18,7 +18,7 @@ from labtools.semester.downloads.exports import CANVAS, MOODLE
 from labtools.semester.gradebook import canvas, columns, moodle
 from labtools.semester.gradebook.cells import final_marks
 from labtools.semester.gradebook.filling import Filling
-from labtools.semester.marks.sheets import labs_in_order
+from labtools.semester.recorded_marks.sheets import labs_in_order
 from labtools.semester.reports.review import Overview, some
 from labtools.semester.reports.summaries import Table, as_csv
 from labtools.semester.storage.record import Account, Run, Semester

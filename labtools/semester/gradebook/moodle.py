@@ -8,7 +8,7 @@ from labtools.semester.downloads.exports import MOODLE
 from labtools.semester.gradebook.assignments import Assignment
 from labtools.semester.gradebook.cells import Cell
 from labtools.semester.gradebook.filling import Filling, named, scaling, with_ids
-from labtools.semester.marks.sheets import labs_in_order
+from labtools.semester.recorded_marks.sheets import labs_in_order
 from labtools.semester.reports.review import some
 from labtools.semester.storage.record import Account
 from labtools.semester.students.class_lists import ClassList, Line, number_in

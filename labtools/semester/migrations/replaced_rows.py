@@ -11,7 +11,6 @@ from labtools.catalog import LabId
 from labtools.datatypes.editions import release_order
 from labtools.grading.marks import Mark, Override
 from labtools.grading.submissions.tables import Row
-from labtools.semester.marks.basis import OVERRIDE
 from labtools.semester.migrations import recovered_rows
 from labtools.semester.overrides.override_files import (
     POINTS,
@@ -21,6 +20,7 @@ from labtools.semester.overrides.override_files import (
     quoted,
 )
 from labtools.semester.overrides.rows import apply_row
+from labtools.semester.recorded_marks.basis import OVERRIDE
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.record import Account, Work
 

@@ -20,11 +20,11 @@ from labtools.grading.submissions.submission import Receipt
 from labtools.grading.submissions.tables import unescape_formulas
 from labtools.semester.downloads import exports
 from labtools.semester.downloads.exports import GRADESCOPE
-from labtools.semester.marks.basis import GRADER, NEW_WORK, OVERRIDE
-from labtools.semester.marks.sheets import labs_in_order
 from labtools.semester.migrations import recovered_rows
 from labtools.semester.migrations.accounts import spared_files
 from labtools.semester.migrations.results import upgrade
+from labtools.semester.recorded_marks.basis import GRADER, NEW_WORK, OVERRIDE
+from labtools.semester.recorded_marks.sheets import labs_in_order
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Semester, Work
 from labtools.semester.students.accounts import Directory

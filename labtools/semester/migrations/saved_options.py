@@ -14,8 +14,8 @@ from labtools.catalog import LabId
 from labtools.datatypes.editions import release_order
 from labtools.datatypes.results import Test
 from labtools.grading.submissions import Unusable, rubrics
-from labtools.semester.marks import basis
-from labtools.semester.marks.upgrades import have_same_rows
+from labtools.semester.recorded_marks import basis
+from labtools.semester.recorded_marks.upgrades import have_same_rows
 from labtools.semester.storage.copies import ALL_COPIES
 from labtools.semester.storage.record import FOLDER, Semester, Work
 from labtools.semester.storage.saved_settings import (

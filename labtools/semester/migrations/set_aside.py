@@ -14,10 +14,10 @@ from labtools.grading.marks import Mark, Override
 from labtools.semester.downloads import intake
 from labtools.semester.downloads.exports import MOODLE
 from labtools.semester.downloads.hand_ins import Files
-from labtools.semester.marks.basis import NEW_WORK, OVERRIDE, RUBRIC
-from labtools.semester.marks.upgrades import have_same_rows
 from labtools.semester.migrations import digests
 from labtools.semester.overrides.rows import apply_row
+from labtools.semester.recorded_marks.basis import NEW_WORK, OVERRIDE, RUBRIC
+from labtools.semester.recorded_marks.upgrades import have_same_rows
 from labtools.semester.reports.review import some
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.record import Account, Semester, Work, read_account

@@ -8,7 +8,7 @@ from labtools.common.words import counted
 from labtools.datatypes.simulations import Simulation
 from labtools.grading.marks import Sheet
 from labtools.grading.reports.simulations import verdict
-from labtools.semester.marks.sheets import labs_of
+from labtools.semester.recorded_marks.sheets import labs_of
 
 _NOT_ASKED = Simulation(obstacle="graded without --simulate")
 

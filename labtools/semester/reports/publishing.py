@@ -10,10 +10,10 @@ from labtools.catalog import LabId, label, slug
 from labtools.common.words import counted
 from labtools.grading.marks import WHOLE_LAB, Sheet
 from labtools.semester import gradebook
-from labtools.semester.marks.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
-from labtools.semester.marks.notices import of_lab
 from labtools.semester.migrations import replaced_rows, results_files
-from labtools.semester.overrides import decisions, holds
+from labtools.semester.overrides import holds, matching
+from labtools.semester.recorded_marks.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
+from labtools.semester.recorded_marks.notices import of_lab
 from labtools.semester.removal import REMOVED
 from labtools.semester.reports.class_reports import write_class
 from labtools.semester.reports.feedback import make_feedback
@@ -37,10 +37,10 @@ def publish(semester: Semester, run: Run) -> Overview:
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     facts = [
         *run.facts,
-        *decisions.split_groups(semester, run.due),
+        *matching.split_groups(semester, run.due),
         *_remaining_caps(sheets, run.due),
     ]
-    facts += decisions.without_effect(semester, run.due)
+    facts += matching.without_effect(semester, run.due)
     overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(semester, run)])
     overview.settings = run.settings
     overview.is_complete = not run.doubts
@@ -113,7 +113,7 @@ def _reasons(semester: Semester, account: Account) -> Iterator[Reason]:
         yield from _changes(account, lab)
         if KEPT in work.basis and WHOLE_LAB not in work.override.points:
             yield Reason(f"Lab {label(lab)}: {work.basis[KEPT]}", _KEPT)
-        lines = *decisions.combined(semester.out, work), *replaced_rows.reminders(account, lab)
+        lines = *matching.combined(semester.out, work), *replaced_rows.reminders(account, lab)
         yield from (Reason(f"Lab {label(lab)}: {line}") for line in lines)
 
 

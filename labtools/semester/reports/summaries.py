@@ -11,7 +11,7 @@ from labtools.datatypes.results import PASSED, Result
 from labtools.grading.marks import Mark, Sheet
 from labtools.grading.reports import words
 from labtools.grading.submissions.tables import escape_formulas
-from labtools.semester.marks.sheets import labs_of
+from labtools.semester.recorded_marks.sheets import labs_of
 from labtools.semester.reports import class_simulations
 
 Table = Iterator[list[str]]

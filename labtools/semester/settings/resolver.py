@@ -16,7 +16,7 @@ from labtools.grading.marks import rounded
 from labtools.grading.submissions import Unusable
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.gradebook import columns
-from labtools.semester.marks.basis import hashed
+from labtools.semester.recorded_marks.basis import hashed
 from labtools.semester.removal import MissingStudents
 from labtools.semester.settings import due_labs, rule
 from labtools.semester.settings.lab_rubrics import LabRubrics

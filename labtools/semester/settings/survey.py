@@ -16,7 +16,7 @@ from labtools.grading.loader import known
 from labtools.semester.downloads import hand_ins
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.downloads.splitting import collect
-from labtools.semester.marks.basis import hashed
+from labtools.semester.recorded_marks.basis import hashed
 from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, SavedSettings
 

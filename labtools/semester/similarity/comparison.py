@@ -13,7 +13,7 @@ from labtools import catalog
 from labtools.catalog import LabId
 from labtools.grading.loader import gaps, known
 from labtools.semester.downloads.hand_ins import source_of
-from labtools.semester.marks.basis import hashed
+from labtools.semester.recorded_marks.basis import hashed
 from labtools.semester.reports.class_pages import render_encoded
 from labtools.semester.similarity.comparable import Sources, source_files
 from labtools.semester.storage import cache

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 lazy from copydetect import utils  # It takes a second to import.
 lazy from pygments.lexers import find_lexer_class_for_filename  # type: ignore[import-untyped]
 
-from labtools.semester.marks.basis import hashed
+from labtools.semester.recorded_marks.basis import hashed
 from labtools.semester.similarity.comparable import bare_code, lines_of
 
 RUN = 25  # characters of reduced source, which is about two lines

@@ -5,7 +5,7 @@ history         each mark that was ever given, with its date and its reasons
 packed          keeps the evidence of recorded results compressed in memory
 saved_settings  the options of each download; copies has the files that they name
 journal         makes each change to OUT, so that it can be taken back
-later_runs      finds a run that the journal lacks, by the seals of its steps
-undone          keeps across --undo the overrides' submissions, and the grades that went out
+later_runs      finds a run that the journal lacks, by the checksums that seals.py makes
+undone          keeps what --undo must not forget, such as the grades that were exported
 cache           lets the reports redo only what is new
 """

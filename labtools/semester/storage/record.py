@@ -23,7 +23,8 @@ from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.grading.submissions.submission import Receipt
 from labtools.semester.downloads import starters
 from labtools.semester.downloads.splitting import CLASS_FILES, Roster
-from labtools.semester.marks.basis import (
+from labtools.semester.migrations import accounts as migration
+from labtools.semester.recorded_marks.basis import (
     GRADER,
     KEPT,
     NEW_WORK,
@@ -35,8 +36,7 @@ from labtools.semester.marks.basis import (
     hashed,
     waives_same_rules,
 )
-from labtools.semester.marks.sheets import labs_in_order
-from labtools.semester.migrations import accounts as migration
+from labtools.semester.recorded_marks.sheets import labs_in_order
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.journal import Journal
 from labtools.semester.storage.packed import pack

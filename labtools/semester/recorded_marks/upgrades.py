@@ -11,7 +11,14 @@ from labtools.datatypes.results import NOT_FOUND, LabResult, Test
 from labtools.grading.marks import Mark
 from labtools.grading.reports.words import points
 from labtools.grading.submissions import rubrics
-from labtools.semester.marks.basis import KEPT, OVERRIDE, SCORING, Basis, edition_of, scoring
+from labtools.semester.recorded_marks.basis import (
+    KEPT,
+    OVERRIDE,
+    SCORING,
+    Basis,
+    edition_of,
+    scoring,
+)
 from labtools.semester.reports.review import some
 from labtools.semester.storage.record import Work
 

@@ -10,8 +10,8 @@ from labtools.datatypes.results import Test
 from labtools.grading.marks import WHOLE_LAB, Mark
 from labtools.grading.reports import words
 from labtools.grading.submissions import tasks
-from labtools.semester.marks.basis import KEPT, RUBRIC, task_edition_of
-from labtools.semester.marks.upgrades import have_same_rows
+from labtools.semester.recorded_marks.basis import KEPT, RUBRIC, task_edition_of
+from labtools.semester.recorded_marks.upgrades import have_same_rows
 from labtools.semester.reports.review import some
 from labtools.semester.storage.record import NOTHING, Run, Semester, Work
 
