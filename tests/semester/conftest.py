@@ -27,7 +27,7 @@ DAY = 86400  # seconds
 READING = """
 from tests.semester.conftest import *
 cli.this_machine = lambda args: contextlib.nullcontext(ReadingMachine())
-similarity.is_available = lambda: False
+comparison.is_available = lambda: False
 raise SystemExit(grading.main())
 """
 

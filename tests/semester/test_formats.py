@@ -14,7 +14,8 @@ from tests.tools.commands import python
 STORED = """
 import dataclasses, typing
 from labtools.grading.engine.grade import Options
-from labtools.semester import basis, record
+from labtools.semester.recorded_marks import basis
+from labtools.semester.storage import record
 
 def shape(kind):
     if dataclasses.is_dataclass(kind):
