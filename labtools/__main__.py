@@ -55,23 +55,31 @@ def main(argv: list[str] | None = None) -> int:
     if argv is None:
         argv = sys.argv[1:]
     name, *arguments = argv or ["--help"]
-    # The copy of this package in a kit lacks the commands that need the solutions.
-    commands = {key: entry for key, entry in COMMANDS.items() if importlib.util.find_spec(entry[0])}
-    if "demo" not in commands:
-        del commands["watch"]
     if name in ("-h", "--help", "help"):
-        _print_help(commands)
+        _print_help(_available())
         return 0
     if name == "--version":
         print(f"labs {__version__} (Python {sys.version.split()[0]})")
         return 0
-    if name not in commands:
-        return refuse(f"there is no command {name!r}, only {', '.join(commands)}")
+    if not _is_available(name):
+        return refuse(f"there is no command {name!r}, only {', '.join(_available())}")
     if owns_the_process and name in _LISTING_CHECKS:
         sys.set_lazy_imports_filter(_may_be_lazy)
         sys.set_lazy_imports("all")
-    module, _ = commands[name]
+    module, _ = COMMANDS[name]
     return _run(module, name, arguments)
+
+
+def _available() -> list[str]:
+    return list(filter(_is_available, COMMANDS))
+
+
+def _is_available(name: str) -> bool:
+    """Tell whether a command is here. A kit lacks those that need the solutions."""
+    if name not in COMMANDS:
+        return False
+    module, _ = COMMANDS["demo" if name == "watch" else name]  # `watch` runs the full solutions.
+    return importlib.util.find_spec(module) is not None
 
 
 def _print_help(available: Container[str]) -> None:

@@ -93,7 +93,7 @@ def test_a_command_that_runs_no_check_loads_no_heavy_package(patched, tmp_path, 
     done = python("-m", "labtools", *arguments, **patched(LIST_MODULES_AT_EXIT))
     loaded = set(done.stderr.split())
     assert done.returncode == 0
-    assert "labtools.grading.loader.known" in loaded
+    assert "labtools.grading.loader.known" in loaded and "labtools.semester" not in loaded
     assert not loaded & HEAVY
 
 
