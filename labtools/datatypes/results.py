@@ -101,9 +101,8 @@ class LabResult:
     finding: Result | None = None  # of its walk, which gives and takes no points
     gate: Result | None = None  # if that has failed; `fault` tells all that it has tried
     simulation: Simulation | None = None  # if the teacher has asked for one
-    unrepeated: list[Result] = field(
-        default_factory=list
-    )  # see semester/recorded_marks/safety_violations.py
+    # See semester/recorded_marks/safety_violations.py.
+    unrepeated: list[Result] = field(default_factory=list)
     # By check: the others on whose points its test cases depend. None if that is not known.
     relied_on: dict[str, list[str]] | None = None
 

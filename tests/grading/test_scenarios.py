@@ -105,7 +105,9 @@ def test_a_walk_costs_no_points_and_only_a_hunt_varies_it(graded, hunts, seed):
 
 def test_the_walk_counts_neither_beside_a_failure_nor_for_a_part_of_the_lab(graded):
     assert graded(ByScenario(basic=[OWN], **{WALK: [FOUND]})).score == 6
-    assert graded(ByScenario(**{WALK: [FOUND]}), chosen=slice(2, 3)).score == 4
+    machine = ByScenario(**{WALK: [FOUND]})
+    part = graded(machine, chosen=slice(2, 3))
+    assert part.score == 4 and not part.finding and not machine.jobs.get(WALK)
 
 
 def test_each_result_comes_while_a_batch_still_runs_and_a_spoiled_scenario_begins_again(graded):

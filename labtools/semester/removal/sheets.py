@@ -10,12 +10,12 @@ from pathlib import Path
 
 from labtools.catalog import LabId
 from labtools.grading.submissions import Student, Unusable, rubrics, tables
-from labtools.semester.overrides import rows
+from labtools.semester.overrides.rows import OPTIONAL, REQUIRED
 from labtools.semester.removal.census import Census
 from labtools.semester.reports.summaries import as_csv
 from labtools.semester.students.class_lists import ClassList, read_class_list
 
-_MAP_COLUMNS = (*rows.REQUIRED, "path")
+_MAP_COLUMNS = (*REQUIRED, "path")
 
 
 def read_summary(path: Path) -> list[tables.Row]:
@@ -126,7 +126,7 @@ def _is_rubric(path: Path) -> bool:
 
 def _rows_with_header(path: Path) -> list[tables.Row]:
     """Return the rows of a file of overrides, or of a map that has a header."""
-    return _rows(path, rows.REQUIRED, rows.OPTIONAL)
+    return _rows(path, REQUIRED, OPTIONAL)
 
 
 def _rows_of_map(path: Path, labs: Container[LabId]) -> list[tables.Row]:
