@@ -31,6 +31,7 @@ RELEASES = {
     "5be9efe4": "1.13.0",
     "e153c9eb": "1.14.0",
     "437ee3fb": "1.15.0",
+    "5edf8c42": "1.16.0",
 }
 LATEST = list(RELEASES)[-1]
 

@@ -20,11 +20,14 @@ def seen_by(check: str, folder: str, verdicts: str) -> str | None:
     return rest.split("\n")[0] if named else None
 
 
+def has_package(name: str) -> bool:
+    return importlib.util.find_spec(name) is not None
+
+
 def finding():
     """Return what --simulate finds in every work."""
-    from tests.grading.term.test_simulations import FINDING
-
-    return FINDING
+    folder = "semester" if has_package("labtools.semester") else "grading.term"
+    return importlib.import_module(f"tests.{folder}.test_simulations").FINDING
 
 
 def grade_format_1(verdicts: str, arguments: list[str]) -> int:
@@ -44,7 +47,10 @@ def grade_format_1(verdicts: str, arguments: list[str]) -> int:
 def grade_later_format(verdicts: str, arguments: list[str]) -> int:
     from tests.grading.scripted import Outcome, ScriptedMachine
 
-    if importlib.util.find_spec("labtools.grading.commands"):
+    if has_package("labtools.semester"):
+        from labtools.grading.commands import cli
+        from labtools.semester.commands import grade_class
+    elif has_package("labtools.grading.commands"):
         from labtools.grading.commands import cli, grade_class
     else:
         from labtools.grading import __main__ as grade_class
