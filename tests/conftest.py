@@ -1,10 +1,12 @@
-"""Fixtures of the whole suite, and the proof that it leaves nothing behind (on Linux)."""
+"""Settings and fixtures of the suite, and the proof that it leaves nothing behind (on Linux).
 
-import collections
+The settings are not in pyproject.toml, where they would also apply to a user's tests.
+"""
+
 import contextlib
 import ctypes.util
 import gc
-import random
+import os
 import shutil
 import signal
 import sys
@@ -16,22 +18,28 @@ import pytest
 from labtools.catalog import LABS, ROOT
 from labtools.common.processes import STATE, spawning
 from labtools.common.waiting import Failure, wait_until
-from tests.support import chromium, environment, namespaces
+from tests.support import chromium, environment, namespaces, tiers
 from tests.support.names import FakeNames, SilentNameServer
-from tests.support.packages import MISSING, TOOLS, need
+from tests.support.packages import MISSING, TOOLS, need, require_packages_of_labs
 from tests.support.processes import leftovers
 from tests.support.sharing import SharedServers
+from tests.support.tiers import OF_TOOLS, folder_of, is_ours
 
 SHARED = SharedServers(ROOT)  # each worker of xdist has its own
+TIMEOUT = 600  # s for a test with its fixtures. The limit is only for hangs.
+WARNINGS = pytest.mark.filterwarnings(
+    "error::ResourceWarning",
+    "error::pytest.PytestUnhandledThreadExceptionWarning",
+    "error::pytest.PytestUnraisableExceptionWarning",
+    # Hypothesis gives this warning of a generator of its own, which it does keep.
+    "ignore:It looks like `register_random` was passed",
+)
 
 
-def is_ours(node) -> bool:
-    """Tell whether a test, file or folder is of this suite: a user may put others beside them."""
-    return node.get_closest_marker("our_suite") is not None
-
-
-def has_only_ours(config) -> bool:
-    return config.pluginmanager.has_plugin("tests.support.strict")
+def pytest_configure(config):
+    config.pluginmanager.register(tiers)
+    # Hypothesis would put its cache into the current folder, which may be a lab's.
+    os.environ.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", str(config.rootpath / ".hypothesis"))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -72,11 +80,10 @@ class NeedsUnix(pytest.File):
 
 
 def pytest_collect_directory(path, parent):
-    need_tools = (
-        *("checks", "commands", "designs", "grading", "harness", "sandbox", "semester"),
-        *("simulation", "tools", "tutorial", "windows"),
-    )
-    if MISSING & TOOLS and path.name in need_tools:
+    folder = folder_of(path)
+    if folder not in (None, "lab01", "lab02"):
+        require_packages_of_labs()
+    if MISSING & TOOLS and folder in (*OF_TOOLS, "windows") and folder != "all_labs":
         return NeedsTools.from_parent(parent, path=path)
     return None
 
@@ -93,51 +100,15 @@ def pytest_pycollect_makemodule(module_path, parent):
 def pytest_itemcollected(item):
     if not is_ours(item):
         return
-    if "browser" in item.fixturenames:
-        item.add_marker("slow")
+    item.add_marker(WARNINGS, append=False)
+    if item.config.getoption("timeout", None) is None:
+        item.add_marker(pytest.mark.timeout(TIMEOUT))
     if item.get_closest_marker("linux") and sys.platform != "linux":
         item.add_marker(pytest.mark.skip(reason="needs Linux"))
 
 
-def is_slow(item) -> bool:
-    return item.get_closest_marker("slow") is not None
-
-
-def row_of(item):
-    """Return what a test has in common with the tests that should run in a row with it."""
-    if "browser" in item.fixturenames:
-        return "browser"
-    # Each worker unpacks and compiles a release for itself.
-    if hasattr(item, "callspec") and "release" in item.callspec.params:
-        return item.callspec.params["release"]
-    if "shared_spawn" in item.fixturenames or item.get_closest_marker("in_a_row"):
-        return item.path
-    if "shared" in item.fixturenames:
-        return item.path.parent
-    # Hypothesis searches all our modules for constants, once in each worker that uses it.
-    return "hypothesis" if item.path.name == "test_fuzz.py" else item
-
-
-@pytest.hookimpl(trylast=True)  # when `-m` has left some tests out
-def pytest_collection_modifyitems(config, items):
-    # xdist gives each worker one contiguous piece. Mix tests that wait with tests that compute,
-    # and start what tests share for one worker only. Idle workers take over the end of a piece, so
-    # it has no slow test, and no row whose servers each of them would start again. The tests in a
-    # browser are the longest row: it begins at once.
-    workers = getattr(config, "workerinput", {}).get("workercount")
-    if workers and has_only_ours(config):
-        groups = collections.defaultdict(list)
-        for item in items:
-            groups[row_of(item)].append(item)
-        chance = random.Random(0).random
-
-        def moment(group):
-            is_early = len(group) > 1 or any(map(is_slow, group))
-            return chance() * (0.6 if is_early else 1)
-
-        ordered = [groups.pop("browser", []), *sorted(groups.values(), key=moment)]
-        pieces = [ordered[first::workers] for first in range(workers)]
-        items[:] = [item for piece in pieces for group in piece for item in group]
+def pytest_collection_finish():
+    gc.freeze()  # The collected tests stay to the end, and would slow down each garbage collection.
 
 
 @pytest.fixture(scope="session")
@@ -193,7 +164,7 @@ def pytest_runtest_teardown(item, nextitem):
 
 @pytest.fixture(scope="module")
 def shared_spawn(request, labs):
-    """Start scripts for all tests of a file, which then run in a row and must not harm them."""
+    """Start scripts for all tests of a file, which must not harm them."""
     with spawning(labs) as start:
         request.node.scripts = start.scripts
         yield start
@@ -260,7 +231,7 @@ def names(monkeypatch):
         yield names
 
 
-@pytest.fixture(scope="package")
+@pytest.fixture(scope="module")
 def chrome(tmp_path_factory):
     with chromium.browsing(tmp_path_factory.mktemp("profile")) as browser:
         yield browser
@@ -290,14 +261,14 @@ def pytest_runtest_makereport(item, call):
 
 
 @pytest.fixture(scope="session", autouse=True)
-def nothing_left_behind(pytestconfig):
+def nothing_left_behind(request):
     """After the last test: no process of ours, thread, file in a lab's folder or blocked signal."""
     threads = _threads()
     files = set(_lab_files())
     yield
     SHARED.close()
     shutil.rmtree(STATE, ignore_errors=True)
-    if not has_only_ours(pytestconfig):
+    if not all(map(is_ours, request.session.items)):
         return
     if sys.platform == "linux" and "psutil" not in MISSING:
         assert leftovers() == []
@@ -322,14 +293,10 @@ def _lab_files() -> list[Path]:
     return [file for file in found if "__pycache__" not in file.parts and "_pb2" not in file.name]
 
 
-def _while_ours_run(fixture_name, config):
-    return "package" if has_only_ours(config) else "module"
-
-
-@pytest.fixture(scope=_while_ours_run, autouse=True)
+@pytest.fixture(scope="module", autouse=True)
 def own_environment(request, tmp_path_factory):
     """Keep the user's variables from our tests, but not from the user's own."""
     with pytest.MonkeyPatch.context() as patch:
-        if has_only_ours(request.config) or is_ours(request.node):
+        if is_ours(request.node):
             environment.replace(patch, tmp_path_factory.mktemp("cache"))
         yield

@@ -25,14 +25,3 @@ def lab_3_ports(shared):
 def lab_4_port(shared):
     """Return the port of a shared server of lab 4."""
     return shared(start_lab_4)
-
-
-@pytest.fixture
-def prompt_arguments(shared, script, arguments):
-    """Return the test's `arguments`, changed so that its `script` shows the prompt at once.
-
-    Lab 3's client would first wait 3 s for a server, so it gets the ports of one.
-    """
-    if script == "lab03_zmq/client.py":
-        return shared(start_lab_3)[:2]
-    return arguments

@@ -5,13 +5,12 @@ import re
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import ONE_SHOT_LABS, SERVERS, labs_now
+from tests.all_labs.scripts import ONE_SHOT_LABS, SERVERS
 from tests.support.harness import load
 from tests.support.machine import needs_ipv6
-from tests.support.marks import one_now
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(SERVERS, "lab01", "lab02", "lab04"))
+@pytest.mark.parametrize("script, arguments", SERVERS)
 def test_a_taken_port_is_one_line_naming_it_and_exit_1(spawn, tmp_path, script, arguments):
     first = spawn(script, *arguments, cwd=tmp_path)
     port = first.port()
@@ -23,7 +22,7 @@ def test_a_taken_port_is_one_line_naming_it_and_exit_1(spawn, tmp_path, script, 
     assert re.match(rf"Listening on .*127\.0\.0\.1:{port}\b", first.out)  # loopback by default
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(SERVERS, "lab01"))
+@pytest.mark.parametrize("script, arguments", SERVERS)
 @needs_ipv6
 def test_a_server_listens_where_host_says(spawn, tmp_path, script, arguments):
     server = spawn(script, *arguments, "--host", "::1", cwd=tmp_path)
@@ -33,8 +32,8 @@ def test_a_server_listens_where_host_says(spawn, tmp_path, script, arguments):
 UNKNOWN_HOSTS = ["no-such-host.invalid", "no..name"]
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(SERVERS, "lab01"))
-@pytest.mark.parametrize("host", one_now(*UNKNOWN_HOSTS))
+@pytest.mark.parametrize("script, arguments", SERVERS)
+@pytest.mark.parametrize("host", UNKNOWN_HOSTS)
 def test_a_host_that_does_not_exist_is_one_line_and_exit_1(
     spawn, tmp_path, script, arguments, host
 ):
@@ -44,7 +43,7 @@ def test_a_host_that_does_not_exist_is_one_line_and_exit_1(
 
 
 @pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
-@pytest.mark.parametrize("host", one_now(*UNKNOWN_HOSTS))
+@pytest.mark.parametrize("host", UNKNOWN_HOSTS)
 def test_a_server_name_that_does_not_resolve_is_one_line(spawn, tmp_path, lab, more, host):
     (tmp_path / "source").touch()
     process = spawn(f"{lab}/client.py", f"{host}:5555", *more, cwd=tmp_path)

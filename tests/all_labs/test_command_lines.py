@@ -1,13 +1,12 @@
 """Command lines of every script: an error is one line and exit 2, and --help explains them."""
 
 import argparse
-import json
 import sys
 
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import SCRIPTS, SERVERS, labs_now
+from tests.all_labs.scripts import SCRIPTS, SERVERS
 from tests.support.harness import load
 
 NO_PORTS = ["x", "-1", "65536", "1.5", "", "٣", "9" * 5000]
@@ -90,22 +89,33 @@ CONFIGS = [
 ]
 
 
+def parse(script: str, arguments: list[str]) -> None:
+    module = load(ROOT / script)
+    if hasattr(module, "parse_args"):
+        module.parse_args(arguments)
+    else:
+        module.worker.parse_args(arguments, "")
+
+
 @pytest.fixture
-def run(spawn, tmp_path):
-    """Run a script with several command lines; return [status, stdout, stderr] for each."""
+def run(tmp_path, monkeypatch, capfd):
+    """Let a script parse several command lines; return [status, stdout, stderr] for each."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "server.py").touch()  # a file to send
 
     def run(script: str, lines: list[list[str]]) -> list[list]:
-        (tmp_path / "server.py").touch()  # a file to send
-        runner = spawn(ROOT / "tests/all_labs/command_lines.py", ROOT / script, cwd=tmp_path)
-        runner.write(json.dumps(lines))
-        runner.close_stdin()
-        assert runner.wait(120) == 0, runner.transcript()
-        return json.loads(runner.out)
+        ends = []
+        for line in lines:
+            monkeypatch.setattr(sys, "argv", [str(ROOT / script), *line])
+            with pytest.raises(SystemExit) as end:
+                parse(script, line)
+            ends.append([end.value.code, *capfd.readouterr()])
+        return ends
 
     return run
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(SCRIPTS, "lab01", "lab04"))
+@pytest.mark.parametrize("script, arguments", SCRIPTS)
 def test_a_wrong_command_line_is_one_line_on_stderr_and_exit_2(run, script, arguments):
     wrong = [(["--nonsense"], ""), (["1"] * 9, ""), (["\udcff", "\udcff"], "")]
     if arguments and not arguments[0].startswith("-"):
@@ -139,9 +149,8 @@ def test_help_describes_every_argument_and_every_default(script, monkeypatch):
     monkeypatch.setattr(
         argparse.ArgumentParser, "parse_args", lambda self, argv: parsers.append(self) or sys.exit()
     )
-    module = load(ROOT / script)
     with pytest.raises(SystemExit):
-        module.parse_args([]) if hasattr(module, "parse_args") else module.worker.parse_args([], "")
+        parse(script, [])
     for action in parsers[0]._actions[1:]:  # the first is --help
         assert action.help, action
         assert "(default: " in action.help or action.required, action

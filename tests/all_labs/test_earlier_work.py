@@ -8,7 +8,6 @@ import pytest
 from labtools.catalog import label
 from labtools.grading.submissions import read_rubric
 from tests.semester.released import releases_since, unpack_handout
-from tests.support.marks import next_stage
 from tests.support.releases import LATEST, RELEASES, labs_since, plain_of, unpacked
 from tests.tools.commands import labs, score
 
@@ -38,7 +37,7 @@ def test_a_rubric_keeps_each_of_its_checks_with_its_points(release, tmp_path):
     assert {(label(row.lab), row.test): row.points for row in read_rubric(path)} == written
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_teacher_s_lab_is_still_sound(tmp_path):
     lab = unpack_handout(RELEASES[LATEST], "own_lab", tmp_path / "own_lab")
     done = labs("author", "check", lab)

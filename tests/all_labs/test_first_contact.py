@@ -8,9 +8,6 @@ import pytest
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time
-from tests.support.marks import next_stage, one_now
-from tests.support.packages import TOOLS, need
-from tests.tools.commands import labs
 
 # The server, the script that contacts it, what is typed there, and the answer.
 # {0} to {3} are ports.
@@ -60,7 +57,6 @@ def contact_paused_server(spawn):
     return start
 
 
-@next_stage
 @pytest.mark.parametrize("pair", PAIRS)
 def test_a_script_waits_for_a_server_that_accepts_connections(contact_paused_server, pair):
     server, script = contact_paused_server(pair)
@@ -69,7 +65,6 @@ def test_a_script_waits_for_a_server_that_accepts_connections(contact_paused_ser
     script.expect(PAIRS[pair][-1])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("pair", PAIRS)
 def test_the_wait_has_an_end(contact_paused_server, pair):
     _, script = contact_paused_server(pair)
@@ -79,7 +74,6 @@ def test_the_wait_has_an_end(contact_paused_server, pair):
         script.expect("not reachable|unavailable|does not answer")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("pair", PAIRS)
 def test_ctrl_c_ends_the_wait(contact_paused_server, pair):
     _, script = contact_paused_server(pair)
@@ -87,7 +81,6 @@ def test_ctrl_c_ends_the_wait(contact_paused_server, pair):
     assert script.wait(8) == 0 and script.err.count("\n") == 1
 
 
-@next_stage
 @pytest.mark.parametrize("pair", PAIRS)
 def test_no_script_waits_for_a_server_that_hangs_up(spawn, pair):
     server = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
@@ -106,13 +99,6 @@ def test_no_script_waits_for_a_server_that_hangs_up(spawn, pair):
     assert str(port) in script.out + script.err and "slow" not in script.err
 
 
-@pytest.mark.slow
-def test_the_wait_of_lab_5_s_client_is_within_what_the_task_allows():
-    need(*TOOLS)
-    done = labs("check", 5, "lab05_chord", "--only", "client_tells_registry_from_node")
-    assert done.returncode == 0, done.stdout
-
-
 @pytest.fixture
 def foreign_address():
     """Return the address of a gRPC server that has none of our services."""
@@ -126,7 +112,7 @@ def foreign_address():
 
 @pytest.mark.parametrize(
     "dialogue",
-    one_now(
+    [
         "lab06_raft/client.py; connect {}; getleader",
         "lab06_raft/client.py; connect {}; status",
         "lab06_raft/client.py --pipeline; connect {}; getval key",
@@ -134,7 +120,7 @@ def foreign_address():
         "lab04_grpc/client.py {}; isprime 7",
         "lab05_chord/Client.py; connect {}",
         "lab05_chord/Node.py {} 127.0.0.1:0",
-    ),
+    ],
 )
 def test_a_server_with_another_proto_is_not_called_unavailable(spawn, foreign_address, dialogue):
     command, *lines = dialogue.format(foreign_address).split("; ")

@@ -19,6 +19,7 @@ def test_a_copy_of_the_folder_elsewhere_runs_from_anywhere(spawn, script, argume
     process.port()
 
 
+@pytest.mark.slow
 @needs_programs("git")
 def test_no_generated_file_is_committed():
     listed = subprocess.run(["git", "ls-files", "*_pb2*"], cwd=ROOT, capture_output=True)

@@ -12,9 +12,6 @@ from labtools.catalog import ROOT
 from tests.all_labs.scripts import ONE_SHOT_CLIENTS, SERVERS
 from tests.support.fuzzing import given, settings, st
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE
-
-pytestmark = NEXT_STAGE
 
 
 @given(st.text(st.sampled_from("a.:[]1-\0 é\udcff"), max_size=8), st.integers(-1, 70_000))

@@ -6,7 +6,6 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
-from tests.support.marks import next_stage, one_now
 
 PAGE = ROOT / "docs/labs/scripting.md"
 
@@ -18,14 +17,13 @@ def grade(spawn, tmp_path):
     return lambda folder: spawn(script, folder, free_port())
 
 
-@pytest.mark.parametrize("folder", one_now("lab02_tcp_threads", "lab02_tcp_threads/plain"))
+@pytest.mark.parametrize("folder", ["lab02_tcp_threads", "lab02_tcp_threads/plain"])
 def test_our_servers_pass(grade, folder):
     script = grade(ROOT / folder)
     assert (script.wait(), script.out) == (0, "passed\n")
     assert re.fullmatch(r"(.* leaked semaphore objects .*\n.*warn.*\n)?", script.err)
 
 
-@next_stage
 @pytest.mark.parametrize(
     "right, wrong, complaint",
     [("not prime", "prime", "got '9 is prime'"), ("import sys", "1 / 0", "has not started")],

@@ -24,6 +24,7 @@ sys.addaudithook(print_variables)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("script", SCRIPTS)
 def test_a_script_sets_the_variables_before_it_imports_grpc(patched, script):
     environment = {name: value for name, value in os.environ.items() if "GRPC" not in name}

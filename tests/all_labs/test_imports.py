@@ -11,8 +11,6 @@ import pytest
 
 from labtools.catalog import LABS, ROOT
 
-pytestmark = pytest.mark.in_a_row  # `imports` then parses each file once
-
 # These do no I/O either, like all modules in a core/.
 FURTHER_CORES = {
     "lab01_udp": {"messages", "stop_and_wait"},

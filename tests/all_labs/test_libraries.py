@@ -3,14 +3,10 @@
 import re
 import textwrap
 
-import pytest
-
 from labtools.catalog import ROOT
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
 from tests.support.edits import copy_to_edit
-
-pytestmark = pytest.mark.slow
 
 OWN = ["rpc", "cli", "chord", "config", "client", "pipeline", "chord_pb2", "raft_pb2"]
 PROGRAM = """
@@ -51,7 +47,6 @@ def example(lab):
     return textwrap.dedent(re.search(r"^    import \w+_client\n(?:\n|    .*\n)+", text, re.M)[0])
 
 
-@pytest.mark.ci
 def test_one_program_uses_both_from_copied_folders_beside_modules_of_the_same_names(
     spawn, tmp_path
 ):

@@ -6,8 +6,7 @@ from pathlib import Path
 import pytest
 
 from labtools.common.waiting import wait_until
-from tests.all_labs.scripts import ONE_SHOT_LABS, labs_now
-from tests.support.marks import next_stage
+from tests.all_labs.scripts import ONE_SHOT_LABS
 from tests.support.namespaces import with_file
 
 SILENT = "nameserver 10.9.9.9\n"
@@ -50,14 +49,13 @@ def interrupted_query(query):
     return start
 
 
-@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab01"))
+@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
 def test_ctrl_c_ends_a_client_that_waits_for_a_name_server(interrupted_query, lab, more):
     client = interrupted_query(f"{lab}/client.py", "server.example:5555", *more)
     assert client.wait() == 130
     assert client.err.count("\n") == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [
@@ -76,13 +74,11 @@ def test_ctrl_c_ends_a_server_that_waits_for_a_name_server(interrupted_query, co
     assert server.err == ""
 
 
-@next_stage
 def test_ctrl_c_ends_an_interactive_client_that_waits_for_a_name_server(interrupted_query):
     client = interrupted_query("lab03_zmq/client.py", 5555, 5556, "--host", "server.example")
     assert (client.wait(), client.err) == (0, "")
 
 
-@pytest.mark.slow
 def test_exit_does_not_wait_for_a_name_server(query, tmp_path):
     (tmp_path / "resolv.conf").write_text(SILENT)  # The prompt comes only after the first query.
     client = query("lab03_zmq/client.py", 5555, 5556, "--host", "server.example")

@@ -88,7 +88,6 @@ def test_a_key_that_is_too_long_is_refused_and_not_cut(serve, lab):
     page.says(http.HTTPStatus.REQUEST_ENTITY_TOO_LARGE.phrase)
 
 
-@pytest.mark.ci
 @each_lab
 def test_a_page_works_on_another_port_behind_a_path_prefix(serve, browser, lab):
     page = serve(lab, refuse)

@@ -12,7 +12,6 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.support.harness import load
 from tests.support.machine import needs_programs
-from tests.support.marks import one_now
 from tests.support.packages import need
 
 CLIENT = """
@@ -59,7 +58,7 @@ def test_tab_completes_commands_and_all_else_arrives_as_it_was_typed(spawn, scri
 
 @pytest.mark.linux
 @needs_programs("bash")
-@pytest.mark.parametrize("same_line", one_now(False, True))
+@pytest.mark.parametrize("same_line", [False, True])
 def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(
     spawn, script, line_editor, same_line
 ):

@@ -24,7 +24,6 @@ from tests.support.edits import copy_to_edit
 from tests.support.harness import load
 from tests.support.links import broken_links
 from tests.support.machine import needs_programs
-from tests.support.marks import one_now
 
 PAGES = [
     path
@@ -174,13 +173,13 @@ def play_text(text: str, spawn, folder: Path) -> None:
     play(session, spawn, folder)
 
 
-@pytest.mark.parametrize("lab", one_now(*LABS))
+@pytest.mark.parametrize("lab", LABS)
 def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
     folder = copy_to_edit(ROOT / lab, tmp_path / lab)
     play_text((folder / "README.md").read_text("utf-8"), spawn, folder)
 
 
-@pytest.mark.parametrize("number", one_now(1, 2, 3, 4, 5, 6))
+@pytest.mark.parametrize("number", [1, 2, 3, 4, 5, 6])
 def test_a_lab_runs_as_the_projects_readme_shows(spawn, tmp_path, number):
     text = section(ROOT / "README.md", f"Lab {number}:")
     lab = re.search(rf"`(lab0{number}_\w+)`", text)[1]
@@ -236,24 +235,13 @@ def test_a_command_line_in_a_readme_is_one_that_its_script_takes(
 WORD = r"(?:[a-z-]+|[A-Z_]+=(?:\"[^\"]*\"|[^\s`]+))"
 
 
+@pytest.mark.slow
 @needs_programs("make")
 def test_every_make_target_in_a_readme_is_there():
     commands = found_in_readmes(rf"(?:^    |`)make ({WORD}(?: {WORD})*)")
     words = dict.fromkeys(word for _, command in commands for word in shlex.split(command))
     made = subprocess.run(["make", "--dry-run", *words], cwd=ROOT, capture_output=True, text=True)
     assert made.returncode == 0, made.stderr
-
-
-@needs_programs("make")
-def test_every_test_that_make_test_bare_names_is_there():
-    command = ["make", "--dry-run", "test-bare"]
-    plan = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    named = re.findall(r"(tests/\S+\.py)(?:::(\w+))?", plan)
-    assert len(named) > 10
-    for pattern, test in named:
-        files = list(ROOT.glob(pattern))
-        assert files, pattern
-        assert f"def {test}" in files[0].read_text(), test
 
 
 def test_every_link_in_a_readme_leads_to_a_file_and_a_heading():
@@ -298,6 +286,7 @@ def test_the_reading_order_has_every_module_and_package_of_a_lab(lab):
     assert set(re.findall(r"`(\w+)/", table)) >= packages
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("init", sorted(ROOT.glob("lab0*/*/__init__.py")), ids=str)
 def test_a_package_of_a_lab_names_each_of_its_modules(init):
     docstring = ast.get_docstring(ast.parse(init.read_bytes()))

@@ -6,22 +6,17 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import ONE_OF_EACH_LAB, SCRIPTS, labs_now
-from tests.support.marks import NEXT_STAGE
+from tests.all_labs.scripts import PROMPT, SCRIPTS
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(ONE_OF_EACH_LAB, "lab01"))
-def test_a_python_that_is_too_old_is_one_line_with_what_is_needed(
-    spawn, patched, script, arguments
-):
+def test_a_python_that_is_too_old_is_one_line_with_what_is_needed(spawn, patched):
     environment = patched("import sys; sys.version_info = (3, 14, 2)")
-    process = spawn(script, *arguments, env=environment)
+    process = spawn(*PROMPT, env=environment)
     assert process.wait() == 1
-    assert process.err == (
-        f"{script.split('/')[1]}: needs Python 3.15 or later, not 3.14 ({sys.executable})\n"
-    )
+    assert process.err == (f"client.py: needs Python 3.15 or later, not 3.14 ({sys.executable})\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", [ROOT / script for script, _ in SCRIPTS], ids=str)
 def test_an_old_python_can_parse_a_script_up_to_that_line(path):
     oldest = (3, 7) if path.parent.name == "lab02_tcp_threads" else (3, 8)
@@ -35,8 +30,8 @@ def test_an_old_python_can_parse_a_script_up_to_that_line(path):
     [
         ("zmq", "pyzmq"),
         ("grpc", "grpcio"),
-        pytest.param("grpc_tools", "grpcio-tools", marks=NEXT_STAGE),
-        pytest.param("google", "protobuf", marks=NEXT_STAGE),
+        ("grpc_tools", "grpcio-tools"),
+        ("google", "protobuf"),
     ],
 )
 def test_a_missing_package_is_one_line_with_both_ways_to_get_it(

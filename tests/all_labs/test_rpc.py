@@ -12,7 +12,6 @@ from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.harness import load
-from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay, turn_away
 
 rpc = load(ROOT / "lab04_grpc/network/rpc.py")
@@ -43,7 +42,6 @@ def connected_client(near, far, spawn):
     return client
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("idle", [False, True], ids=["in use", "idle"])
 def test_a_command_over_a_dead_connection_is_answered_over_a_new_one(network, hosts, spawn, idle):
     near, far = hosts
@@ -55,7 +53,6 @@ def test_a_command_over_a_dead_connection_is_answered_over_a_new_one(network, ho
     assert client.expect("11 is prime|unavailable|not answer")[0] == "11 is prime"
 
 
-@next_stage
 def test_a_machine_that_vanished_and_came_back_is_found_again(network, hosts, spawn):
     near, far = hosts
     client = connected_client(near, far, spawn)
@@ -72,7 +69,6 @@ def test_a_machine_that_vanished_and_came_back_is_found_again(network, hosts, sp
     wait_until(answered, "an answer over a new connection")
 
 
-@pytest.mark.slow
 def test_a_server_closes_the_connections_of_a_client_that_has_vanished(hosts, spawn):
     near, far = hosts
     connected_client(near, far, spawn)
@@ -105,7 +101,6 @@ def test_an_idle_connection_stays_open():
         assert states[-1] is grpc.ChannelConnectivity.READY
 
 
-@pytest.mark.slow
 def test_a_large_message_on_a_slow_link_is_not_taken_for_silence(hosts, spawn):
     near, far = hosts
     for command in (
@@ -127,6 +122,7 @@ def test_a_large_message_on_a_slow_link_is_not_taken_for_silence(hosts, spawn):
     assert time.monotonic() - began > 2 * (rpc.KEEPALIVE_INTERVAL + rpc.KEEPALIVE_TIMEOUT) / 1000
 
 
+@pytest.mark.slow
 def test_a_channel_keeps_trying_without_a_growing_back_off_until_its_server_is_back():
     port = free_port()
     with rpc.open_channel(f"127.0.0.1:{port}") as channel:
@@ -143,6 +139,7 @@ def test_the_options_give_up_a_dead_connection_in_4_s_and_reconnect_in_100_ms():
     assert ms["grpc.initial_reconnect_backoff_ms"] <= ms["grpc.max_reconnect_backoff_ms"] <= 100
 
 
+@pytest.mark.slow
 def test_each_channel_has_a_connection_of_its_own():
     """So a new channel leaves behind whatever was wrong with the old one."""
     with echo_server() as port, TcpRelay(port) as relay:
@@ -153,6 +150,7 @@ def test_each_channel_has_a_connection_of_its_own():
             assert relay.connections == 2
 
 
+@pytest.mark.slow
 def test_failed_attempts_to_connect_are_repeated_within_the_timeout():
     with (
         echo_server() as port,
@@ -170,6 +168,7 @@ def test_failed_attempts_to_connect_are_repeated_within_the_timeout():
         assert patient.result() == b"here"
 
 
+@pytest.mark.slow
 def test_a_server_on_another_continent_is_reached():
     """One attempt to connect takes two round trips."""
     with (
@@ -180,6 +179,7 @@ def test_a_server_on_another_continent_is_reached():
         assert channel.unary_unary("/test.Echo/echo")(b"here", timeout=20) == b"here"
 
 
+@pytest.mark.slow
 def test_a_call_to_a_port_where_no_process_listens_is_not_repeated():
     with rpc.open_channel(f"127.0.0.1:{free_port()}") as channel:
         echo = mock.Mock(wraps=channel.unary_unary("/test.Echo/echo"))

@@ -10,7 +10,6 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.harness import load
-from tests.support.marks import next_stage, one_now
 from tests.support.namespaces import with_file
 
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
@@ -50,7 +49,6 @@ def listen_on_localhost(spawn, tmp_path, script, interpreter):
     return spawn(script, *arguments, interpreter=interpreter)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("script", LISTENERS)
 @pytest.mark.parametrize("taken", ["127.0.0.1", "::1"])
 def test_a_port_taken_at_one_of_two_addresses_is_an_error(
@@ -67,7 +65,7 @@ def test_a_port_taken_at_one_of_two_addresses_is_an_error(
     assert server.out == ""
 
 
-@pytest.mark.parametrize("script", one_now(*LISTENERS))
+@pytest.mark.parametrize("script", LISTENERS)
 def test_a_server_on_localhost_listens_on_all_its_addresses(
     two_localhosts, spawn, tmp_path, script
 ):
@@ -86,7 +84,6 @@ def without_ipv6(two_localhosts):
     return interpreter
 
 
-@next_stage
 def test_a_server_on_localhost_starts_without_ipv6(without_ipv6, spawn):
     spawn(SERVER, PORT, "--host", "localhost", interpreter=without_ipv6).port()
     client = spawn(CLIENT, f"localhost:{PORT}", interpreter=without_ipv6)
@@ -94,7 +91,6 @@ def test_a_server_on_localhost_starts_without_ipv6(without_ipv6, spawn):
     client.expect("cba")
 
 
-@next_stage
 def test_peers_that_are_down_cause_no_traceback_without_ipv6(without_ipv6, spawn, tmp_path):
     config = tmp_path / "config.conf"
     config.write_text("".join(f"{id} localhost {PORT + id}\n" for id in range(3)))
@@ -111,14 +107,12 @@ def test_stray_bytes_in_grpc_s_reason_for_a_failure_are_not_logged(lab):
     assert not load(ROOT / lab / "network/rpc.py").is_our_error(logging.makeLogRecord(fields))
 
 
-@next_stage
 def test_a_dead_peer_at_localhost_is_known_as_such_without_ipv6(without_ipv6, spawn, tmp_path):
     (tmp_path / "caller.py").write_text(CALLER)
     caller = spawn(tmp_path / "caller.py", ROOT / "lab05_chord", interpreter=without_ipv6)
     assert caller.expect("Refused|Unreachable")[0] == "Refused"
 
 
-@next_stage
 def test_a_name_in_etc_hosts_is_found_whatever_it_is_and_without_a_name_server(
     network, spawn, tmp_path
 ):
@@ -136,7 +130,6 @@ def test_a_name_in_etc_hosts_is_found_whatever_it_is_and_without_a_name_server(
     assert client.expect("cba|unavailable|does not answer")[0] == "cba"
 
 
-@next_stage
 def test_a_server_that_comes_back_with_another_address_is_found_soon(network, spawn, tmp_path):
     """As a container does, or a machine with DHCP."""
     host, hosts = network.host(), tmp_path / "hosts"
@@ -158,7 +151,6 @@ def test_a_server_that_comes_back_with_another_address_is_found_soon(network, sp
     wait_until(answered, "an answer")  # By default, gRPC resolves a name again after 30 s.
 
 
-@next_stage
 def test_a_link_local_address_keeps_its_interface(network, spawn):
     client, server = network.host(), network.router
     address = server.link_local("port1")

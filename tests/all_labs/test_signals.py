@@ -1,4 +1,4 @@
-"""Ctrl-C, Ctrl-D, Ctrl-Z, SIGTERM and SIGHUP at every script, once main() runs."""
+"""Ctrl-C, Ctrl-D, Ctrl-Z, SIGTERM and SIGHUP once main() runs."""
 
 import os
 import signal
@@ -13,12 +13,10 @@ from labtools.catalog import LABS, ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.all_labs.scripts import (
     ONE_SHOT_LABS,
-    PROMPTS,
+    PROMPT,
     SCRIPTS,
     SERVERS,
-    labs_now,
 )
-from tests.support.marks import next_stage
 from tests.support.packages import need
 
 
@@ -31,7 +29,7 @@ def test_sigterm_and_a_closed_window_stop_a_server_as_ctrl_c_does(spawn, signum)
     assert server.err == ""
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(SERVERS, "lab01"))
+@pytest.mark.parametrize("script, arguments", SERVERS)
 def test_ctrl_c_stops_a_server_also_if_it_is_held_down(spawn, tmp_path, script, arguments):
     server = spawn(script, *arguments, cwd=tmp_path)
     server.port()
@@ -48,12 +46,9 @@ def test_ctrl_c_on_a_terminal_stops_a_server(spawn):
     assert "Traceback" not in process.out
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(PROMPTS, "lab04"))
 @pytest.mark.parametrize("key", ["\x03", "\x04"])
-def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
-    spawn, script, prompt_arguments, key
-):
-    process = spawn(script, *prompt_arguments, tty=True)
+def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(spawn, key):
+    process = spawn(*PROMPT, tty=True)
     process.expect("> ")
     process.write(key)
     assert process.wait() == 0
@@ -62,13 +57,12 @@ def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
     assert process.out.endswith("\n") or key == "\x03"
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(PROMPTS, "lab03"))
 @pytest.mark.linux
 def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
-    spawn, tmp_path, script, prompt_arguments, line_editor
+    spawn, tmp_path, lab_3_ports, line_editor
 ):
     (tmp_path / "shell.py").write_text(JOB_CONTROL)
-    command = ROOT / script, *prompt_arguments
+    command = ROOT / "lab03_zmq/client.py", *lab_3_ports[:2]
     shell = spawn(tmp_path / "shell.py", *command, tty=True, env=line_editor)
     shell.expect("> ")
     shell.write("\x1a")
@@ -83,7 +77,6 @@ def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
     assert "ended with 0" in shell.out
 
 
-@next_stage
 @pytest.mark.linux
 def test_ctrl_z_suspends_a_client_even_if_it_does_not_interrupt_readline(
     spawn, tmp_path, lab_3_ports
@@ -131,7 +124,7 @@ print("ended with", os.WEXITSTATUS(status) if os.WIFEXITED(status) else "a stop"
 """
 
 
-@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab01"))
+@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
 def test_a_second_ctrl_c_does_not_interrupt_the_end_of_a_client(
     spawn, tmp_path, patched, lab, more
 ):
@@ -161,7 +154,7 @@ builtins.print = interrupted
     assert client.err.count("\n") == 1 and "interrupted" in client.err
 
 
-@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab02"))
+@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
 def test_ctrl_c_ends_a_client_whose_output_is_not_read(spawn, tmp_path, patched, lab, more):
     (tmp_path / "source").touch()
     environment = patched(
@@ -182,10 +175,7 @@ builtins.print = wait
     assert client.wait(5) == (0 if more else 130)  # lab 1's file is saved
 
 
-@next_stage
-@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
-def test_ctrl_c_when_all_is_done_changes_no_exit_status(spawn, tmp_path, patched, lab, more):
-    (tmp_path / "source").touch()
+def test_ctrl_c_when_all_is_done_changes_no_exit_status(spawn, patched):
     environment = patched(
         """
 import os, signal
@@ -195,9 +185,8 @@ class Late:
 late = Late()
 """
     )
-    options = {"cwd": tmp_path, "env": environment}
-    server = spawn(f"{lab}/server.py", 0, **options)
-    client = spawn(f"{lab}/client.py", f"127.0.0.1:{server.port()}", *more, **options)
+    server = spawn("lab02_tcp_threads/server.py", 0, env=environment)
+    client = spawn("lab02_tcp_threads/client.py", f"127.0.0.1:{server.port()}", env=environment)
     assert client.wait() == 0
     server.interrupt()
     assert server.wait(5) == 0

@@ -3,15 +3,12 @@
 import json
 import re
 
-import pytest
-
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests import sim_picture
 from tests.lab06.sim_servers import faults
 from tests.support import chromium
 from tests.support.live_page import HOSTILE, cluster_event, ring_event
-from tests.support.marks import next_stage
 
 
 def recorded(path) -> dict:
@@ -37,7 +34,6 @@ def test_a_run_of_lab_6_has_its_elections_messages_and_dead_servers(tmp_path, ca
     assert moments == sorted(moments) and moments[-1] > faults.FAULTY
 
 
-@next_stage
 def test_a_run_of_lab_5_has_nodes_that_come_and_go(tmp_path):
     out = tmp_path / "run.html"
     sim_picture.main(["5", "4", "--only", "two crashes", "--out", str(out)])
@@ -51,7 +47,6 @@ def test_a_run_of_lab_5_has_nodes_that_come_and_go(tmp_path):
 
 
 @chromium.needs_browser()
-@pytest.mark.ci
 def test_a_picture_is_one_file_that_opens_without_a_server(browser, tmp_path):
     title = f"</script>{HOSTILE}"
     runs = {

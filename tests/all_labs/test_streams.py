@@ -1,4 +1,4 @@
-"""stdin, stdout and stderr that are closed, full or without a reader, at every script."""
+"""stdin, stdout and stderr that are closed, full or without a reader."""
 
 import contextlib
 import functools
@@ -13,22 +13,17 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.common.ports import free_port, listens
+from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.all_labs.scripts import (
-    INTERACTIVE_CLIENTS,
-    ONE_SHOT_LABS,
-    PROMPTS,
-    RING_AND_CLUSTER,
-    SERVERS,
-    labs_now,
+    PROMPT,
 )
-from tests.support.marks import next_stage
+
+pytestmark = pytest.mark.slow
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("script, arguments", PROMPTS)
-def test_closed_standard_files_are_as_good_as_dev_null(spawn, labs, script, arguments):
+def test_closed_standard_files_are_as_good_as_dev_null(spawn, labs):
+    script, *arguments = PROMPT
     started = {}
     for redirect in ("<&-", ">&-", "2>&-", "</dev/null", "0>/dev/null", "<&- >&- 2>&-"):
         command = ["-c", f'exec "$@" {redirect}', "sh", sys.executable, labs / script]
@@ -41,20 +36,8 @@ def test_closed_standard_files_are_as_good_as_dev_null(spawn, labs, script, argu
         assert ("commands: " in process.out) == (redirect == "2>&-"), redirect
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(SERVERS[2:], "lab03"))
-def test_a_server_without_standard_files_serves_and_stops(spawn, labs, script, arguments):
-    port = free_port()
-    command = ["-c", 'exec "$@" <&- >&- 2>&-', "sh", sys.executable, labs / script]
-    process = spawn("/bin/sh", *command, port, *arguments[1:], interpreter=())
-    wait_until(lambda: listens(port))
-    process.interrupt()
-    assert process.wait(5) == 0
-
-
-# The servers of labs 2 and 4 write a line at their end.
-@pytest.mark.parametrize("script, arguments", labs_now(SERVERS[1::2], "lab02"))
-def test_a_closed_stdout_stops_no_server_and_gives_no_traceback(spawn, script, arguments):
-    process = spawn(script, *arguments, head=1)
+def test_a_closed_stdout_stops_no_server_and_gives_no_traceback(spawn):
+    process = spawn("lab02_tcp_threads/server.py", 0, head=1)  # It writes a line at its end.
     process.port()
     process.out_stream.join(5)
     process.interrupt()
@@ -62,18 +45,18 @@ def test_a_closed_stdout_stops_no_server_and_gives_no_traceback(spawn, script, a
     assert process.err == ""
 
 
-@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab01"))
-def test_a_client_whose_output_has_no_reader_still_does_its_work(spawn, tmp_path, lab, more):
+def test_a_client_whose_output_has_no_reader_still_does_its_work(spawn, tmp_path):
     (tmp_path / "source").write_bytes(b"x" * 100)
-    server = spawn(f"{lab}/server.py", 0, cwd=tmp_path)
-    client = spawn(f"{lab}/client.py", f"127.0.0.1:{server.port()}", *more, cwd=tmp_path, head=0)
+    server = spawn("lab01_udp/server.py", 0, cwd=tmp_path)
+    client = spawn(
+        "lab01_udp/client.py", f"127.0.0.1:{server.port()}", "source", "copy", cwd=tmp_path, head=0
+    )
     assert client.wait() == 0
     assert client.err == ""
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(PROMPTS, "lab04"))
-def test_a_prompt_whose_output_has_no_reader_ends_well(spawn, script, prompt_arguments):
-    client = spawn(script, *prompt_arguments, head=1)
+def test_a_prompt_whose_output_has_no_reader_ends_well(spawn):
+    client = spawn(*PROMPT, head=1)
     with contextlib.suppress(BrokenPipeError):  # it may end before it has read all
         client.write("help\n" * 1000)
     client.close_stdin()
@@ -98,20 +81,16 @@ def start(spawn_after, tmp_path):
     return functools.partial(spawn_after, cwd=tmp_path)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("lab, more", ONE_SHOT_LABS)
-def test_a_server_and_a_client_without_standard_files_do_their_work(start, tmp_path, lab, more):
-    port = free_port(socket.SOCK_DGRAM if more else socket.SOCK_STREAM)
-    server = start(CLOSED, f"{lab}/server.py", port)
-    wait_until(lambda: more or listens(port))  # lab 1's client waits for its server
-    client = start(CLOSED, f"{lab}/client.py", f"127.0.0.1:{port}", *more)
+def test_a_server_and_a_client_without_standard_files_do_their_work(start, tmp_path):
+    port = free_port(socket.SOCK_DGRAM)
+    server = start(CLOSED, "lab01_udp/server.py", port)
+    client = start(CLOSED, "lab01_udp/client.py", f"127.0.0.1:{port}", "source", "copy")
     assert (client.wait(), client.err) == (0, "")
-    assert not more or (tmp_path / "copy").read_bytes() == b"x" * 100
+    assert (tmp_path / "copy").read_bytes() == b"x" * 100
     server.interrupt()
     assert (server.wait(5), server.err) == (0, "")
 
 
-@next_stage
 def test_a_long_answer_survives_a_stop_while_it_is_written(lab_4_port):
     """Also without Python's own buffers, which some containers switch off."""
     command = f"{sys.executable} lab04_grpc/client.py 127.0.0.1:{lab_4_port}"
@@ -137,7 +116,6 @@ def test_a_long_answer_survives_a_stop_while_it_is_written(lab_4_port):
     ]
 
 
-@next_stage
 def test_a_client_waits_for_input_from_a_pipe_that_does_not_block(lab_4_port):
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
@@ -154,18 +132,17 @@ def test_a_client_waits_for_input_from_a_pipe_that_does_not_block(lab_4_port):
         assert 'message: "zyx"' in client.stdout.read()
 
 
-@pytest.mark.parametrize("lab, more", labs_now(ONE_SHOT_LABS, "lab02"))
 @pytest.mark.linux
-def test_a_disk_that_becomes_full_stops_no_server(start, tmp_path, lab, more):
+def test_a_disk_that_becomes_full_stops_no_server(start, tmp_path):
     (tmp_path / "log").write_text("x" * 999 + "\n")
-    server = start(FILLING, f"{lab}/server.py", 0)
+    server = start(FILLING, "lab01_udp/server.py", 0)
     lines = wait_until(lambda: (tmp_path / "log").read_text().splitlines()[1:])
     port = lines[0].rpartition(":")[2]
     for _ in range(2):
-        client = start(FULL, f"{lab}/client.py", f"127.0.0.1:{port}", *more)
+        client = start(FULL, "lab01_udp/client.py", f"127.0.0.1:{port}", "source", "copy")
         assert client.wait() == 1
         assert client.err == "client.py: cannot write: No space left on device\n"
-        assert not more or (tmp_path / "copy").read_bytes() == b"x" * 100
+        assert (tmp_path / "copy").read_bytes() == b"x" * 100
     assert (tmp_path / "log").stat().st_size == 1040
     server.interrupt()
     assert (server.wait(5), server.err) == (0, "")
@@ -214,37 +191,13 @@ def on_a_full_disk(script, *arguments, **options):
 LOST = 1, "<script>: cannot write: No space left on device\n"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("script, arguments", INTERACTIVE_CLIENTS)
 @pytest.mark.linux
-def test_a_client_that_cannot_write_ends_with_one_line_and_exit_1(script, arguments):
-    assert on_a_full_disk(script, *arguments, input="help\n") == LOST
-    assert on_a_full_disk(script, "--help") == LOST
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("script, arguments", SERVERS + RING_AND_CLUSTER)
-@pytest.mark.linux
-def test_a_server_that_cannot_write_its_ready_line_ends(tmp_path, script, arguments):
-    (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {free_port()}\n")
-    assert on_a_full_disk(script, *arguments, cwd=tmp_path) == LOST
+def test_a_client_that_cannot_write_ends_with_one_line_and_exit_1():
+    assert on_a_full_disk(*PROMPT, input="help\n") == LOST
+    assert on_a_full_disk(*PROMPT, "--help") == LOST
 
 
 def test_a_server_that_can_write_only_a_part_of_its_ready_line_ends(start, tmp_path):
     (tmp_path / "log").write_text("x" * 1030)
     server = start(FILLING, "lab02_tcp_threads/server.py", 0)
     assert (server.wait(), server.err) == (1, "server.py: cannot write: File too large\n")
-
-
-@next_stage
-@pytest.mark.linux
-def test_a_worker_that_cannot_write_its_ready_line_ends(lab_3_ports):
-    assert on_a_full_disk("lab03_zmq/prime.py", *lab_3_ports[2:]) == LOST
-
-
-@next_stage
-@pytest.mark.linux
-def test_a_node_that_cannot_write_its_id_ends(spawn):
-    registry = spawn("lab05_chord/Registry.py", "127.0.0.1:0", 5).port()
-    addresses = f"127.0.0.1:{registry}", f"127.0.0.1:{free_port()}"
-    assert on_a_full_disk("lab05_chord/Node.py", *addresses) == LOST

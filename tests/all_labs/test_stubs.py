@@ -1,6 +1,5 @@
 """Labs 4 to 6: a script compiles its .proto in place, and only when it has to."""
 
-import functools
 import os
 import shutil
 import subprocess
@@ -9,12 +8,10 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import SCRIPTS
 from tests.support.edits import change, copy_to_edit
-from tests.support.marks import next_stage, one_now
 
+pytestmark = pytest.mark.slow
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
-WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
 NO_COMPILER = "import sys; sys.modules['grpc_tools.protoc'] = None"
 FIELDS = "import server; print(*server.messages.SplitReply.DESCRIPTOR.fields_by_name)"
 
@@ -28,24 +25,17 @@ def folder(tmp_path):
 
 @pytest.fixture(scope="module")
 def with_fresh_stubs(tmp_path_factory):
-    """Return a function that gives a copy of a lab with fresh stubs."""
-
-    @functools.cache
-    def copy_of(name):
-        lab = copy_to_edit(ROOT / name, tmp_path_factory.mktemp("compiled") / name)
-        (proto,) = lab.glob("*.proto")
-        code = f"with proto_stubs.up_to_date({proto.name!r}): pass"
-        output(lab, f"from network import proto_stubs\n{code}")
-        return lab
-
-    return copy_of
+    """Return a copy of lab 4 with fresh stubs."""
+    lab = copy_to_edit(ROOT / "lab04_grpc", tmp_path_factory.mktemp("compiled") / "lab04_grpc")
+    output(lab, "import server")
+    return lab
 
 
 @pytest.fixture
 def compiled_folder(folder, with_fresh_stubs):
     """Return `folder` with fresh stubs. To copy them is much faster than to compile them."""
     for stub in STUBS:
-        shutil.copy(with_fresh_stubs("lab04_grpc") / stub, folder)
+        shutil.copy(with_fresh_stubs / stub, folder)
     return folder
 
 
@@ -65,7 +55,6 @@ def stubs_in(folder):
     return sorted(path.name for path in folder.glob("*_pb2*"))
 
 
-@next_stage
 def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folder):
     servers = [spawn(folder / "server.py", 0) for _ in range(6)]
     assert len({server.port() for server in servers}) == 6
@@ -75,12 +64,8 @@ def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folde
     assert "class SplitReply" in (folder / "service_pb2.pyi").read_text()
 
 
-@pytest.mark.parametrize("script", one_now(*WITH_GRPC))
-def test_with_fresh_stubs_a_script_does_not_import_the_compiler(
-    spawn, patched, with_fresh_stubs, script
-):
-    lab, name = script.split("/")
-    assert spawn(with_fresh_stubs(lab) / name, "--help", env=patched(NO_COMPILER)).wait() == 0
+def test_with_fresh_stubs_a_script_does_not_import_the_compiler(spawn, patched, compiled_folder):
+    assert spawn(compiled_folder / "server.py", "--help", env=patched(NO_COMPILER)).wait() == 0
 
 
 def test_an_edit_counts_whatever_the_times_and_sizes_of_the_files(folder):
@@ -96,7 +81,7 @@ def test_an_edit_counts_whatever_the_times_and_sizes_of_the_files(folder):
 
 
 @pytest.mark.parametrize(
-    "name", one_now("grpc_tools.grpc_version.VERSION", "google.protobuf.__version__"), ids=str
+    "name", ["grpc_tools.grpc_version.VERSION", "google.protobuf.__version__"], ids=str
 )
 def test_stubs_are_made_anew_for_another_version(folder, name):
     output(folder, f"import {name.rpartition('.')[0]}; {name} = '1.60.99'; import server")
@@ -105,7 +90,7 @@ def test_stubs_are_made_anew_for_another_version(folder, name):
     assert not any("1.60.99" in (folder / stub).read_text() for stub in STUBS)
 
 
-@pytest.mark.parametrize("stub", one_now(*STUBS))
+@pytest.mark.parametrize("stub", STUBS)
 def test_a_stub_that_is_cut_short_or_edited_is_made_anew(compiled_folder, stub):
     whole = (compiled_folder / stub).read_bytes()
     for damaged in (whole[:300], b"", whole.replace(b"import", b"imprt", 1)):
@@ -114,7 +99,6 @@ def test_a_stub_that_is_cut_short_or_edited_is_made_anew(compiled_folder, stub):
         assert (compiled_folder / stub).read_bytes() == whole
 
 
-@next_stage
 def test_stubs_that_another_script_has_written_within_the_same_second_are_found(folder):
     code = """if True:
         import os, subprocess, sys
@@ -127,7 +111,6 @@ def test_stubs_that_another_script_has_written_within_the_same_second_are_found(
     assert output(folder, f"{code}\n{FIELDS}", PYTHONPATH=str(folder)) == "number parts"
 
 
-@next_stage
 def test_stubs_from_protoc_itself_do_not_hide_a_later_edit(folder):
     outputs = "--python_out=.", "--grpc_python_out=.", "--pyi_out=."
     assert not python(folder, "-m", "grpc_tools.protoc", "-I.", *outputs, "service.proto").stderr
@@ -152,7 +135,6 @@ def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
     assert output(folder, code) == "minute"
 
 
-@next_stage
 def test_an_import_in_a_comment_does_not_count_and_a_string_begins_no_comment(folder):
     (folder / "draft.proto").write_text("This does not compile.")
     (folder / "clock.proto").write_text('syntax = "proto3"; message Time { int32 hour = 1; }')
@@ -168,7 +150,6 @@ def test_an_import_in_a_comment_does_not_count_and_a_string_begins_no_comment(fo
     assert stubs_in(folder) == ["clock_pb2.py", "clock_pb2.pyi", "clock_pb2_grpc.py", *STUBS]
 
 
-@next_stage
 def test_stubs_are_written_although_the_temporary_folder_is_missing(folder):
     before = set(os.listdir(folder))
     code = f"import tempfile; tempfile.tempdir = 'missing'; {FIELDS}"
@@ -176,7 +157,6 @@ def test_stubs_are_written_although_the_temporary_folder_is_missing(folder):
     assert set(os.listdir(folder)) - before - {"__pycache__"} == set(STUBS)
 
 
-@next_stage
 @pytest.mark.linux
 @pytest.mark.parametrize(
     "size, is_read_only, starts", [("8k", False, True), ("8k", True, False), ("64k", True, True)]
@@ -216,7 +196,6 @@ def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(
     assert not list(temporary.iterdir())
 
 
-@next_stage
 def test_threads_that_compile_at_once_keep_the_working_directory(folder):
     temporary = folder / "a:b"
     temporary.mkdir()
@@ -233,7 +212,6 @@ def test_threads_that_compile_at_once_keep_the_working_directory(folder):
     assert output(folder, code, TMPDIR=str(temporary)) == str(folder / "cli")
 
 
-@next_stage
 def test_the_working_directory_may_be_one_that_cannot_be_read(folder):
     """As the home of another user is."""
     code = """if True:
@@ -264,11 +242,11 @@ def test_a_missing_proto_is_one_line(folder):
 
 @pytest.mark.parametrize(
     "command",
-    one_now(
+    [
         "lab05_chord/Node.py 127.0.0.1:1 127.0.0.1:0",
         "lab06_raft/server.py 0",
         "lab06_raft/client.py",
-    ),
+    ],
 )
 def test_a_protobuf_that_is_older_than_the_compiler_is_one_line(patched, tmp_path, command):
     for lab in "lab05_chord", "lab06_raft":
@@ -279,7 +257,6 @@ def test_a_protobuf_that_is_older_than_the_compiler_is_one_line(patched, tmp_pat
     assert "pip install --upgrade grpcio-tools" in done.stderr
 
 
-@next_stage
 def test_a_grpcio_that_is_older_than_the_compiler_is_one_line(spawn, patched, folder):
     process = spawn(folder / "server.py", 0, env=patched("import grpc; grpc.__version__ = '1.5.1'"))
     assert process.wait() == 1 and process.err.count("\n") == 1 and "grpcio>=" in process.err

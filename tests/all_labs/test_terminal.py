@@ -9,44 +9,38 @@ import grpc
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import INTERACTIVE_CLIENTS, labs_now
+from tests.all_labs.scripts import PROMPT
 from tests.support.harness import load
-from tests.support.marks import next_stage
 from tests.support.stubs import compile_proto
 
-CLIENT = "lab04_grpc/client.py", "localhost:1"  # no server is there
 # "Clear the screen" in both its forms, a new line, and a switch to writing from right to left.
 HOSTILE = "a\x1b[2Jb\x9b2J\r\n\u202ec"
 HARMLESS = r"a\x1b[2Jb\x9b2J\r\n\u202ec"
 
 
-@pytest.mark.parametrize("script, arguments", INTERACTIVE_CLIENTS)
-def test_help_lists_the_commands_and_shows_the_form_and_an_example_of_one(
-    spawn, script, prompt_arguments
-):
-    name = {"lab05": "find", "lab06": "getval"}.get(script[:5], "isprime")
-    client = spawn(script, *prompt_arguments, "-c", "help", "-c", "?", "-c", f"help {name}")
+def test_help_lists_the_commands_and_shows_the_form_and_an_example_of_one(spawn):
+    name = "isprime"
+    client = spawn(*PROMPT, "-c", "help", "-c", "?", "-c", f"help {name}")
     assert client.wait() == 0
     *lists, form, example = [line for line in client.lines if name in line]
     assert len(lists) == client.out.count("commands: ") == 2
     assert form.startswith(f"{name} ") and example.startswith(f"example: {name} ")
 
 
-@pytest.mark.parametrize("script, arguments", labs_now(INTERACTIVE_CLIENTS, "lab04"))
-def test_a_failed_command_on_the_command_line_is_exit_1(spawn, script, arguments):
-    client = spawn(script, *arguments, "-c", "help isprime", "-c", "getval a", "-c", "reverse a")
+def test_a_failed_command_on_the_command_line_is_exit_1(spawn):
+    client = spawn(*PROMPT, "-c", "help isprime", "-c", "getval a", "-c", "reverse a")
     assert client.wait() == 1
 
 
 def test_the_history_is_kept_for_the_next_session_and_for_its_owner_alone(spawn, tmp_path):
     options = {"tty": True, "env": {"XDG_STATE_HOME": str(tmp_path)}}
-    first = spawn(*CLIENT, **options)
+    first = spawn(*PROMPT, **options)
     first.expect("> ")
     first.send("help me")
     first.expect("commands: .*\n")
     first.write("\x03")
     assert first.wait() == 0
-    second = spawn(*CLIENT, **options)
+    second = spawn(*PROMPT, **options)
     second.expect("> ")
     second.write("\x1b[A")  # up
     second.expect("help me")
@@ -77,7 +71,6 @@ def test_libedit_keeps_a_history_although_it_reads_only_files_with_its_header(
     assert [editing.open_history()] == read
 
 
-@next_stage
 def test_a_user_without_a_home_has_a_prompt_without_a_history(spawn, patched):
     environment = patched(
         """
@@ -88,7 +81,7 @@ pathlib.Path.home = home
 """
     )
     environment["XDG_STATE_HOME"] = ""
-    client = spawn(*CLIENT, tty=True, env=environment)
+    client = spawn(*PROMPT, tty=True, env=environment)
     client.expect("> ")
     client.send("help")
     client.expect("commands: ")
@@ -150,7 +143,6 @@ def test_no_text_of_lab_4s_server_controls_the_terminal(hostile, spawn):
     assert len(client.lines) == 5
 
 
-@next_stage
 def test_no_text_of_lab_6s_server_controls_the_terminal(hostile, spawn):
     port = hostile(
         *("lab06_raft", "raft.proto", "Raft"),

@@ -9,7 +9,6 @@ from labtools.catalog import ROOT
 from tests.lab03.parts import Parts
 from tests.support.edits import copy_to_edit
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE, next_stage
 
 
 @pytest.fixture
@@ -34,7 +33,7 @@ def expect_traceback(script):
     "expression, command",
     [
         ("request.text[::-1]", "reverse a"),
-        pytest.param("request.num", "isprime 7", marks=NEXT_STAGE),
+        ("request.num", "isprime 7"),
     ],
 )
 def test_an_error_in_a_handler_is_printed_and_the_server_goes_on(
@@ -46,7 +45,6 @@ def test_an_error_in_a_handler_is_printed_and_the_server_goes_on(
     assert client.wait() == 1 and "number: 1" in client.lines
 
 
-@next_stage
 def test_an_error_in_a_stream_of_requests_is_printed(spawn, broken, lab_4_port):
     client = broken("lab04_grpc/client.py", "messages.IsPrimeRequest")
     expect_traceback(spawn(client, f"127.0.0.1:{lab_4_port}", "-c", "isprime 7"))
@@ -69,7 +67,6 @@ def test_a_caller_that_gives_up_during_the_reply_is_no_programming_error(error, 
     assert load(ROOT / "lab06_raft/network/rpc.py").is_our_error(record) == is_ours
 
 
-@next_stage
 def test_an_error_in_lab_3s_thread_for_answers_is_printed(spawn, broken):
     parts = Parts(spawn)
     parts.server()

@@ -9,7 +9,6 @@ import zmq
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import wait_for_followers
-from tests.support.marks import next_stage, one_now
 
 STAMP = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} "
 
@@ -27,7 +26,7 @@ def all_have_the_time(server):
     assert all(re.match(STAMP, line) for line in server.err.splitlines()), server.err
 
 
-@pytest.mark.parametrize("verbose", one_now(["--verbose"], []))
+@pytest.mark.parametrize("verbose", [["--verbose"], []])
 def test_lab_1_logs_each_upload(spawn, tmp_path, verbose):
     (tmp_path / "file").write_bytes(b"x" * 5000)
     server = spawn("lab01_udp/server.py", 0, "--dir", tmp_path, *verbose)
@@ -45,7 +44,7 @@ def test_lab_1_logs_each_upload(spawn, tmp_path, verbose):
     assert re.fullmatch(expected, server.err)
 
 
-@pytest.mark.parametrize("verbose", one_now(["--verbose"], []))
+@pytest.mark.parametrize("verbose", [["--verbose"], []])
 def test_lab_2_logs_each_client_and_number(spawn, verbose):
     server = spawn("lab02_tcp_threads/server.py", 0, *verbose)
     client = spawn("lab02_tcp_threads/client.py", f"127.0.0.1:{server.port()}", 7, 8)
@@ -85,7 +84,6 @@ def test_lab_3_logs_each_line_and_worker(spawn):
     assert len(server.lines) == 1
 
 
-@next_stage
 def test_lab_3s_workers_log_when_the_server_goes_and_comes_back(spawn):
     ports = [free_port() for _ in range(4)]
     server = spawn("lab03_zmq/server.py", *ports)
@@ -146,7 +144,6 @@ def test_lab_6_logs_elections_commands_and_peers(spawn, config):
 SHUT = ["sh", "-c", 'exec "$0" "$@" 2>&-', sys.executable]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [{"deaf": True}, {"interpreter": SHUT}], ids=["full", "gone"])
 def test_a_stderr_that_is_full_or_gone_stops_no_server(spawn, options):
     server = spawn("lab02_tcp_threads/server.py", 0, "--verbose", **options)
@@ -157,7 +154,6 @@ def test_a_stderr_that_is_full_or_gone_stops_no_server(spawn, options):
     assert server.wait() == 0
 
 
-@pytest.mark.slow
 def test_lab_5_logs_nodes_and_commands(spawn):
     registry = spawn("lab05_chord/Registry.py", "127.0.0.1:0", 5, "--verbose")
     address = f"127.0.0.1:{registry.port()}"

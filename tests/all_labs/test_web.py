@@ -70,6 +70,7 @@ FOREIGN = [
 PAGE, *OTHERS = ("GET", "/"), ("GET", "/watch.js"), ("GET", "/events"), ("POST", "/do/echo", "{}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "request_line, headers",
     [*((PAGE, headers) for headers in FOREIGN), *((other, FOREIGN[4]) for other in OTHERS)],
@@ -82,12 +83,14 @@ def test_a_foreign_host_or_origin_is_refused(server, request_line, headers):
     assert f"Refused: the {name} {value!r}" in body.decode()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("host", ["localhost:9006", "127.0.0.1", "[::1]:9006", "raft.localhost:81"])
 def test_a_page_may_do_things_through_a_tunnel_from_another_port(server, host):
     assert ask(server, "GET", "/", Host=host)[0] == 200
     assert ask(server, "POST", "/do/echo", "{}", Host=host, Origin=f"http://{host}")[0] == 200
 
 
+@pytest.mark.slow
 def test_two_hosts_or_a_foreign_origin_beside_its_own_are_refused(server):
     own = f"127.0.0.1:{server.port}"
     for more in (f"Host: {own}", f"Origin: http://{own}\r\nOrigin: http://evil.example"):
@@ -101,6 +104,7 @@ def test_only_port_80_may_be_left_out():
     assert web.own_hosts(80)[2:] == ["127.0.0.1", "localhost"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["127.0.0.1", "localhost"])
 def test_its_own_page_may_do_things_under_both_names(server, name):
     own = {"Host": f"{name}:{server.port}", "Origin": f"http://{name}:{server.port}"}
@@ -108,6 +112,7 @@ def test_its_own_page_may_do_things_under_both_names(server, name):
     assert ask(server, "POST", "/do/echo", '{"a": "<b>"}', **own)[:2] == (200, b'{"a": "<b>"}')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "path, name, kind",
     [
@@ -127,6 +132,7 @@ def test_the_files_of_the_page_come_with_their_type_and_a_strict_policy(server, 
     assert "unsafe" not in headers["Content-Security-Policy"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "path",
     [
@@ -139,6 +145,7 @@ def test_no_other_file_is_served(server, path):
     assert status == 404 and b"secret" not in body
 
 
+@pytest.mark.slow
 def test_it_listens_on_loopback_alone(server):
     assert server.socket.getsockname()[0] == "127.0.0.1"
 
@@ -146,6 +153,7 @@ def test_it_listens_on_loopback_alone(server):
 # --- Actions ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "path, body, status",
     [
@@ -164,6 +172,7 @@ def test_an_action_gets_an_object_of_bounded_size(server, path, body, status):
     assert ask(server, "POST", path, body)[0] == status
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "length, status", [("", 411), ("-1", 411), ("1e3", 411), ("9" * 5000, 413)]
 )
@@ -177,6 +186,7 @@ def test_a_length_that_is_none_or_too_large_is_refused_before_the_body(server, l
         assert b" %d " % status in link.makefile("rb").readline()
 
 
+@pytest.mark.slow
 def test_the_reason_of_a_refused_action_is_json(server):
     status, body, headers = ask(server, "POST", "/do/echo", '{"wrong": 1}')
     assert (status, json.loads(body)) == (400, {"error": "<b>wrong</b>"})
@@ -187,6 +197,7 @@ def test_the_reason_of_a_refused_action_is_json(server):
 # --- Events ---
 
 
+@pytest.mark.slow
 def test_a_new_page_gets_the_latest_events_and_then_all_that_follow(server):
     for number in range(5):
         server.feed.publish({"n": number})
@@ -197,6 +208,7 @@ def test_a_new_page_gets_the_latest_events_and_then_all_that_follow(server):
         assert json.loads(first()) == json.loads(second()) == {"n": "a\nb"}
 
 
+@pytest.mark.slow
 def test_without_events_a_page_hears_that_the_server_is_alive(server):
     with reading(server) as event:
         assert event() == b"1\n"
@@ -210,6 +222,7 @@ def test_a_reader_that_is_slow_misses_what_is_no_longer_kept():
     assert feed.read(5, 0) == (5, b"")
 
 
+@pytest.mark.slow
 def test_more_connections_than_allowed_are_closed_until_others_end(server):
     with contextlib.ExitStack() as pages:
         events = [pages.enter_context(reading(server)) for _ in range(4)]

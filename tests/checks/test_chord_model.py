@@ -9,7 +9,6 @@ from labtools.checks.lab05 import concurrency, fingers, handoffs, keys, model, t
 from labtools.checks.lab05.steps import Answer, Ask, Key, Table
 from labtools.checks.lab05.topology import Topology
 from tests.checks.memory_chord import Ring, changed, failures
-from tests.support.marks import next_stage, one_now
 
 ROUTES = fingers.lookup_takes_the_farthest_finger
 SAVES = keys.save_goes_to_the_owner
@@ -83,7 +82,7 @@ def test_the_small_rings_have_a_node_at_each_end(m):
     assert {0, 2**m - 1} <= {*Ring(m, 4).texts}
 
 
-@pytest.mark.parametrize("read", one_now("get", "find"))
+@pytest.mark.parametrize("read", ["get", "find"])
 @pytest.mark.parametrize(
     "old, new, check, is_harmful",
     [
@@ -122,7 +121,6 @@ def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
         assert check.__name__ in failure.notes.set_up_by, (other.__name__, failure.steps)
 
 
-@next_stage
 @pytest.mark.parametrize(
     "old, new, dropped",
     [

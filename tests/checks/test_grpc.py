@@ -121,6 +121,7 @@ def test_a_mistake_in_a_proto_is_reported_with_its_line(tmp_path):
     assert "raft.proto:3" in Services(tmp_path).complaint
 
 
+@pytest.mark.slow
 def test_a_relay_draws_what_it_passes_on_and_what_it_loses(scene, services):
     (vote,) = services.methods
     reply = build(vote.output_type, 7, True).SerializeToString()

@@ -123,10 +123,12 @@ def check_with(scene, monkeypatch):
     return run
 
 
+@pytest.mark.slow
 def test_a_server_that_is_wrong_only_about_lists_mixes_no_answers(check_with):
     check_with(lambda lane, numbers: [sentence(numbers[-1])])
 
 
+@pytest.mark.slow
 def test_a_server_that_mixes_only_open_streams_has_no_excuse(check_with):
     lanes = []
 
@@ -140,6 +142,7 @@ def test_a_server_that_mixes_only_open_streams_has_no_excuse(check_with):
     assert failed.value.notes.set_up_by is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "words, excuses",
     [(slice(None), ["each_number_has_an_answer_in_order"]), (slice(1, None), None)],

@@ -36,6 +36,7 @@ def random_call(scene, services, rng, began):
     return SimpleNamespace(name=name, term=term, sender=sender, began=began, counts=counts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_only_the_own_requests_of_this_cluster_s_servers_count(scene, services, seed):
     rng = random.Random(seed)

@@ -17,7 +17,7 @@ from labtools.checks.lab06b.succession import each_election_resets_the_indexes
 from labtools.grading.loader import known
 from labtools.rules.specs.lab6 import AppendEntries
 from tests.checks.memory_raft import MemoryLink, core, failure_of
-from tests.support.marks import next_stage, seeds
+from tests.support.seeds import seeds
 
 RIGHT = core()
 NO_EMPTY_ENTRY = "        self.log.append([Entry(term)])\n", ""
@@ -94,7 +94,6 @@ def test_a_grader_that_is_delayed_is_never_certain_of_a_right_server_s_fault(lab
     assert not final, summary(final)
 
 
-@next_stage
 @pytest.mark.parametrize(
     "old, new, check, is_harmful",
     [
@@ -207,7 +206,6 @@ def test_a_bug_of_the_log_shows_its_harm_in_its_check(old, new, check):
     assert any(isinstance(failed, Unsafe) for failed in found)
 
 
-@next_stage
 @pytest.mark.parametrize(
     "old, role",
     [
@@ -236,7 +234,6 @@ def test_a_wrong_refusal_is_left_to_the_check_of_r7_if_going_back_repairs_the_lo
     assert all(failed.notes.set_up_by == [compares] for failed in found.values())
 
 
-@next_stage
 @pytest.mark.parametrize("lab, check", [(6, "all_know_the_leader"), (REPLICATION, ELECTIONS)])
 def test_a_server_must_name_its_leader_before_it_has_ever_voted(lab, check):
     class Mute(RIGHT):
@@ -259,7 +256,6 @@ def test_a_server_that_gives_no_vote_is_not_told_to_name_one():
     assert "one_vote_in_a_term" in failed.notes.set_up_by
 
 
-@next_stage
 @pytest.mark.parametrize("least, is_right", [(1, True), (0, False)])
 def test_two_refusals_must_not_take_the_next_index_below_1(least, is_right):
     kind = core(

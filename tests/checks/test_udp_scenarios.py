@@ -8,7 +8,6 @@ from labtools.checks.lab01.fake_client import FIRST, START, FakeClient, Server
 from labtools.checks.lab01.protocol import STALLED
 from labtools.grading.loader import known
 from tests.checks.memory_udp import World
-from tests.support.marks import one_now
 
 CHECKS = known.get(1).checks
 NEED_PROCESSES = {"command_lines", "own_programs_survive_a_bad_network"}
@@ -109,7 +108,7 @@ def failure_of(monkeypatch, name, *edits):
     return caught.value
 
 
-@pytest.mark.parametrize("dropped", one_now("", *LACKING))
+@pytest.mark.parametrize("dropped", ["", *LACKING])
 def test_the_right_programs_of_a_task_pass(monkeypatch, dropped):
     world = World(monkeypatch, *LACKING.get(dropped, []))
     for name in sorted(CHECKS.keys() - NEED_PROCESSES - set(dropped.split())):

@@ -72,6 +72,7 @@ def test_the_threads_of_the_client_are_not_those_of_the_server(tmp_path):
     assert uses_thread(names(tmp_path, starts, {}))
 
 
+@pytest.mark.slow
 def test_our_parsing_prints_no_warning_about_a_source():
     parsing = "from labtools.common.parsing import tree_of; assert tree_of(input()).body"
     command = [sys.executable, "-c", parsing]

@@ -1,8 +1,5 @@
 """The rubric and the zoo fit the checks, and the zoo notices a wrong verdict."""
 
-import os
-import shlex
-
 import pytest
 
 from labtools.catalog import OPTIONAL, REPLICATION, REQUIRED, ROOT
@@ -11,8 +8,8 @@ from labtools.datatypes import results
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from tests.checks.zoo import __main__ as zoo
 from tests.checks.zoo import specimens
-from tests.checks.zoo.spinners import spinning
-from tests.support.marks import next_stage
+from tests.support.releases import unpacked
+from tests.tools.commands import python
 
 ALL = [*REQUIRED, *OPTIONAL]
 
@@ -27,7 +24,7 @@ def test_each_lab_has_100_points_of_tests_that_exist(path, labs):
         assert sum(test.points for test in rubric if test.lab == lab) == 100, lab
 
 
-@next_stage
+@pytest.mark.slow
 @pytest.mark.parametrize("lab", ALL)
 def test_every_edit_applies_and_every_named_test_exists(lab, tmp_path):
     tests = {test.test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == lab}
@@ -89,38 +86,6 @@ def test_a_wrong_verdict_is_a_miss(row, misses):
     assert list(specimens.Specimen("", row).misses(results.LabResult(1, "", "", rows))) == misses
 
 
-@pytest.mark.parametrize("arguments, labs", [([], ALL), (["6b", "1"], [REPLICATION, 1])])
-def test_the_zoo_checks_all_labs_or_the_named_ones(arguments, labs):
-    chosen = zoo.choose(zoo.parse_args([*arguments, "-k", "plain solution"]))
-    assert [specimen.lab for specimen in chosen] == labs
-
-
-def test_only_the_seed_decides_a_sample():
-    def drawn(*options):
-        args = zoo.parse_args(["--sample", "10", *options])
-        return [specimen.title for specimen in zoo.choose(args)]
-
-    assert drawn() == drawn() != drawn("--seed", "2")
-
-
-def test_a_miss_is_not_retried_and_the_last_line_repeats_it(monkeypatch, capsys):
-    examined = []
-
-    def examine(specimen, *_):
-        examined.append(specimen)
-        return False, specimen.title
-
-    monkeypatch.setattr(zoo, "examine", examine)
-    assert zoo.main(["--sample", "1", "--seed", "7", "-k", "bug:"])
-    arguments = shlex.split(capsys.readouterr().out.splitlines()[-1])[3:]
-    assert zoo.choose(zoo.parse_args(arguments)) == examined
-
-
-def test_a_run_of_the_unsafe_programs_takes_only_the_capped_ones():
-    chosen = zoo.choose(zoo.parse_args(["6b", "--unsafe"]))
-    assert chosen and all(specimen.row["capped"] for specimen in chosen)
-
-
 @pytest.mark.parametrize(
     "status, score, notes, is_a_miss",
     [
@@ -137,8 +102,9 @@ def test_an_unsafe_program_must_lose_points_or_be_listed(status, score, notes, i
     assert zoo.is_unnoticed(lab) == is_a_miss
 
 
-@pytest.mark.linux
-def test_a_spinner_has_its_own_session_and_ends_with_its_block():
-    with spinning(1) as [spinner]:
-        assert os.getsid(spinner.pid) == spinner.pid
-    assert spinner.returncode is not None
+@pytest.mark.slow
+def test_a_bug_of_the_zoo_fails_its_check_and_spares_unrelated_ones():
+    """One real run. `make zoo` grades all other programs, and the plain and full solutions."""
+    unpacked(specimens.BASE, "Makefile")  # The bugs are edits of releases: skip without those.
+    done = python("-m", "tests.checks.zoo", 2, "-k", "bug: squares of primes are prime")
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -11,7 +11,6 @@ from labtools.catalog import plain_folder
 from labtools.common.ports import free_port, listens
 from tests.grading.scripted import scores
 from tests.support.edits import copy_to_edit
-from tests.support.marks import one_now
 from tests.tools.commands import labs, python, score
 from tests.tools.watched import VOTES_TWICE, plain
 
@@ -33,6 +32,7 @@ def test_each_command_has_a_run_in_this_file(command):
     assert any(name.startswith(f"test_labs_{command}_") for name in globals())
 
 
+@pytest.mark.slow
 def test_labs_new_writes_a_task_and_a_starter_that_fails_its_check(tmp_path):
     done = labs("new", 1, tmp_path / "lab1")
     assert done.returncode == 0, done.stderr
@@ -42,7 +42,8 @@ def test_labs_new_writes_a_task_and_a_starter_that_fails_its_check(tmp_path):
     assert "TODO" in checked.stdout
 
 
-@pytest.mark.parametrize("lab", one_now(*CHECKS))
+@pytest.mark.slow
+@pytest.mark.parametrize("lab", CHECKS)
 def test_labs_check_passes_a_plain_solution(lab):
     done = labs("check", lab, plain_folder(lab), "--only", CHECKS[lab])
     assert done.returncode == 0, done.stdout + done.stderr
@@ -66,18 +67,21 @@ def test_labs_cluster_shows_a_server_s_output_and_a_client_s_call_on_its_page(wa
     run.shows("rows", "client calls server 0")
 
 
+@pytest.mark.slow
 def test_labs_simulate_finds_a_server_that_votes_twice(tmp_path):
     done = labs("simulate", plain(tmp_path, "lab6", VOTES_TWICE), "--runs", 50)
     assert done.returncode == 1, done.stdout + done.stderr
     assert done.stdout.startswith("FAIL  A server votes once in a term")
 
 
+@pytest.mark.slow
 def test_labs_scenarios_runs_the_scenarios_of_its_lab_and_passes_options_on():
     done = labs("scenarios", plain_folder("6b"), "-k", "split")
     assert done.returncode == 0, done.stdout + done.stderr
     assert "1 passed, 4 deselected" in done.stdout
 
 
+@pytest.mark.slow
 def test_labs_demo_shows_a_lab_at_work():
     done = labs("demo", 4)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -102,6 +106,7 @@ def test_labs_watch_serves_a_page_of_the_ring_and_one_of_the_cluster(start):
     assert both.wait() == 0, both.transcript()
 
 
+@pytest.mark.slow
 def test_labs_kit_writes_a_folder_with_its_own_labs_command(tmp_path):
     done = labs("kit", tmp_path / "kit")
     assert done.returncode == 0, done.stderr
@@ -110,6 +115,7 @@ def test_labs_kit_writes_a_folder_with_its_own_labs_command(tmp_path):
     assert commands == ["check", "ring", "cluster", "simulate", "scenarios", "grade"]
 
 
+@pytest.mark.slow
 def test_labs_rubric_writes_100_points_for_a_lab(tmp_path):
     done = labs("rubric", tmp_path / "rubric.json", "--labs", 1)
     assert done.returncode == 0, done.stderr
@@ -117,6 +123,7 @@ def test_labs_rubric_writes_100_points_for_a_lab(tmp_path):
     assert sum(row["points"] for row in rubric) == 100
 
 
+@pytest.mark.slow
 def test_labs_grade_marks_a_class_of_one_by_a_rubric_of_one_check(tmp_path):
     copy_to_edit(plain_folder(1), tmp_path / "subs/ann/lab1")
     rubric = tmp_path / "rubric.csv"
@@ -127,6 +134,7 @@ def test_labs_grade_marks_a_class_of_one_by_a_rubric_of_one_check(tmp_path):
     assert scores(tmp_path / "out") == {"ann": 7}
 
 
+@pytest.mark.slow
 def test_labs_author_writes_a_lab_that_gives_out_a_starter(tmp_path):
     done = labs("author", "new", tmp_path / "mine")
     assert done.returncode == 0, done.stderr

@@ -41,7 +41,6 @@ def test_attach_waits_at_a_breakpoint_in_the_failing_scenario_and_gives_no_mark(
     assert "Expected: Get returns new" in check.out and "points" not in check.out
 
 
-@pytest.mark.slow
 def test_attach_warns_if_the_failure_does_not_come_again(spawn, folders, tmp_path):
     # The same code draws the same port, which the test above may be using.
     check = attached(spawn, *folders, "--only", "overwrites", "--seed", 2)
@@ -54,7 +53,6 @@ def test_attach_warns_if_the_failure_does_not_come_again(spawn, folders, tmp_pat
     assert "has not come again. If you have changed" in said and "All steps" not in said
 
 
-@pytest.mark.slow
 def test_attach_begins_again_if_rafts_timer_ran_out_at_an_early_breakpoint(spawn, tmp_path):
     head = "-> pb.RequestVoteReply:\n"
     work = planted(tmp_path, 6, "server.py", head, f"{head}        breakpoint()\n")
@@ -72,7 +70,6 @@ def test_attach_begins_again_if_rafts_timer_ran_out_at_an_early_breakpoint(spawn
     assert check.wait() == 0 and "All steps were right" in check.out
 
 
-@pytest.mark.slow
 def test_enter_ends_the_wait_for_an_ack_that_never_comes(spawn, tmp_path):
     work = planted(tmp_path, 1, "server.py", "KEEP_FINISHED = 1.0", "KEEP_FINISHED = -1")
     check = attached(spawn, 1, work, "--only", "finished_session_is_kept")
@@ -83,7 +80,6 @@ def test_enter_ends_the_wait_for_an_ack_that_never_comes(spawn, tmp_path):
     assert check.wait() == 1
 
 
-@pytest.mark.slow
 def test_a_worker_may_stay_at_a_breakpoint_beyond_the_usual_time(spawn, tmp_path):
     work = planted(tmp_path, 2, "server.py", 'rest = b""', 'breakpoint(); rest = b""')
     check = attached(spawn, 2, work, "--only", "other_numbers")
@@ -93,7 +89,6 @@ def test_a_worker_may_stay_at_a_breakpoint_beyond_the_usual_time(spawn, tmp_path
     assert check.wait() == 0
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="It sends SIGINT.")
 @pytest.mark.parametrize("hangs", [False, True])
 def test_after_ctrl_c_the_process_must_end_and_not_only_its_port(spawn, tmp_path, hangs):
@@ -115,7 +110,6 @@ def test_after_ctrl_c_the_process_must_end_and_not_only_its_port(spawn, tmp_path
     assert check.wait() == hangs and server.running == hangs
 
 
-@pytest.mark.slow
 def test_a_kill_comes_before_an_election_can_save_the_state(spawn, tmp_path):
     work = planted(tmp_path, "6c", "server.py", "self.save()\n            return rec", "return rec")
     check = attached(spawn, "6c", work, "--only", "follower_saves")
@@ -124,7 +118,6 @@ def test_a_kill_comes_before_an_election_can_save_the_state(spawn, tmp_path):
     assert check.wait() == 1 and "Seen: it refuses a heartbeat" in check.out
 
 
-@pytest.mark.slow
 def test_a_process_outside_the_checks_directory_is_never_killed(spawn, tmp_path):
     work = planted(tmp_path, "6c", "server.py", "import os", "import os")
     check = attached(spawn, "6c", work, "--only", "follower_saves")
@@ -134,7 +127,6 @@ def test_a_process_outside_the_checks_directory_is_never_killed(spawn, tmp_path)
     assert check.wait() == 2 and server.running and "does not seem to run" in check.out
 
 
-@pytest.mark.slow
 def test_a_server_with_a_fixed_port_runs_from_the_checks_copy(spawn, tmp_path):
     work = planted(tmp_path, 1, "server.py", "int(sys.argv[1])", "12300")
     check = attached(spawn, 1, work, "--only", "start_is_acked")

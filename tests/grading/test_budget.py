@@ -13,7 +13,6 @@ from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
 from tests.grading.samples import put
 from tests.grading.scripted import scores
-from tests.support.marks import next_stage
 
 ANN = (1,)
 BOB = (2,)
@@ -195,7 +194,6 @@ def test_a_party_that_has_the_machine_goes_on_at_full_speed(turns):
     assert started(turns(rank=BOB, party="bob", kind="long")) == [True]
 
 
-@next_stage
 def test_an_interrupted_class_keeps_the_marks_of_its_first_students(spawn, tmp_path):
     seconds = {"a": 2, "b": 2, "c": 2, "d": 2, "e": 2, "f": 200}
     works = {f"subs/{name}/slow/server.py": f"{wait}\n" for name, wait in seconds.items()}

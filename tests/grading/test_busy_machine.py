@@ -119,8 +119,6 @@ while True:
 
 
 @pytest.mark.slow
-@pytest.mark.ci
-@pytest.mark.alone
 @pytest.mark.linux
 def test_a_program_that_causes_the_load_itself_gets_its_mark(tmp_path):
     files = {"adder/checks.py": ADDER, "adder/TASK.md": "", "adder/solution/server.py": ""}
@@ -136,6 +134,7 @@ def test_a_long_timeout_under_load_is_retried_and_may_pass():
     assert lab.score == lab.most and machine.alone["a"] == [False, False, True]
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 def test_only_a_process_that_still_wants_a_processor_is_starved(monkeypatch):
     monkeypatch.setattr(delays, "MAX_LATE", -1)
@@ -153,6 +152,7 @@ def test_only_a_process_that_still_wants_a_processor_is_starved(monkeypatch):
             child.kill()
 
 
+@pytest.mark.slow
 def test_the_grader_s_own_processes_are_no_load_of_others():
     with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as child:
         others = budget.times_of_others()

@@ -45,6 +45,7 @@ for _ in range(2):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot fork")
 def test_a_forked_worker_logs_the_lines_that_its_parent_has_run_too(tmp_path):
     steps, _ = traced(tmp_path, FORKING)
@@ -69,6 +70,7 @@ save("a"), save("a")
 """
 
 
+@pytest.mark.slow
 def test_logs_and_cached_stubs_are_routine_and_arithmetic_is_not(tmp_path):
     steps, _ = traced(tmp_path, CHATTY)
     in_functions = (step for step in steps if step.statement.function.name != "<module>")
@@ -104,6 +106,7 @@ class Store:
 """
 
 
+@pytest.mark.slow
 def test_lines_come_from_decorators_and_other_threads(folders, tmp_path, unhurried):
     put(tmp_path, {"work/server.py": re.sub("(?s)values = .*(?=def main)", INDIRECT, THREADS)})
     code_part = unhurried(*folders, "-x").rpartition("What server")[2]
@@ -112,6 +115,7 @@ def test_lines_come_from_decorators_and_other_threads(folders, tmp_path, unhurri
     assert "beats" not in earlier
 
 
+@pytest.mark.slow
 def test_a_wrong_datagram_shows_the_lines_before_it_was_sent(unhurried, tmp_path):
     work = planted(tmp_path, 1, "server.py", "int(seqno0) + 1}", "int(seqno0) + 2}")
     assert "int(seqno0) + 2}" in unhurried(1, work, "--only", "start_is_acked")
@@ -248,6 +252,7 @@ def test_a_wait_shows_the_server_s_own_work_and_no_handler_of_a_poll(
     assert "def RequestVote" not in code_part and "def GetVal" not in code_part
 
 
+@pytest.mark.slow
 def test_the_condition_that_has_decided_comes_before_lines_that_set_defaults(
     folders, tmp_path, unhurried, monkeypatch
 ):
@@ -289,8 +294,8 @@ def test_a_file_that_is_missing_shows_the_step_that_should_have_saved_it(unhurri
         (5, "the owner of an id is the node after it", "for i in ids if i > k"),
         (6, "a candidate that meets the leader of its term forgets", "self.voted_for = None"),
         (2, "prints the opposite", 'if answer == b"N" else'),
-        pytest.param(4, "ignores the delimiter", "request.text.split()", marks=pytest.mark.ci),
-        pytest.param(3, "the client ends after one line", "in range(1):", marks=pytest.mark.ci),
+        (4, "ignores the delimiter", "request.text.split()"),
+        (3, "the client ends after one line", "in range(1):"),
     ],
     ids=[
         "a condition on received data",

@@ -16,6 +16,7 @@ from tests.grading.failing import planted
 from tests.grading.samples import put
 from tests.support.edits import change_once
 
+pytestmark = pytest.mark.slow
 RUBRIC = read_rubric(DEFAULT_RUBRIC)
 HALF = 'def half(n):\n    """\n    >>> half(4)\n    2\n    """\n    {}\n'
 
@@ -204,7 +205,7 @@ def test_an_optional_gap_may_stay_open(examples_in, tmp_path):
         (HALF.format("pass") + "import sys; sys.exit('usage')", "SystemExit: usage"),
         (HALF.format("pass").replace("    2", "  2"), "inconsistent leading whitespace"),
         (HALF.format("pass") + "raise KeyError([0] * 999_999)", "KeyError: [0, 0"),
-        pytest.param(HALF.format("pass") + "while 1: 0", "more than 5 s", marks=pytest.mark.slow),
+        (HALF.format("pass") + "while 1: 0", "more than 5 s"),
     ],
 )
 def test_examples_that_cannot_run_get_a_note(examples_in, tmp_path, source, why):

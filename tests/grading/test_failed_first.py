@@ -165,6 +165,7 @@ class PreviewFirst(Machine):
         return super().run(job, *turn, **hooks)
 
 
+@pytest.mark.slow
 def test_a_preview_shows_its_failure_first_and_changes_no_input_and_no_verdict(lab, work):
     def graded(milestone, cases):
         heard = []

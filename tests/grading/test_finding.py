@@ -12,7 +12,6 @@ from labtools.grading.submissions import LABS, Unusable, describe, find, find_la
 from labtools.grading.submissions.folders import lab_in_name
 from tests.grading.samples import lab_files, put
 from tests.support.edits import copy_to_edit
-from tests.support.marks import next_stage, one_now
 
 LAYOUTS = {
     "as here": dict(enumerate(sorted(ROOT.glob("lab0*")), 1)),
@@ -20,7 +19,7 @@ LAYOUTS = {
 }
 
 
-@pytest.mark.parametrize("layout", one_now(*LAYOUTS))
+@pytest.mark.parametrize("layout", LAYOUTS)
 def test_every_lab_is_found_with_all_its_programs(layout, tmp_path):
     for lab, folder in LAYOUTS[layout].items():
         target = tmp_path / "any" / f"Week {lab}" / "src"
@@ -266,7 +265,6 @@ def test_the_number_in_a_name_is_read_whole(name, lab):
     assert lab_in_name(name) == lab
 
 
-@next_stage
 def test_the_plain_solutions_in_a_full_one_are_no_part_of_it(tmp_path):
     for folder in ROOT.glob("lab0*"):
         copy = copy_to_edit(folder, tmp_path / f"{folder.name} of mine")

@@ -4,8 +4,8 @@ import pytest
 
 from tests.grading.failing import planted
 from tests.grading.samples import put
-from tests.support.marks import one_row_now
 
+pytestmark = pytest.mark.slow
 CHECKS = """
 from labtools.author import *
 
@@ -58,7 +58,7 @@ while word := input():
 
 @pytest.mark.parametrize(
     "words, first, has_later",
-    one_row_now(
+    [
         ("cause effect effect", 'totals["sum"] = 1 / 0\n      ZeroDivisionError', True),
         ("waits cause effect", 'totals["sum"] = 1 / 0\n      ZeroDivisionError', True),
         ("is_reset effect", '("by the peer")\n      ConnectionResetError', True),
@@ -67,7 +67,7 @@ while word := input():
         ("handled effect", "KeyError: 'sum'\n  Earlier, handled() in server.py raised File", False),
         ("chained", "return undefined\n      NameError", False),
         ("interleaved", "raise Slow\n      Slow: whole", False),
-    ),
+    ],
 )
 def test_the_first_exception_has_the_stack_trace_and_the_last_one_a_line(
     folders, tmp_path, unhurried, words, first, has_later
@@ -81,10 +81,10 @@ def test_the_first_exception_has_the_stack_trace_and_the_last_one_a_line(
 
 @pytest.mark.parametrize(
     "seen, marked, heading",
-    one_row_now(
+    [
         ('"none"', "> 3. type in the server: waits", "server, at its first exception, in step 2:"),
         ("server.tail()", "> 2. type in the server: cause", "server, at its first exception:"),
-    ),
+    ],
     ids=["a wrong answer", "only the exception"],
 )
 def test_the_mark_is_at_the_exception_only_if_nothing_else_was_seen(
@@ -96,7 +96,6 @@ def test_the_mark_is_at_the_exception_only_if_nothing_else_was_seen(
     assert marked in out and f"Stack trace of {heading}" in out
 
 
-@pytest.mark.slow
 def test_a_handler_that_fails_after_a_thread_does_not_hide_it(tmp_path, unhurried):
     right = "self.values.pop(entry.key, None)"
     work = planted(tmp_path, "6c", "server.py", right, "del self.values[entry.key]")

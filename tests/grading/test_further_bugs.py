@@ -16,7 +16,7 @@ from labtools.grading.loader import known
 from labtools.grading.marks import Sheet
 from labtools.semester.reports.review import needs_review
 from tests.grading.scripted import ScriptedMachine
-from tests.support.marks import seeds
+from tests.support.seeds import seeds
 
 FAILED = Outcome("failed", "a line", "none", certain=True)
 HARM = Failure(harm="two leaders", steps=["Vote(2)"])

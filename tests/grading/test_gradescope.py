@@ -42,6 +42,7 @@ def test_a_broken_rubric_is_explained(arguments, rubric, stored):
     assert "not set up right" in stored()["output"]
 
 
+@pytest.mark.slow
 def test_the_run_ends_at_its_deadline(arguments, stored, tmp_path):
     lab1(tmp_path / "submission", HANGS)
     assert gradescope.main([*arguments, "--deadline", "1"]) == 0

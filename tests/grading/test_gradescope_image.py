@@ -19,7 +19,7 @@ from tests.grading.scripted import write_rubric
 from tests.support.edits import copy_to_edit
 from tests.support.machine import needs_programs
 
-pytestmark = [pytest.mark.linux, pytest.mark.slow, needs_programs("apt-get", "unshare")]
+pytestmark = [pytest.mark.slow, pytest.mark.linux, needs_programs("apt-get", "unshare")]
 
 REGISTRIES = "pypi.org", "conda.anaconda.org"
 # Without /usr/local and the home folder, where this machine may have a newer Python.
@@ -76,7 +76,6 @@ def autograder(tmp_path: Path) -> Path:
     return folder
 
 
-@pytest.mark.ci
 def test_the_built_image_gives_a_solution_all_points_in_the_chroot(autograder):
     copy_to_edit(plain_folder(4), autograder / "submission")
     done = in_a_container(autograder.parent, BUILD_AND_GRADE)

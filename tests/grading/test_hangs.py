@@ -20,7 +20,6 @@ from tests.grading.failing import ASYNCIO, planted
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 from tests.support.edits import copy_to_edit
-from tests.support.marks import next_stage
 
 with_signals = pytest.mark.skipif(sys.platform == "win32", reason="Windows gives no stacks")
 
@@ -72,6 +71,7 @@ def nothing(scene):
 """
 
 
+@pytest.mark.slow
 @with_signals
 def test_stacks_are_folded_and_do_not_disturb_the_next_row(folders, tmp_path, unhurried):
     put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": POOL})
@@ -104,7 +104,7 @@ def test_an_idle_peer_does_not_stand_in_for_a_program_that_has_left(folders, tmp
     assert "node 2 ends its peer" in out and "Stack trace" not in out
 
 
-@next_stage
+@pytest.mark.slow
 @with_signals
 def test_a_task_that_hangs_in_the_gate_is_shown_with_its_call(folders, tmp_path, unhurried):
     # `main` must not wake up: a task that runs just then is shown as a part of its thread.
@@ -150,6 +150,7 @@ def rows_of(tmp_path, order, points="1"):
     put(tmp_path, {"lab/checks.py": checks, "work/server.py": RAISES})
 
 
+@pytest.mark.slow
 def test_a_crash_shows_the_student_s_frames_without_a_trace(folders, tmp_path, unhurried):
     rows_of(tmp_path, "0")
     out = unhurried(*folders)
@@ -157,7 +158,7 @@ def test_a_crash_shows_the_student_s_frames_without_a_trace(folders, tmp_path, u
     assert "threading.py" not in out and "What server.py ran" not in out
 
 
-@next_stage
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["10", "01"])
 def test_a_row_is_not_blamed_for_the_exception_of_another(folders, tmp_path, unhurried, order):
     rows_of(tmp_path, order)
@@ -182,7 +183,7 @@ def test_a_server_that_does_not_start_says_why(folders, tmp_path, unhurried, sou
     assert all(part in out for part in parts), out
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_remark_has_no_traceback(folders, tmp_path, unhurried):
     rows_of(tmp_path, "0", points="0")
     out = unhurried(*folders, "-v")
@@ -195,7 +196,7 @@ def test_a_task_that_its_deadline_has_cancelled_is_traced(folders, tmp_path, unh
     assert "await asyncio.sleep(999)" in unhurried(*folders, "-x")
 
 
-@next_stage
+@pytest.mark.slow
 @with_signals
 def test_a_program_that_ignores_the_request_fails_without_stacks(folders, tmp_path, unhurried):
     ignoring = POOL.replace("jobs = ", "signal.signal(signal.SIGURG, signal.SIG_IGN)\njobs = ")

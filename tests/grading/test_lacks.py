@@ -11,7 +11,6 @@ from labtools.catalog import plain_folder
 from labtools.common import temporary
 from labtools.datatypes.jobs import Job, Outcome
 from labtools.grading.runner.lacks import Lacks
-from tests.support.marks import next_stage
 from tests.tools.commands import python
 
 CHECK_LAB_2 = "check", 2, plain_folder(2), "--only", "client_prints_all_results"
@@ -53,7 +52,7 @@ def test_a_link_to_a_long_tmpdir_counts_as_long(monkeypatch, long_tmpdir):
         assert temporary.root_for_programs() == os.path.realpath("/tmp")
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_queue_passes_sockets_although_tmpdir_is_long(long_tmpdir):
     done = python("-m", "labtools", *CHECK_LAB_2)
     assert done.returncode == 0, done.stdout

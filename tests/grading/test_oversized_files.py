@@ -100,6 +100,7 @@ def test_a_lab_is_found_up_to_the_limit_of_folders_and_no_deeper(tmp_path, name)
         labs_at(MAX_FOLDERS + 1)
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 def test_very_deep_folders_can_be_listed_hashed_and_sent_to_a_worker(tmp_path, nest):
     nest(tmp_path / "subs" / "ann")
@@ -110,6 +111,7 @@ def test_very_deep_folders_can_be_listed_hashed_and_sent_to_a_worker(tmp_path, n
         unpack(put(tmp_path, {name: content}) / name, tmp_path / "unpacked")
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 def test_labs_check_refuses_deep_folders_unless_they_are_no_work(tmp_path, nest):
     put(tmp_path, lab_files(1))
@@ -120,6 +122,7 @@ def test_labs_check_refuses_deep_folders_unless_they_are_no_work(tmp_path, nest)
         find_lab(tmp_path, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 def test_deep_folders_that_a_program_has_made_do_not_end_the_run(tmp_path, nest):
     with machine._temporary("", tmp_path) as home:

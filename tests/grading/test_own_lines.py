@@ -52,11 +52,12 @@ def graded(folders, tmp_path):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "server, words",
     [
         (ASYNCIO, ("async ", "await asyncio")),
-        pytest.param(THREADS, ("", "time"), marks=pytest.mark.slow),
+        (THREADS, ("", "time")),
     ],
     ids=["asyncio", "threads"],
 )

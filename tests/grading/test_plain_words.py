@@ -16,7 +16,6 @@ from labtools.records import wrong_returns
 from tests.grading.failing import planted
 from tests.grading.samples import lab, result
 from tests.grading.scripted import lab1, write_rubric
-from tests.support.marks import next_stage, one_row_in_ci
 
 FAILURE = Outcome("failed", "an ack", "none", certain=True)
 NO_MESSAGE = (
@@ -132,7 +131,7 @@ def test_a_milestone_without_points_says_what_is_left(screen, machine, folder, i
     assert ("--only data_is_acked" in text) == ("the end of the remark" in text) == (not is_met)
 
 
-@next_stage
+@pytest.mark.slow
 def test_the_starter_of_lab_5_is_sent_to_its_first_gap_and_not_to_its_arguments(tmp_path):
     write_missing(starter(5), tmp_path)
     _, text = checked("5", tmp_path, "--milestone", "1")
@@ -184,11 +183,11 @@ def test_a_reply_that_is_no_message_is_told_in_plain_words(text, words):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "name, right, check, words",
-    one_row_in_ci(
+    [
         ("6", "return pb.AppendEntriesReply", "replies_have", "AppendEntries returned None"),
         ("4", "return pb.ReverseReply", "server_reverses", "reverse returned None"),
         ("4", "yield pb.IsPrimeReply", "isprime_is_a_stream", "isprime returned None"),
-    ),
+    ],
 )
 def test_a_handler_that_forgets_its_return_is_named(tmp_path, name, right, check, words):
     work = planted(tmp_path, name, "server.py", right, right.split()[1])
@@ -196,7 +195,7 @@ def test_a_handler_that_forgets_its_return_is_named(tmp_path, name, right, check
     assert status == 1 and f"Seen: {words}" in text and "descriptor" not in text
 
 
-@next_stage
+@pytest.mark.slow
 def test_the_starter_of_lab_6_is_not_expected_to_print_its_address_at_a_vote(tmp_path):
     write_missing(starter(6), tmp_path)
     _, text = checked("6", tmp_path, "--only", "server_tells_where_it_starts")
@@ -204,7 +203,7 @@ def test_the_starter_of_lab_6_is_not_expected_to_print_its_address_at_a_vote(tmp
     assert re.search(r" 3\. read what server 1 has printed .* Seen: no such line", text)
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_client_that_works_with_no_arguments_is_excused_and_keeps_the_points(tmp_path):
     work = planted(tmp_path, 1, "client.py", "import sys\n", "import sys\nint(sys.argv[2])\n")
     report = tmp_path / "report.html"

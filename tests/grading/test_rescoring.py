@@ -5,6 +5,8 @@ from copy import deepcopy
 from dataclasses import replace
 from types import SimpleNamespace
 
+import pytest
+
 from labtools.datatypes import results
 from labtools.datatypes.failures import Failure
 from labtools.datatypes.jobs import Outcome
@@ -12,6 +14,7 @@ from labtools.datatypes.results import LabResult
 from labtools.grading.engine.rescoring import rescored
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts
 from labtools.harness.scenarios import relying_on
+from tests.support.seeds import seeds
 
 NAMES = "abcde"
 CHECKS = {name: SimpleNamespace(test=name, excused_by=[], invariants=[]) for name in NAMES}
@@ -63,9 +66,10 @@ def figures(lab):
     return lab.score, lab.most, [(result.status, result.score) for result in lab.results]
 
 
-def test_rescoring_gives_what_a_new_run_would_and_mostly_needs_none():
+@pytest.mark.parametrize("batch", seeds(8))
+def test_rescoring_gives_what_a_new_run_would_and_mostly_needs_none(batch):
     answered = 0
-    for seed in range(4000):
+    for seed in range(500 * batch, 500 * (batch + 1)):
         chance = random.Random(seed)
         program = {name: some_test_cases(chance, name) for name in NAMES}
         rubric = [some_row(chance, name) for name in NAMES]
@@ -76,7 +80,7 @@ def test_rescoring_gives_what_a_new_run_would_and_mostly_needs_none():
         if result := rescored(stored, other):
             assert figures(result) == figures(run(program, other)), seed
             answered += 1
-    assert answered > 3000
+    assert answered > 350
 
 
 def test_a_check_that_has_not_run_needs_a_run():

@@ -18,7 +18,6 @@ from labtools.harness.scenarios import RowCount
 from tests.checks.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
-from tests.support.marks import one_row_now
 
 CHECKS = """
 from labtools.author import *
@@ -110,6 +109,7 @@ def test_the_walk_counts_neither_beside_a_failure_nor_for_a_part_of_the_lab(grad
     assert part.score == 4 and not part.finding and not machine.jobs.get(WALK)
 
 
+@pytest.mark.slow
 def test_each_result_comes_while_a_batch_still_runs_and_a_spoiled_scenario_begins_again(graded):
     class Stopper(grade.Listener):
         first = threading.Semaphore()
@@ -188,16 +188,17 @@ def retries(scene):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "bugs, dropped, status, shown",
-    one_row_now(
+    [
         ("delete", "", "excused", "delete"),
         ("delete list", "", "excused", "delete"),
         ("delete retry_l", "", "failed", "retry_l"),
         ("delete retry_s", "", "failed", "retry_s"),
         ("retry_d", "", "failed", "retry_d"),
         ("delete", "deletes", "passed", ""),
-    ),
+    ],
 )
 def test_a_row_that_relies_on_another_check_is_excused_or_left_out_and_the_others_decide(
     tmp_path, bugs, dropped, status, shown
@@ -287,6 +288,7 @@ LISTENS = (
 )
 
 
+@pytest.mark.slow
 def test_a_check_that_has_tested_nothing_is_not_judged(tmp_path):
     put(tmp_path, {"lab/checks.py": LEFT_OUT, "work/server.py": LISTENS})
     lab = known.load(tmp_path / "lab")

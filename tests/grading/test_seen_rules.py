@@ -21,7 +21,6 @@ from labtools.records.trace import Event
 from labtools.rules.violations import Requirement
 from labtools.simulation.judging import ignoring
 from tests.simulation.bugs import with_bugs
-from tests.support.marks import next_stage
 
 VOTES = "one_vote_in_a_term"
 ELECTS = "one_leader_is_elected"
@@ -116,7 +115,7 @@ def test_a_hidden_check_is_not_given_away_but_has_seen_its_rule():
     assert not seen_rules.is_seen(lab, Requirement.MAJORITY.text)
 
 
-@next_stage
+@pytest.mark.slow
 def test_lab_6b_s_check_of_all_election_rules_tells_which_one_is_broken(tmp_path):
     folder = with_bugs(tmp_path, REPLICATION, "counts a vote of an earlier election")
     rubric = [results.Test(REPLICATION, ALL_ELECTIONS, 4, "", "")]

@@ -24,7 +24,6 @@ from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 from tests.grading.failing import planted
 from tests.grading.samples import lab, put, result
 from tests.grading.scripted import ScriptedMachine, lab1
-from tests.support.marks import next_stage
 
 RUBRIC = read_rubric(DEFAULT_RUBRIC)
 CODE = [(1, "def half(n):", False), (6, "    return n", True)]
@@ -169,7 +168,7 @@ def test_a_small_screen_keeps_the_example_and_the_heading_of_the_check(monkeypat
     assert len(text.splitlines()) < 15 and "return n" in text and "FAIL  It acks" in text
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_real_run_leads_with_the_function(tmp_path):
     work = planted(tmp_path, 3, "prime.py", "math.isqrt(n) + 1", "math.isqrt(n)")
     command = [sys.executable, "-m", "labtools", "check", "3", work, "--milestone", "1"]

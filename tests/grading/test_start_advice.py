@@ -45,7 +45,6 @@ def test_a_server_that_does_not_start_is_told_what_it_got(tmp_path, lab):
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_file_with_the_term_of_a_new_server_is_named(tmp_path):
     load = "self.current_term = int(Path('saved').read_text())"
     folder = edited(tmp_path, 6, ("server.py", "self.current_term = 0", load))

@@ -65,7 +65,8 @@ def generated(seed):
     return "\n".join([*lines, ending, "print(json.dumps(notes))"])
 
 
-@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 200), marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("seeds", [range(8), range(8, 200)])
 def test_each_statement_that_has_ended_shows_its_own_value(tmp_path, seeds):
     for seed in seeds:
         steps, printed = traced(tmp_path, generated(seed))
@@ -79,6 +80,7 @@ def test_each_statement_that_has_ended_shows_its_own_value(tmp_path, seeds):
         assert shown == noted, seed
 
 
+@pytest.mark.slow
 def test_a_call_shows_its_arguments_as_they_came(tmp_path):
     program = "class A:\n def f(self, k, *, to):\n  k += 1\n  return k\nA().f(1, to=[A, 'b'])"
     steps, _ = traced(tmp_path, program)
@@ -87,6 +89,7 @@ def test_a_call_shows_its_arguments_as_they_came(tmp_path):
     assert [step.outcome for step in frame.steps] == ["now 2", "returns 2"]
 
 
+@pytest.mark.slow
 def test_an_early_round_of_a_long_loop_does_not_pass_for_its_last(tmp_path):
     program = "def f():\n for n in range(999):\n  if n == 998:\n   return n\nf()"
     steps, _ = traced(tmp_path, program)

@@ -42,6 +42,7 @@ def scene(scene):
     return scene
 
 
+@pytest.mark.slow
 def test_udp_peers_know_each_other_by_their_addresses_and_meet_the_faults(scene):
     nodes = Cluster(scene, "udp", 3, "udp", config="peers.txt")
     cut = scene.network.cut("udp 0", "udp 1")
@@ -54,6 +55,7 @@ def test_udp_peers_know_each_other_by_their_addresses_and_meet_the_faults(scene)
     assert seen == {("udp 0", "udp 1", True), ("udp 0", "udp 2", False), ("udp 2", "udp 0", False)}
 
 
+@pytest.mark.slow
 def test_a_program_that_is_started_again_has_its_files_and_its_links(scene):
     nodes = Cluster(scene, "udp", 2, "udp", config="peers.txt")
     nodes[1].kill()
@@ -63,6 +65,7 @@ def test_a_program_that_is_started_again_has_its_files_and_its_links(scene):
     assert scene.tried[3:5] == ["kill udp 1", "restart udp 1"]
 
 
+@pytest.mark.slow
 def test_a_lab_says_how_a_line_of_the_configuration_looks(scene):
     line = "node{id}={host}:{port}"
     with pytest.raises(Failed):  # These programs read another format.
@@ -71,6 +74,7 @@ def test_a_lab_says_how_a_line_of_the_configuration_looks(scene):
     assert written.read_text() == "node0=127.0.0.1:15000\n"
 
 
+@pytest.mark.slow
 def test_tcp_peers_get_their_addresses_as_an_argument(scene):
     nodes = Cluster(scene, "tcp", 2, "tcp")
     nodes[0].type("")
@@ -79,6 +83,7 @@ def test_tcp_peers_get_their_addresses_as_an_argument(scene):
     assert (segment.sender, segment.receiver, segment.data) == ("tcp 0", "tcp 1", b"hello")
 
 
+@pytest.mark.slow
 def test_a_program_that_does_not_listen_fails_the_check_without_an_excuse(scene):
     (scene.folder / "tcp.py").write_text("print('no port for me')")
     with pytest.raises(Failed) as raised:
@@ -91,6 +96,7 @@ def test_an_unknown_protocol_is_named(scene):
         Cluster(scene, "tcp", 2, "http")
 
 
+@pytest.mark.slow
 def test_a_program_is_dead_before_the_chosen_message_arrives(scene):
     nodes = Cluster(scene, "udp", 3, "udp", config="peers.txt", down=[2])
     kill = nodes.kill_at(lambda datagram: datagram.data == b"welcome", "a welcome")
@@ -119,6 +125,7 @@ input()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", "isolation_level=None", "autocommit=False"])
 def test_a_data_folder_outlives_a_kill_and_waits_for_no_sync(scene, options):
     (scene.folder / "tcp.py").write_text(SAVES.format(options=options))

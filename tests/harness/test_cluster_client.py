@@ -44,12 +44,14 @@ def add(operation, total):
     return total if operation.reply is None or operation.reply.n == total else IMPOSSIBLE
 
 
+@pytest.mark.slow
 def test_all_tries_of_a_call_are_one_step(scene):
     client = ClusterClient(scene, FakeCluster(scene, None, 0, 0, 2), lambda reply: reply.n)
     assert client.call("Add", n=2).n == 2
     assert scene.tried == ["client calls Add(n=2) at node 1 (try 4) -> n=2"]
 
 
+@pytest.mark.slow
 def test_a_call_fails_at_its_timeout_with_the_last_answer(scene):
     client = ClusterClient(scene, FakeCluster(scene), lambda reply: reply.n, timeout=0.1)
     with pytest.raises(Failed) as failed:
@@ -57,6 +59,7 @@ def test_a_call_fails_at_its_timeout_with_the_last_answer(scene):
     assert failed.value.seen == "the call at node 1 ends with n=0"
 
 
+@pytest.mark.slow
 def test_an_attempt_without_an_answer_may_count_once_but_not_twice(scene):
     nodes = FakeCluster(scene, None, 11, 22)
     client = ClusterClient(scene, nodes)

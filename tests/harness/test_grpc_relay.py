@@ -10,8 +10,8 @@ import pytest
 from labtools.author import GrpcRelay, wait
 from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE
-from tests.support.marks import next_stage
 
+pytestmark = pytest.mark.slow
 PROTO = """syntax = "proto3";
 message Blob { bytes data = 1; }
 service Store { rpc One(Blob) returns (Blob); rpc Many(Blob) returns (stream Blob); }
@@ -95,13 +95,11 @@ def test_an_error_keeps_its_code_its_details_and_its_metadata(connect):
     assert own(call.trailing_metadata()) == trailers
 
 
-@next_stage
 def test_5_mb_pass_in_both_directions(connect):
     blob = b"\n\xc0\x96\xb1\x02" + b"x" * 5_000_000
     assert list(connect(lambda request, context: request)(blob)) == [blob]
 
 
-@next_stage
 @pytest.mark.parametrize("timeout, least, most", [(1000, 900, 1100), (None, 1e9, 1e30)])
 def test_the_server_sees_the_caller_s_deadline(connect, timeout, least, most):
     (left,) = connect(lambda _, context: b"%f" % context.time_remaining())(b"", timeout=timeout)
@@ -122,7 +120,6 @@ def test_the_server_sees_that_the_caller_has_cancelled(connect):
     assert has_begun.wait(PATIENCE) and call.cancel() and has_ended.wait(PATIENCE)
 
 
-@next_stage
 def test_no_call_waits_for_another(connect):
     everyone = threading.Barrier(100, timeout=PATIENCE)
     start = connect(lambda request, context: b"%d" % everyone.wait())

@@ -8,6 +8,7 @@ from labtools.harness import late_tracebacks
 from labtools.harness.delays import Delays
 from tests.grading.failing import planted
 
+pytestmark = pytest.mark.slow
 NEVER = 3600  # s; a wait that takes its whole limit hangs the test
 SERVER = """import threading
 def serve():
@@ -79,7 +80,6 @@ def test_an_endless_loop_does_not_hold_up_a_failure(scene, job):
     assert seen_by_a_check(scene, job, "input()\nprint('closed')\nwhile True: pass") == "none"
 
 
-@pytest.mark.slow
 def test_a_worker_that_dies_and_closes_its_connection_is_shown(tmp_path, unhurried):
     work = planted(tmp_path, 2, "server.py", "(rest + data)", "(rest + date)")
     out = unhurried(2, work, "--only", "client_prints_all_results")

@@ -12,7 +12,6 @@ from labtools.datatypes.jobs import Job
 from labtools.grading.runner import judge
 from labtools.harness import ports, program, waits
 from tests.support.machine import needs_ipv6
-from tests.support.marks import one_now
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
 LISTENS = "import socket, sys; s = socket.create_server(('127.0.0.1', int(sys.argv[1]))); input(1)"
@@ -36,11 +35,13 @@ def start(scene, role, source, *args):
     return scene.start(role, *args)
 
 
+@pytest.mark.slow
 def test_an_answer_on_stderr_counts(scene):
     client = start(scene, "client", "import sys; print(input()[::-1], file=sys.stderr)")
     assert client.ask("мир", r"\w+", "")[0] == "рим"
 
 
+@pytest.mark.slow
 def test_the_source_in_a_traceback_is_no_answer(scene):
     client = start(scene, "client", "print('7 is prime', unknown)")
     with pytest.raises(Failed) as failure:
@@ -48,6 +49,7 @@ def test_the_source_in_a_traceback_is_no_answer(scene):
     assert "NameError" in failure.value.seen and client.out == ""
 
 
+@pytest.mark.slow
 def test_no_line_of_a_failed_grpc_call_is_an_answer(scene):
     error = "<_InactiveRpcError of RPC that terminated with:\n\tdetails = 7\n>"
     client = start(scene, "client", f"raise Exception({error!r})")
@@ -55,6 +57,7 @@ def test_no_line_of_a_failed_grpc_call_is_an_answer(scene):
     assert "\tdetails = 7" in scene.with_exceptions("")
 
 
+@pytest.mark.slow
 def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
     server = start(scene, "server", "1 / 0")
     client = start(scene, "client", "input()")
@@ -67,6 +70,7 @@ def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
     assert scene.with_exceptions(seen) == seen
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 @pytest.mark.parametrize("limits", [{"timeout": NEVER}, {"idle": NEVER, "busy": NEVER}])
 def test_a_wait_ends_when_an_exception_has_ended_a_thread(scene, limits):
@@ -79,6 +83,7 @@ def test_a_wait_ends_when_an_exception_has_ended_a_thread(scene, limits):
     assert server.running and "ZeroDivisionError" in failure.value.seen
 
 
+@pytest.mark.slow
 def test_by_default_a_wait_goes_on_after_an_exception_has_ended_a_thread(scene):
     source = "import threading, time; threading.Thread(target=lambda: 1 / 0).start()\n"
     server = start(scene, "server", source + "time.sleep(1.5); print('done'); input()")
@@ -86,6 +91,7 @@ def test_by_default_a_wait_goes_on_after_an_exception_has_ended_a_thread(scene):
     assert server.has_own_error and not server.has_broken(since=0)
 
 
+@pytest.mark.slow
 def test_a_wait_goes_on_after_an_exception_that_the_program_has_caught(scene):
     scene.exceptions_are_final = True
     source = "import time, traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n"
@@ -93,6 +99,7 @@ def test_a_wait_goes_on_after_an_exception_that_the_program_has_caught(scene):
     assert waits.wait(lambda: "done" in server.out, server, timeout=NEVER)
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 def test_an_answer_is_complete_when_the_client_reads_again(scene, monkeypatch):
     monkeypatch.setattr(program, "QUIET_TIME", NEVER)
@@ -101,12 +108,14 @@ def test_an_answer_is_complete_when_the_client_reads_again(scene, monkeypatch):
         assert client.answer(str(count), NEVER) == "x\n" * count
 
 
+@pytest.mark.slow
 def test_a_client_that_does_not_read_cannot_block_the_test(scene):
     client = start(scene, "client", "import time; time.sleep(3600)")
     with pytest.raises(Failed):
         client.ask("x" * 1_000_000, "y", "an answer", timeout=0.1)
 
 
+@pytest.mark.slow
 def test_the_trace_has_what_each_program_was_told_and_did(scene):
     start(scene, "server", "input()").kill()
     second = start(scene, "server", "print(input() * 2)", 5)
@@ -122,12 +131,14 @@ def test_the_trace_has_what_each_program_was_told_and_did(scene):
     ]
 
 
+@pytest.mark.slow
 def test_the_teacher_s_command_line_replaces_the_task_s(scene, job):
     job.arguments["server"] = ["--port", "{1}"]
     server = start(scene, "server", "import sys; print(*sys.argv[1:])", 80)
     assert server.ends(20) and server.out == "--port 80\n"
 
 
+@pytest.mark.slow
 def test_programs_have_the_labs_packages_and_not_the_grader_s(scene):
     names = "zmq grpc grpc_tools google.protobuf json psutil yaml pytest labtools"
     source = "import importlib.util as u, sys; print(*filter(u.find_spec, sys.argv[1:]))"
@@ -135,7 +146,7 @@ def test_programs_have_the_labs_packages_and_not_the_grader_s(scene):
     assert server.ends(20) and server.out.split() == names.split()[:5]
 
 
-@pytest.fixture(params=one_now(sys.platform, "darwin"))
+@pytest.fixture(params=[sys.platform, "darwin"])
 def any_system(request, monkeypatch):
     """Run a test here, and as on macOS, where every process is "running" and has no /proc."""
     if request.param == "darwin":
@@ -144,6 +155,7 @@ def any_system(request, monkeypatch):
         monkeypatch.setattr(program.Program, "awaits_input", lambda client: False)
 
 
+@pytest.mark.slow
 def test_a_silent_client_that_is_idle_is_ready(scene, monkeypatch, any_system):
     monkeypatch.setattr("labtools.harness.scene.PROMPT_TIME", 0)
     monkeypatch.setattr("labtools.harness.scene.START_TIME", NEVER)
@@ -152,6 +164,7 @@ def test_a_silent_client_that_is_idle_is_ready(scene, monkeypatch, any_system):
     assert scene.start_client().ask("ab", "abab", "the line twice", NEVER)
 
 
+@pytest.mark.slow
 def test_a_client_that_still_computes_is_awaited(scene, monkeypatch, any_system):
     monkeypatch.setattr("labtools.harness.scene.PROMPT_TIME", 0)
     (scene.folder / "client.py").write_text("sum(range(10**7)); print('up'); input()")
@@ -170,6 +183,7 @@ def test_a_check_that_cannot_observe_does_not_pass(scene):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("uses_port", [True, False])
 def test_the_gate_notices_a_port_that_it_has_not_given(scene, job, uses_port):
     port = scene.port(5555)
@@ -180,6 +194,7 @@ def test_the_gate_notices_a_port_that_it_has_not_given(scene, job, uses_port):
     assert job.findings.fixed_port != uses_port
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_proc", {ports.HAS_PROC, False})
 @pytest.mark.parametrize(
     "host, family", [("127.0.0.1", AF_INET), pytest.param("::1", AF_INET6, marks=needs_ipv6)]
@@ -202,6 +217,7 @@ def test_work_is_one_folder_and_a_new_folder_is_empty(scene):
     assert (scene.work() / "file").exists() and not list(scene.new_folder().iterdir())
 
 
+@pytest.mark.slow
 def test_the_steps_have_each_fault_of_a_program(scene):
     server = start(scene, "server", "input()")
     for fault in (server.pause, server.resume, server.kill):
@@ -231,6 +247,7 @@ if __name__ == "__main__":
 """
 
 
+@pytest.mark.slow
 def test_the_helpers_of_multiprocessing_are_no_processes_of_a_program(scene):
     server = start(scene, "server", WITH_A_CHILD)
     child = int(server.expect(r"child (\d+)\n", timeout=NEVER)[1])

@@ -8,6 +8,7 @@ from labtools.author import Failed, wait
 from labtools.harness import waits
 from labtools.harness.zmq_peer import ZmqMessage, ZmqPeer
 
+pytestmark = pytest.mark.slow
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
 OPENS = """
 import sys, zmq
@@ -181,7 +182,6 @@ def test_a_weather_station_takes_five_lines(scene):
     assert wait(lambda: client.ask(b"temp?") == b"21", server, timeout=20)
 
 
-@pytest.mark.slow
 def test_a_slow_subscriber_gets_every_message(scene):
     source = "s.subscribe(b''); input(); print(len({s.recv() for _ in range(10_000)}), 'came')"
     peer = pair(scene, "PUB", "SUB", source)

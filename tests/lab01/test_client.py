@@ -14,7 +14,6 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, SERVER, RawServer
 from tests.support.harness import LOSSY, load
-from tests.support.marks import next_stage, one_now
 
 
 def test_the_client_understands_acks_without_blanks(raw_server, upload):
@@ -44,7 +43,7 @@ def test_only_the_expected_ack_from_the_servers_own_address_counts(raw_server, u
     assert client.err == ""  # no progress without a terminal, however long it takes
 
 
-@pytest.mark.parametrize("name", one_now("a/b", "", ".", "..", "a\\b", "été", "a\nb", "n" * 256))
+@pytest.mark.parametrize("name", ["a/b", "", ".", "..", "a\\b", "été", "a\nb", "n" * 256])
 def test_a_name_that_servers_refuse_is_one_line_and_nothing_is_sent(
     raw_server, spawn, tmp_path, name
 ):
@@ -57,7 +56,6 @@ def test_a_name_that_servers_refuse_is_one_line_and_nothing_is_sent(
         raw_server.receive()
 
 
-@next_stage
 def test_stale_acks_do_not_delay_the_retransmission(raw_server, upload):
     client = upload(b"abc")
     raw_server.sock.settimeout(0.1)
@@ -93,7 +91,6 @@ def test_the_client_finds_a_server_that_starts_after_it(spawn, tmp_path):
     assert (tmp_path / "b").read_bytes() == b"abc"
 
 
-@next_stage
 def test_a_server_killed_during_the_upload_ends_the_client_with_one_line(raw_server, upload):
     client = upload(b"abcdef")
     raw_server.answer(b"a | 1 | 10")
@@ -103,7 +100,7 @@ def test_a_server_killed_during_the_upload_ends_the_client_with_one_line(raw_ser
     assert client.err.count("\n") == 1 and "malfunctioning" in client.err
 
 
-@pytest.mark.parametrize("path", one_now("missing", "folder", "fifo", "/dev/zero"))
+@pytest.mark.parametrize("path", ["missing", "folder", "fifo", "/dev/zero"])
 def test_a_file_that_cannot_be_read_is_one_line_and_nothing_is_sent(
     raw_server, spawn, tmp_path, path
 ):
@@ -134,7 +131,7 @@ def test_a_file_that_shrinks_during_the_upload_ends_the_client_with_one_line(
     assert client.err == "client.py: the file has shrunk while it was sent\n"
 
 
-@pytest.mark.parametrize("change", one_now("grows", "goes", "is replaced"))
+@pytest.mark.parametrize("change", ["grows", "goes", "is replaced"])
 def test_a_file_that_grows_or_goes_arrives_as_it_was_at_the_start(
     raw_server, upload, tmp_path, change
 ):
@@ -166,7 +163,6 @@ def test_a_client_that_was_suspended_continues_the_upload(raw_server, upload):
     assert raw_server.end(client) == 0
 
 
-@next_stage
 def test_an_ack_that_came_while_the_client_was_suspended_counts_also_at_the_last_moment(
     upload, raw_server
 ):
@@ -182,7 +178,6 @@ def test_an_ack_that_came_while_the_client_was_suspended_counts_also_at_the_last
     assert client.wait() == 0
 
 
-@next_stage
 def test_ctrl_c_ends_a_client_whose_file_does_not_open(spawn, tmp_path, patched):
     """It may be in a network folder that hangs."""
     (tmp_path / "source").touch()
@@ -215,7 +210,7 @@ def test_the_disk_is_awake_before_the_server_waits(tmp_path, monkeypatch):
     assert read == [b"a"]
 
 
-@pytest.mark.parametrize("signum", one_now(signal.SIGINT, signal.SIGTERM))
+@pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM])
 def test_ctrl_c_ends_the_client_with_130_and_one_line(upload, signum):
     client = upload(b"abcdef")
     client.signal(signum)
@@ -223,7 +218,6 @@ def test_ctrl_c_ends_the_client_with_130_and_one_line(upload, signum):
     assert client.err == "client.py: interrupted before the server said that the file is saved\n"
 
 
-@next_stage
 def test_ctrl_c_on_a_terminal_leaves_the_reason_on_a_line_of_its_own(upload):
     client = upload(b"abcdef", tty=True)
     client.write("\x03")

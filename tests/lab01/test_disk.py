@@ -12,7 +12,6 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
 from tests.support.harness import load
-from tests.support.marks import next_stage
 
 # fsync() takes as long as on a disk that writes `rate` bytes per second, after `burst` bytes that a
 # cache takes at once.
@@ -39,7 +38,6 @@ socket.socket.setsockopt = setsockopt
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("uploads, burst", [(1, 0), (20, 0), (1, 40_000_000)])
 @pytest.mark.linux
 def test_uploads_to_a_disk_of_5_mb_per_second_succeed(
@@ -55,6 +53,7 @@ def test_uploads_to_a_disk_of_5_mb_per_second_succeed(
     assert all((folder / str(k)).read_bytes() == content for k in range(uploads))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clients, size", [(1, 106_496), (2, 53_248), (20, 5_324), (500, 1_472)])
 def test_clients_share_the_receive_buffer_four_datagrams_each(clients, size):
     endpoint = load(ROOT / "lab01_udp/endpoint.py").Endpoint("127.0.0.1", 0, 0.1)
@@ -71,7 +70,6 @@ def test_the_buf_size_is_smaller_for_a_client_that_comes_during_an_upload(spawn,
         assert second.start(b"b", 5) < 65507
 
 
-@next_stage
 @pytest.mark.linux
 def test_ctrl_c_ends_a_server_whose_disk_hangs(spawn, tmp_path, folder, patched):
     (tmp_path / "source").write_bytes(b"abc")
@@ -172,7 +170,6 @@ def test_every_end_of_an_upload_gives_back_its_file_and_its_share_of_the_pace(tm
     assert failed._file.closed  # As /dev/full, it is no longer in the folder.
 
 
-@next_stage
 @pytest.mark.linux
 def test_a_session_is_kept_for_a_second_after_a_save_that_took_longer(spawn, folder, patched):
     environment = patched(SLOW_DISK.format(rate=2, burst=0))
@@ -186,7 +183,6 @@ def test_a_session_is_kept_for_a_second_after_a_save_that_took_longer(spawn, fol
         assert [path.name for path in folder.iterdir()] == ["a"]
 
 
-@next_stage
 def test_no_session_expires_while_the_server_is_suspended(spawn, folder):
     server = spawn(SERVER, 0, "--dir", folder)
     port = server.port()

@@ -12,7 +12,6 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinished
 from tests.support.harness import load
-from tests.support.marks import next_stage, one_now
 
 
 def test_the_file_appears_only_when_it_is_complete(client, tmp_path):
@@ -56,7 +55,7 @@ def test_a_saved_file_replaces_an_older_one_and_has_ordinary_permissions(server,
     assert (tmp_path / "a").stat().st_mode == (tmp_path / "reference").stat().st_mode
 
 
-@pytest.mark.parametrize("after", one_now(0.0, 0.002, 0.01, 0.03, 0.1))
+@pytest.mark.parametrize("after", [0.0, 0.002, 0.01, 0.03, 0.1])
 def test_kill_at_any_moment_leaves_no_file_or_the_whole_file(spawn, tmp_path, folder, after):
     (tmp_path / "source").write_bytes(CONTENT * 10)
     server = spawn(SERVER, 0, "--dir", folder)
@@ -89,7 +88,6 @@ def test_a_folder_that_is_renamed_during_an_upload_still_gets_the_file(spawn, tm
     assert (tmp_path / "moved/a").read_bytes() == b"ab" and folder.read_text() == "another"
 
 
-@next_stage
 def test_a_folder_that_is_removed_during_an_upload_does_not_stop_the_server(spawn, folder):
     server = spawn(SERVER, 0, "--dir", folder)
     with RawClient(server.port()) as client:
@@ -100,7 +98,6 @@ def test_a_folder_that_is_removed_during_an_upload_does_not_stop_the_server(spaw
         assert client.is_refused(b"s | 0 | b | 4", server, "b: the folder .* was removed")
 
 
-@next_stage
 def test_uploads_are_refused_if_the_current_directory_is_removed(spawn_after):
     leave = "os.mkdir('gone'); os.chdir('gone'); os.rmdir('../gone')"
     server = spawn_after(leave, SERVER, 0)
@@ -109,7 +106,7 @@ def test_uploads_are_refused_if_the_current_directory_is_removed(spawn_after):
         server.expect_err("refused: a: the folder '.' was removed")
 
 
-@pytest.mark.parametrize("signum", one_now(signal.SIGINT, signal.SIGTERM))
+@pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_while_a_file_is_created_leaves_no_file(spawn, folder, patched, signum):
     """One signal comes within the call that creates the temporary file, another after it."""
     environment = patched(
@@ -155,7 +152,6 @@ def test_a_name_may_have_any_printable_ascii_characters(server, spawn, tmp_path)
     assert [(tmp_path / name).read_bytes() for name in names] == [b"abc"] * len(names)
 
 
-@next_stage
 @pytest.mark.parametrize("path", ["/proc/version", "/sys/devices/system/cpu/online"])
 def test_a_file_whose_size_the_system_reports_wrongly_arrives_complete(spawn, folder, path):
     if not os.path.exists(path):
@@ -184,7 +180,7 @@ for capability in (1, 2):  # CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH
 """
 
 
-@pytest.mark.parametrize("mode", one_now(0o500, 0o300, 0o600))
+@pytest.mark.parametrize("mode", [0o500, 0o300, 0o600])
 @pytest.mark.linux
 def test_a_folder_that_cannot_be_used_is_one_line_at_the_start(spawn_after, folder, mode):
     folder.chmod(mode)
@@ -207,7 +203,6 @@ def test_a_file_is_refused_if_it_is_larger_than_the_free_space(tmp_path, monkeyp
     assert list(tmp_path.iterdir()) == []
 
 
-@next_stage
 def test_a_file_system_without_locks_refuses_no_upload(spawn, source, folder, patched):
     environment = patched(
         "import errno, fcntl\n"
@@ -219,7 +214,6 @@ def test_a_file_system_without_locks_refuses_no_upload(spawn, source, folder, pa
     assert spawn(CLIENT, f"127.0.0.1:{server.port()}", source, "copy").wait() == 0
 
 
-@next_stage
 @pytest.mark.linux
 def test_a_file_system_that_cannot_sync_a_folder_refuses_no_upload(spawn, source, folder, patched):
     """Such are the folders that VirtualBox shares, and some network drives."""

@@ -9,10 +9,9 @@ import pytest
 from labtools.catalog import ROOT
 from tests.lab01.peers import SERVER
 from tests.support.harness import load
-from tests.support.marks import one_now
 
 
-@pytest.fixture(params=one_now("absolute", "relative", "current"))
+@pytest.fixture(params=["absolute", "relative", "current"])
 def server(request, spawn, folder):
     if request.param == "current":
         return spawn(SERVER, 0, cwd=folder)

@@ -6,9 +6,6 @@ from labtools.catalog import ROOT
 from tests.lab01.memory import Uploads
 from tests.support.fuzzing import assume, given, st
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE
-
-pytestmark = NEXT_STAGE
 
 core = load(ROOT / "lab01_udp/stop_and_wait.py")
 messages = load(ROOT / "lab01_udp/messages.py")

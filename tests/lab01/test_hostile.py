@@ -7,7 +7,6 @@ import pytest
 
 from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, unfinished
-from tests.support.marks import next_stage
 from tests.support.packages import need
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.processes import resident
@@ -30,7 +29,6 @@ def test_a_refused_message_gets_a_log_line_and_no_ack(server, tmp_path):
         assert client.ask(b"d | 1 | x") == b"a | 2"
 
 
-@pytest.mark.slow
 @pytest.mark.linux
 def test_garbage_does_not_stop_the_server_or_fill_its_memory(server, tmp_path):
     need("psutil")
@@ -49,7 +47,6 @@ def test_garbage_does_not_stop_the_server_or_fill_its_memory(server, tmp_path):
     assert {path.name for path in tmp_path.iterdir()} == {"warm", "good"}
 
 
-@next_stage
 def test_the_server_goes_on_if_nothing_reads_its_log(spawn, tmp_path):
     with RawClient(spawn(SERVER, 0, "--dir", tmp_path, deaf=True).port()) as client:
         for _ in range(3000):
@@ -57,7 +54,6 @@ def test_the_server_goes_on_if_nothing_reads_its_log(spawn, tmp_path):
         client.start(b"good", 0)
 
 
-@pytest.mark.slow
 @pytest.mark.linux
 def test_memory_does_not_grow_with_the_file(spawn, tmp_path):
     need("psutil")
@@ -76,7 +72,6 @@ def test_memory_does_not_grow_with_the_file(spawn, tmp_path):
     assert peak < 40 << 20
 
 
-@next_stage
 @pytest.mark.linux
 def test_many_sessions_that_only_start_do_not_prevent_an_upload(server, spawn, source, tmp_path):
     port = server.port()

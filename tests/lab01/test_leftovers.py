@@ -4,7 +4,6 @@ import os
 
 from labtools.catalog import ROOT
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, saved, unfinished
-from tests.support.marks import next_stage
 
 
 def test_a_second_server_in_the_folder_keeps_the_unfinished_files_of_the_first(
@@ -32,7 +31,6 @@ def test_the_start_removes_no_file_that_no_server_has_made(spawn, tmp_path):
     assert all((tmp_path / name).exists() for name in names)
 
 
-@next_stage
 def test_the_start_removes_unfinished_files_from_nfs(spawn, tmp_path, patched):
     """There an exclusive lock needs a descriptor that is open for writing: see flock(2)."""
     left = tmp_path / (".upload-" + 64 * "0")
@@ -52,7 +50,6 @@ fcntl.flock = nfs_flock
     assert not left.exists()
 
 
-@next_stage
 def test_a_second_server_that_starts_before_the_lock_costs_no_upload(
     spawn, source, folder, patched
 ):

@@ -10,7 +10,6 @@ import pytest
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
 from tests.support.machine import needs_ipv6, needs_second_loopback
-from tests.support.marks import NEXT_STAGE, next_stage, one_now
 from tests.support.namespaces import with_file
 from tests.support.patches import LOCALHOST_IS_BOTH
 
@@ -19,7 +18,7 @@ IP_TRANSPARENT = 19  # of <linux/in.h>
 # --- Addresses ---
 
 
-@pytest.mark.parametrize("host", ["0.0.0.0", pytest.param("::", marks=[*NEXT_STAGE, needs_ipv6])])
+@pytest.mark.parametrize("host", ["0.0.0.0", pytest.param("::", marks=needs_ipv6)])
 @pytest.mark.linux
 @needs_second_loopback
 def test_a_server_answers_from_the_address_to_which_the_client_has_sent(
@@ -32,7 +31,6 @@ def test_a_server_answers_from_the_address_to_which_the_client_has_sent(
         assert (folder / address).read_bytes() == CONTENT
 
 
-@next_stage
 def test_a_server_answers_from_each_ipv6_address_of_an_interface(network, spawn, source, folder):
     client, server = network.host(), network.router
     client.ip("-6 address add fd00::2/64 dev eth0 nodad")
@@ -44,7 +42,6 @@ def test_a_server_answers_from_each_ipv6_address_of_an_interface(network, spawn,
         assert script.wait() == 0, script.transcript()
 
 
-@next_stage
 def test_a_link_local_address_keeps_its_interface(network, spawn, source, folder):
     client, server = network.host(), network.router
     address = server.link_local("port1")
@@ -55,7 +52,7 @@ def test_a_link_local_address_keeps_its_interface(network, spawn, source, folder
     assert (folder / "copy").read_bytes() == CONTENT
 
 
-@pytest.mark.parametrize("host", one_now("localhost", "127.0.0.1"))
+@pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
 def test_localhost_is_the_same_address_for_both(spawn, source, folder, patched, host):
     environment = patched(LOCALHOST_IS_BOTH)
     server = spawn(SERVER, 0, "--host", host, "--dir", folder, env=environment)
@@ -78,7 +75,6 @@ def test_a_smaller_path_mtu_than_expected_costs_only_retransmissions(
     assert int(re.search(r"(\d+) retransmissions", script.out)[1]) <= 2
 
 
-@next_stage
 def test_a_path_on_which_no_router_says_that_a_datagram_is_too_long_carries_an_upload(
     network, spawn, source, folder
 ):
@@ -94,7 +90,6 @@ def test_a_path_on_which_no_router_says_that_a_datagram_is_too_long_carries_an_u
     assert (folder / "copy").read_bytes() == CONTENT
 
 
-@next_stage
 def test_a_name_with_an_address_that_cannot_be_reached_is_used_by_the_other(
     network, spawn, tmp_path, source, folder
 ):
@@ -109,7 +104,6 @@ def test_a_name_with_an_address_that_cannot_be_reached_is_used_by_the_other(
     assert script.wait() == 0, script.transcript()
 
 
-@next_stage
 @pytest.mark.linux
 def test_a_system_that_does_not_tell_the_path_mtu_receives_files(spawn, source, folder, patched):
     environment = patched(
@@ -127,7 +121,6 @@ socket.socket.getsockopt = getsockopt
     assert spawn(CLIENT, f"127.0.0.1:{port}", source, "copy").wait() == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("side", ["client", "server"])
 def test_an_upload_goes_on_after_an_interface_was_down_for_a_moment(
     network, spawn, tmp_path, folder, side
@@ -147,7 +140,6 @@ def test_an_upload_goes_on_after_an_interface_was_down_for_a_moment(
     assert (folder / "copy").read_bytes() == CONTENT * 100
 
 
-@next_stage
 def test_an_upload_succeeds_if_its_route_exists_only_after_the_start(
     network, spawn, source, folder
 ):
@@ -161,7 +153,6 @@ def test_an_upload_succeeds_if_its_route_exists_only_after_the_start(
     assert script.wait() == 0, script.transcript()
 
 
-@next_stage
 def test_without_a_route_the_client_ends_with_one_line_after_all_retries(network, spawn, source):
     client = network.host()
     client.unplug()
@@ -173,7 +164,6 @@ def test_without_a_route_the_client_ends_with_one_line_after_all_retries(network
     assert "malfunctioning" in script.err and "Network is unreachable" in script.err
 
 
-@next_stage
 def test_answers_to_machines_that_are_not_there_do_not_stop_the_server(
     network, spawn, folder, patched
 ):

@@ -84,7 +84,6 @@ def test_a_server_that_was_suspended_continues_the_upload(server, client):
     wait_until(lambda: client.ask(b"d | 2 | cd") == b"a | 3")  # perhaps after another a | 2
 
 
-@pytest.mark.slow
 def test_sixteen_uploads_at_once_are_all_identical(server, spawn, source, tmp_path):
     target = f"127.0.0.1:{server.port()}"
     clients = [spawn(CLIENT, target, source, f"copy{k}") for k in range(16)]

@@ -70,6 +70,7 @@ def test_on_macos_fsync_stands_in_only_where_a_full_sync_is_not_supported(macos)
     macos.fsync.assert_called_once_with(7)
 
 
+@pytest.mark.slow
 def test_the_server_starts_where_the_system_refuses_its_buffers(monkeypatch):
     """macOS does, above kern.ipc.maxsockbuf."""
 
@@ -83,6 +84,7 @@ def test_the_server_starts_where_the_system_refuses_its_buffers(monkeypatch):
     assert endpoint.port
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "spec_dst, addr", [("0.0.0.0", "10.0.0.7"), ("10.0.0.7", "10.0.0.255")], ids=["macOS", "Linux"]
 )

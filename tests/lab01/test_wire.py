@@ -20,6 +20,7 @@ def module():
     return load(ROOT / CLIENT)
 
 
+@pytest.mark.slow
 def test_a_message_is_sent_although_the_network_reports_an_earlier_error(module, monkeypatch):
     """On a connected socket the next send() reports the earlier error, and sends nothing."""
     calls = []
@@ -36,6 +37,7 @@ def test_a_message_is_sent_although_the_network_reports_an_earlier_error(module,
     assert calls == [b"message"] * 2
 
 
+@pytest.mark.slow
 def test_a_network_error_is_forgotten_when_a_datagram_arrives(module):
     port = free_port(socket.SOCK_DGRAM)
     with contextlib.closing(module.Wire("127.0.0.1", port)) as wire:
@@ -54,6 +56,7 @@ def test_a_network_error_is_forgotten_when_a_datagram_arrives(module):
             assert wire.trouble == ""
 
 
+@pytest.mark.slow
 @pytest.mark.linux
 def test_without_a_route_to_the_server_no_datagram_counts(module):
     """The socket is not connected then, and takes datagrams from any address."""

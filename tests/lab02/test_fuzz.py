@@ -7,9 +7,6 @@ import socket
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, settings, st
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE
-
-pytestmark = NEXT_STAGE
 
 
 @settings(max_examples=200)

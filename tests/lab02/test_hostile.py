@@ -22,7 +22,6 @@ from tests.lab02.clients import (
     pipelining,
     receive,
 )
-from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.packages import need
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.processes import processor_time, resident
@@ -31,9 +30,7 @@ from tests.support.relays import reset
 # --- Greedy clients ---
 
 
-@pytest.mark.parametrize(
-    "clients, question", [(50, PRIME_150), pytest.param(200, PRIME_24, marks=NEXT_STAGE)]
-)
+@pytest.mark.parametrize("clients, question", [(50, PRIME_150), (200, PRIME_24)])
 def test_a_new_client_is_answered_beside_clients_that_pipeline(server, clients, question):
     with pipelining(server.port_number, clients, question):
         wait_until(lambda: server.out.count(" connected") == clients)
@@ -58,7 +55,6 @@ def test_huge_numbers_do_not_delay_other_clients(spawn):
         assert server.err == ""
 
 
-@pytest.mark.slow
 def test_many_ordinary_numbers_do_not_wait_for_huge_ones(server):
     """Neither for one test after the other, nor for the end of one."""
     with connect(server.port_number) as huge, connect(server.port_number) as ordinary:
@@ -73,7 +69,6 @@ def test_many_ordinary_numbers_do_not_wait_for_huge_ones(server):
         assert answers.count(b"\n") < 5
 
 
-@next_stage
 def test_a_client_is_served_on_after_a_number_that_takes_long(server):
     with connect(server.port_number) as sock:
         for _ in range(3):
@@ -107,7 +102,6 @@ def test_an_endless_line_ends_the_connection_and_takes_no_memory(server):
     ask(server.port_number)
 
 
-@pytest.mark.slow
 def test_the_server_reads_no_more_from_a_client_until_it_takes_its_answers(server):
     with socket.socket() as deaf:
         for option in (socket.SO_SNDBUF, socket.SO_RCVBUF):
@@ -139,7 +133,6 @@ def test_clients_that_reset_cost_no_worker(server):
     wait_until(lambda: server.out.count(" disconnected") == 201)
 
 
-@next_stage
 @pytest.mark.linux
 def test_a_reset_in_the_middle_of_a_number_leaves_nothing(server):
     for _ in range(100):
@@ -152,7 +145,6 @@ def test_a_reset_in_the_middle_of_a_number_leaves_nothing(server):
         assert receive(sock) == b"7 is prime\n"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("farewell", [reset, socket.socket.close])
 @pytest.mark.linux
 def test_numbers_of_clients_that_have_gone_delay_no_other_client(server, farewell):
@@ -166,7 +158,6 @@ def test_numbers_of_clients_that_have_gone_delay_no_other_client(server, farewel
     wait_until(lambda: server.out.count(" disconnected") == 61, timeout=5)
 
 
-@pytest.mark.slow
 @pytest.mark.linux
 def test_clients_that_have_gone_leave_no_descriptor_and_no_memory(server):
     need("psutil")
@@ -193,7 +184,6 @@ def test_the_server_raises_a_low_limit_of_file_descriptors(spawn_after):
         wait_until(lambda: server.out.count(" connected") == 100)
 
 
-@next_stage
 @pytest.mark.linux
 def test_a_server_without_free_descriptors_serves_again_when_clients_go(server):
     import resource
@@ -219,7 +209,6 @@ def test_ctrl_c_disconnects_every_client(server):
     assert server.lines[-1] == "Done"
 
 
-@next_stage
 def test_ctrl_c_ends_a_server_whose_queue_is_full(spawn, patched):
     """The queue's own thread waits, because no worker takes anything from its pipe."""
     environment = patched(

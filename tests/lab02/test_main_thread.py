@@ -25,6 +25,7 @@ def test_there_are_up_to_256_workers(module, workers, fits):
         assert module.parse_args(["0", "--workers", str(workers)]).workers == workers
 
 
+@pytest.mark.slow
 def test_no_error_of_a_client_or_of_the_system_ends_the_accepting(module, monkeypatch):
     errors = [BlockingIOError(), ConnectionAbortedError(), OSError(errno.EMFILE, "no descriptor")]
     pauses, connections = [], {}

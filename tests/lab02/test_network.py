@@ -13,7 +13,6 @@ from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, PRIME_1000, SERVER, connect, receive
 from tests.support.harness import load
 from tests.support.machine import needs_ipv6
-from tests.support.marks import next_stage
 from tests.support.patches import LOCALHOST_IS_BOTH
 
 # --- Addresses ---
@@ -27,7 +26,6 @@ def test_ipv6_works_for_both(spawn):
     assert client.lines[0] == f"Connected to ('::1', {port})" and ANSWERS in client.out
 
 
-@next_stage
 def test_localhost_is_the_same_address_for_both(spawn, patched):
     environment = patched(LOCALHOST_IS_BOTH)
     port = spawn(SERVER, 0, "--host", "localhost", env=environment).port()
@@ -37,7 +35,6 @@ def test_localhost_is_the_same_address_for_both(spawn, patched):
     assert client.wait() == 0 and client.lines[0] == f"Connected to ('127.0.0.1', {port})"
 
 
-@next_stage
 def test_a_link_local_address_keeps_its_interface(network, spawn):
     client, server = network.host(), network.router
     address = server.link_local("port1")
@@ -47,7 +44,6 @@ def test_a_link_local_address_keeps_its_interface(network, spawn):
     assert script.wait() == 0 and ANSWERS in script.out, script.transcript()
 
 
-@next_stage
 def test_a_client_takes_no_port_that_connects_to_itself_for_a_server(network, spawn):
     host, ports = network.host(), Path("/proc/sys/net/ipv4/ip_local_port_range")
     host.call(lambda: ports.write_text("40000 40001"))  # so that the client's own port is 40000
@@ -59,7 +55,6 @@ def test_a_client_takes_no_port_that_connects_to_itself_for_a_server(network, sp
 # --- Machines that vanish ---
 
 
-@pytest.mark.slow
 def test_a_client_whose_machine_vanishes_is_disconnected_after_30_s(network, spawn):
     far, host = network.host(), network.host()
     server = spawn(SERVER, 5555, "--host", "0.0.0.0", host=host)
@@ -80,7 +75,6 @@ def test_a_client_whose_machine_vanishes_is_disconnected_after_30_s(network, spa
         assert 10 < time.monotonic() - begun < 40
 
 
-@pytest.mark.slow
 def test_a_server_whose_machine_vanishes_ends_the_client_after_30_s(network, spawn):
     near, far = network.host(), network.host()
     with far.call(lambda: socket.create_server(("", 5555))) as listener:
@@ -94,7 +88,6 @@ def test_a_server_whose_machine_vanishes_ends_the_client_after_30_s(network, spa
     assert client.err == f"client.py: {far.address}:5555: timed out\n"
 
 
-@next_stage
 def test_a_server_that_cannot_be_reached_ends_the_client_within_seconds(network, spawn):
     client, server = network.host(), network.host()
     server.vanish()
@@ -103,6 +96,7 @@ def test_a_server_that_cannot_be_reached_ends_the_client_within_seconds(network,
     assert script.out == "" and script.err.count("\n") == 1
 
 
+@pytest.mark.slow
 def test_accepted_connections_have_no_delay_and_end_after_30_s_without_an_answer():
     module = load(ROOT / "lab02_tcp_threads/server.py")
     wake, waker = socket.socketpair()

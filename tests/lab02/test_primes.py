@@ -7,7 +7,6 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE, next_stage
 
 primes = load(ROOT / "lab02_tcp_threads/primes.py")
 
@@ -103,7 +102,7 @@ def test_large_primes_are_prime_and_their_products_are_not(exponent):
         (9223372036854775783, True),  # the largest prime below 2**63
         (9223372036854775807, False),
         (18446744073709551557, True),  # the largest below 2**64
-        pytest.param(10**999 + 7, True, marks=NEXT_STAGE),  # the least of 1000 digits
+        (10**999 + 7, True),  # the least of 1000 digits
         (10**999 + 9, False),
         (2**255 - 19, True),
         (2**255 - 21, False),
@@ -137,7 +136,6 @@ def test_above_the_proven_range_both_halves_of_the_test_have_to_pass(monkeypatch
     assert primes.is_prime(2**127 - 1)
 
 
-@next_stage
 def test_a_long_computation_pauses_often_and_ends_when_the_pause_raises():
     prime, pauses = 10**999 + 7, []
     assert primes.is_prime(prime, lambda: pauses.append(time.thread_time()))

@@ -10,7 +10,6 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
 from tests.support.edits import copy_to_edit
-from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.relays import TcpRelay
 
 
@@ -34,13 +33,8 @@ def test_a_fault_of_the_server_itself_ends_only_one_connection(spawn):
     "file, line, question",
     [
         ("connection.py", "number = int(token)", b"7\n"),
-        pytest.param("server.py", "connection.end_token()", b"7", marks=NEXT_STAGE),
-        pytest.param(
-            "slow_lane.py",
-            "digits = len(connection.tokens[0])",
-            b"9" * 60 + b"\n",
-            marks=NEXT_STAGE,
-        ),
+        ("server.py", "connection.end_token()", b"7"),
+        ("slow_lane.py", "digits = len(connection.tokens[0])", b"9" * 60 + b"\n"),
     ],
     ids=["answer", "worker", "slow lane"],
 )
@@ -53,7 +47,6 @@ def test_a_typo_in_any_thread_prints_its_traceback(spawn, labs, tmp_path, file, 
         server.expect_err(rf"(?s)Traceback.*{file}.*NameError: name 'typo'")
 
 
-@next_stage
 def test_ctrl_c_while_the_threads_start_is_not_lost(spawn, patched):
     environment = patched(
         """
@@ -71,7 +64,6 @@ threading.Thread.start = start
     assert server.err == ""
 
 
-@pytest.mark.slow
 def test_a_server_for_which_the_system_has_too_few_descriptors_says_so(spawn_after):
     limit = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({0}, {0}))"
     servers = [spawn_after(limit.format(count), SERVER, 0) for count in range(14, 28)]
@@ -109,7 +101,6 @@ def test_there_are_eight_worker_threads_or_as_many_as_asked_for(spawn):
     assert (threads() - others, threads("--workers", 3) - others) == (8, 3)
 
 
-@next_stage
 @pytest.mark.linux
 def test_the_server_has_no_helper_process_whatever_the_start_method(spawn, patched):
     environment = patched("import multiprocessing; multiprocessing.set_start_method('forkserver')")

@@ -49,6 +49,7 @@ def endless(lane):
     return lane, connection, client
 
 
+@pytest.mark.slow
 def test_a_test_ends_when_its_client_resets_the_connection(endless):
     lane, connection, client = endless
     reset(client)
@@ -56,6 +57,7 @@ def test_a_test_ends_when_its_client_resets_the_connection(endless):
     assert connection.ended and not connection.tokens
 
 
+@pytest.mark.slow
 def test_a_test_ends_when_the_server_stops(endless):
     lane, _, _ = endless
     lane.stop()

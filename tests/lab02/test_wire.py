@@ -8,7 +8,6 @@ import pytest
 from labtools.catalog import ROOT
 from tests.lab02.clients import PRIME_1000, connect, receive
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE
 from tests.support.relays import TcpRelay
 
 
@@ -27,12 +26,9 @@ def sock(shared_server):
         (b"0 1 -7 +7 007\n", b"0 is not prime\n1 is not prime\n-7 is not prime\n"
          b"7 is prime\n7 is prime\n"),
         (b" \n\n7\t9 \n", b"7 is prime\n9 is not prime\n"),
-        pytest.param(
-            b"9 " + PRIME_1000 + b" 7 " + PRIME_1000 + b" 9\n",
-            b"9 is not prime\n" + PRIME_1000 + b" is prime\n7 is prime\n"
-            + PRIME_1000 + b" is prime\n9 is not prime\n",
-            marks=NEXT_STAGE,
-        ),
+        (b"9 " + PRIME_1000 + b" 7 " + PRIME_1000 + b" 9\n",
+         b"9 is not prime\n" + PRIME_1000 + b" is prime\n7 is prime\n"
+         + PRIME_1000 + b" is prime\n9 is not prime\n"),
     ],
 )  # fmt: skip
 def test_every_number_is_answered_in_order(sock, sent, replies):

@@ -12,7 +12,6 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE, next_stage
 
 ANSWERS = [
     ("isprime 0", "0 is not prime"),
@@ -63,9 +62,9 @@ def test_the_refusal_of_a_long_line_is_short_and_has_its_reason(shared_pipeline,
 @pytest.mark.parametrize(
     "command, status",
     [
-        pytest.param("gcd 4 6", 0, marks=NEXT_STAGE),
+        ("gcd 4 6", 0),
         ("gcd 4", 1),
-        pytest.param("foo", 1, marks=NEXT_STAGE),
+        ("foo", 1),
     ],
 )
 def test_a_refused_command_on_the_command_line_is_exit_1(shared_pipeline, command, status):
@@ -89,7 +88,7 @@ def test_from_a_pipe_every_line_is_answered_before_the_next_and_none_is_missing(
     "line, other",
     [
         ("isprime 7", "gcd for 14 7 is 7"),
-        pytest.param("gcd 3 5", "gcd for 1 3 is 5 and more", marks=NEXT_STAGE),
+        ("gcd 3 5", "gcd for 1 3 is 5 and more"),
     ],
 )
 def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, line, other, peer):
@@ -119,7 +118,6 @@ def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, lin
     assert client.lines == [other, own, "2 is no answer", "1 was next", "2 was last"]
 
 
-@next_stage
 def test_output_that_is_held_up_does_not_count_as_a_missing_answer(shared_pipeline):
     """A pipe holds 64 KB. What is behind it here, such as `less`, reads only after 5 s."""
     command = '"$0" "$@" | { sleep 5; cat; }'
@@ -171,7 +169,6 @@ def test_the_cursor_keeps_its_column_and_moves_down_with_the_typed_line(monkeypa
     assert above(text, "> gcd 1071 462") == f"\n{text}\n> gcd 1071 462"  # it is wrapped
 
 
-@next_stage
 def test_after_a_stop_during_a_command_answers_still_go_above_the_typed_line(pipeline):
     client = pipeline.client(tty=True)
     client.expect("> ")
@@ -197,7 +194,6 @@ def test_control_characters_in_an_answer_do_not_reach_the_terminal(shared_pipeli
     assert "\x1b" not in client.out
 
 
-@pytest.mark.slow
 def test_many_clients_get_every_answer_they_asked_for(shared_pipeline):
     clients = [shared_pipeline.client() for _ in range(6)]
     for k, client in enumerate(clients):
@@ -221,17 +217,9 @@ def test_a_line_longer_than_the_server_takes_is_refused_by_the_client(shared_pip
     "typed, printed",
     [
         ("isprime 7\r\ngcd\t4  6\r\n", "7 is prime\ngcd for 4 6 is 2\n"),
-        pytest.param(
-            "isprime \0\n",
-            "isprime \\x00 : expected isprime N, an integer of at most 1000 digits\n",
-            marks=NEXT_STAGE,
-        ),
-        pytest.param(
-            "x" * 1_000_000 + "\nisprime 7",
-            "The line is longer than 60000 bytes\n7 is prime\n",
-            marks=NEXT_STAGE,
-        ),
-        pytest.param("\n" * 1000 + "isprime 7", "7 is prime\n", marks=NEXT_STAGE),
+        ("isprime \0\n", "isprime \\x00 : expected isprime N, an integer of at most 1000 digits\n"),
+        ("x" * 1_000_000 + "\nisprime 7", "The line is longer than 60000 bytes\n7 is prime\n"),
+        ("\n" * 1000 + "isprime 7", "7 is prime\n"),
     ],
     ids=["CRLF and tabs", "NUL", "1 MB", "empty lines"],
 )

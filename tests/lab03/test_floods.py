@@ -14,8 +14,8 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import CLIENT, GREETING, Peer
 from tests.support.harness import load
-from tests.support.marks import next_stage
 
+pytestmark = pytest.mark.slow
 NO_TEXT = b"\xff" * 60_000  # three times as long if it is decoded with "replace"
 
 
@@ -36,7 +36,6 @@ def exchange(sender, lines, pause=0):
     return confirmations
 
 
-@pytest.mark.slow
 def test_every_accepted_line_is_answered_however_many_there_are(pipeline, peer):
     """The first take long, so that the others have to wait somewhere."""
     slow = 10**990 + 1_000_003  # without a small factor
@@ -53,7 +52,6 @@ def test_every_accepted_line_is_answered_however_many_there_are(pipeline, peer):
     assert accepted > 1000
 
 
-@pytest.mark.slow
 def test_a_client_that_sends_first_and_reads_later_gets_every_confirmation(parts, peer):
     parts.server()
     stranger = peer.connect(zmq.SUB, parts.ports[2], b"00" * 25)
@@ -146,7 +144,6 @@ def test_answers_wait_once_for_a_client_that_does_not_read_and_again_after_it_ha
     assert publish(broker) == 1
 
 
-@pytest.mark.slow
 def test_a_stranger_that_subscribes_and_does_not_read_stops_lines_for_a_moment_only(pipeline, peer):
     """Its queue fills, so lines are refused as too many; then its connection counts as dead."""
     peer.connect(zmq.SUB, pipeline.ports[2], b"isprime 1", mark=1)
@@ -180,7 +177,6 @@ while True:
 """
 
 
-@pytest.mark.slow
 def test_senders_that_are_killed_in_full_flow_end_no_server(parts, peer):
     """With its own heartbeats libzmq aborts the process: github.com/zeromq/libzmq/issues/4364."""
     server = parts.server()
@@ -194,7 +190,6 @@ def test_senders_that_are_killed_in_full_flow_end_no_server(parts, peer):
     assert peer.ask(parts.ports[0], b"isprime 7").startswith(b"no worker")
 
 
-@pytest.mark.slow
 def test_a_client_whose_output_was_held_up_goes_on(pipeline):
     """More answers come meanwhile than its queue takes."""
     command = '"$0" "$@" | { sleep 12; cat; }'
@@ -234,7 +229,6 @@ def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(prime_pipeline, pe
     wait_until(lambda: outputs.poll(1000) and b" : isprime is busy" in outputs.recv())
 
 
-@next_stage
 def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(shared_pipeline):
     client = shared_pipeline.client()
     with Peer() as peer:
@@ -259,7 +253,6 @@ def test_the_longest_line_gets_its_answer_which_is_longer(shared_pipeline, peer)
 READY = b"\x04\x19\x05READY\x0bSocket-Type\0\0\0\x03SUB"
 
 
-@next_stage
 def test_a_client_that_has_just_connected_misses_no_answer(pipeline, peer):
     """While others are answered: the server then need not look after newcomers to send.
 

@@ -8,7 +8,6 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
-from tests.support.marks import next_stage
 
 prime, gcd, client, server = (
     load(ROOT / f"lab03_zmq/{name}.py") for name in ("prime", "gcd", "client", "server")
@@ -25,7 +24,6 @@ isprime_task = worker.Task("isprime", prime.answer, "isprime N")
 gcd_task = worker.Task("gcd", gcd.answer, "gcd A B")
 
 
-@next_stage
 @given(lines.map(str.strip))
 def test_each_worker_answers_its_own_lines_only_and_always_in_one_line(line):
     for task in (isprime_task, gcd_task):
@@ -34,27 +32,23 @@ def test_each_worker_answers_its_own_lines_only_and_always_in_one_line(line):
             assert client.is_answer(task.reply_to(line), line)
 
 
-@next_stage
 @given(numbers, numbers)
 def test_gcd_divides_both_and_is_the_largest(a, b):
     *_, divisor = gcd_task.reply_to(f"gcd {a} {b}").split()
     assert int(divisor) == math.gcd(a, b) >= 0
 
 
-@next_stage
 @given(numbers, st.sampled_from(["\t", "  ", "\r", "\x0b", "\u2003"]))
 def test_isprime_answers_an_integer_whatever_white_space_is_around_it(number, space):
     reply = isprime_task.reply_to(f"isprime{space}{number}{space}")
     assert reply in (f"{number} is prime", f"{number} is not prime")
 
 
-@next_stage
 @given(lines.filter(str.strip), lines)
 def test_the_client_tells_without_an_exception_whether_an_answer_is_its_own(line, answer):
     assert client.is_answer(answer, line) in (True, False)
 
 
-@next_stage
 @given(st.binary(max_size=40))
 def test_a_worker_repeats_a_line_byte_for_byte(data):
     one = object.__new__(worker.Worker)  # without a network
@@ -110,7 +104,6 @@ def test_a_refusal_is_short_however_long_the_keywords_are():
     assert broker.refusal() == b"no worker takes such a line; now taken: gcd, " + b"x" * 50
 
 
-@next_stage
 @given(st.lists(st.binary(max_size=10), max_size=5), st.lists(st.binary(max_size=10), max_size=5))
 def test_the_server_confirms_every_message_that_has_an_envelope(frames, notices):
     broker = new_broker(0)

@@ -10,11 +10,9 @@ from zmq.utils.monitor import recv_monitor_message
 
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import GREETING, Peer
-from tests.support.marks import next_stage
 from tests.support.relays import reset
 
 
-@pytest.mark.slow
 def test_garbage_on_every_socket_does_not_stop_the_pipeline(pipeline):
     noise = random.Random(5)
     with Peer() as peer:
@@ -38,7 +36,6 @@ def command(name, data=b""):
     return bytes([4, len(name) + len(data) + 1, len(name)]) + name + data
 
 
-@next_stage
 def test_a_peer_with_heartbeats_that_dies_in_full_flow_ends_no_server(parts):
     server = parts.server()
     ready = command(b"READY", b"\x0bSocket-Type\0\0\0\x06DEALER")
@@ -66,7 +63,6 @@ def test_a_line_in_many_frames_that_is_too_long_ends_no_workers_connection(share
     wait_until(lambda: outputs.poll(1000) and outputs.recv() == b"gcd for 4 6 is 2")
 
 
-@next_stage
 def test_a_malformed_message_of_a_client_that_left_costs_no_other_a_confirmation(prime_pipeline):
     """libzmq's REP would lose the next one, if it came to read the message only then."""
     with Peer() as peer, peer.connect(zmq.REQ, prime_pipeline.ports[0]) as honest:
@@ -83,7 +79,6 @@ def test_a_malformed_message_of_a_client_that_left_costs_no_other_a_confirmation
             assert honest.poll(2000) and honest.recv() == b"accepted"
 
 
-@next_stage
 def test_a_message_that_is_not_a_subscription_removes_no_worker(prime_pipeline, peer):
     stranger = peer.connect(zmq.XSUB, prime_pipeline.ports[2])
     stranger.send(b"xisprime")

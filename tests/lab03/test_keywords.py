@@ -6,7 +6,6 @@ import zmq
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.support.harness import load
-from tests.support.marks import next_stage
 
 
 @pytest.mark.parametrize(
@@ -41,7 +40,6 @@ def test_an_answer_is_known_by_what_it_repeats(line, answer, own):
     assert load(ROOT / "lab03_zmq/client.py").is_answer(answer, line) == own
 
 
-@pytest.mark.slow
 def test_at_the_end_of_its_input_a_client_waits_for_its_own_answer(pipeline):
     """The answers to another client are not taken for the one to `isprime` without a number."""
     other = pipeline.client()
@@ -79,7 +77,6 @@ def test_a_line_is_taken_if_a_subscription_ends_where_a_word_does(topic, line, t
     assert load(ROOT / "lab03_zmq/server.py").begins_with(line, topic) == taken
 
 
-@next_stage
 def test_a_refused_line_still_reaches_a_subscriber_to_a_part_of_its_first_word(parts, peer):
     parts.server()
     worker = peer.connect(zmq.SUB, parts.ports[2], b"upper")
@@ -88,7 +85,6 @@ def test_a_refused_line_still_reaches_a_subscriber_to_a_part_of_its_first_word(p
     wait_until(lambda: worker.poll(100) and worker.recv() == b"uppercase abc")
 
 
-@pytest.mark.slow
 def test_a_refusal_names_twenty_keywords_however_many_there_are(pipeline, peer):
     stranger = peer.connect(zmq.XSUB, pipeline.ports[2], mark=0)
     for number in range(20_000):

@@ -52,7 +52,6 @@ def test_a_server_raises_its_limit_of_descriptors(limited):
         wait_until(lambda: descriptors(server) > 104, "all to be let in")
 
 
-@pytest.mark.slow
 def test_a_server_without_free_descriptors_goes_on_and_does_not_spin(spawn, limited):
     server, ports = limited("-n 64")
     spawn(GCD, *ports[2:]).expect("Ready")

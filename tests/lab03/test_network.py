@@ -8,7 +8,6 @@ import zmq
 
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT, PRIME, SERVER
-from tests.support.marks import next_stage
 from tests.support.namespaces import with_file
 
 PORTS = [5555, 5556, 5557, 5558]
@@ -39,13 +38,11 @@ def await_answer(client):
     wait_until(answered, "an answer over new connections")
 
 
-@next_stage
 def test_all_parts_replace_connections_that_have_died(network, hosts):
     network.forget_connections()
     await_answer(hosts[2])
 
 
-@pytest.mark.slow
 def test_a_server_whose_machine_vanished_and_came_back_is_found_again(network, hosts):
     far, _, client = hosts
     far.vanish()
@@ -60,7 +57,6 @@ def test_a_server_whose_machine_vanished_and_came_back_is_found_again(network, h
     await_answer(client)
 
 
-@pytest.mark.slow
 def test_a_worker_that_has_vanished_is_no_worker_any_more(hosts):
     _, work, client = hosts
     work.vanish()
@@ -82,7 +78,6 @@ def test_a_client_ends_although_its_last_line_could_not_be_sent(parts, peer):
     assert client.wait(5) == 0
 
 
-@next_stage
 def test_all_parts_meet_at_a_name_that_has_only_an_ipv6_address(network, spawn, tmp_path):
     network.router.ip("-6 address add fd00::1/64 dev lo nodad")
     (tmp_path / "hosts").write_text("fd00::1 six\n")
@@ -94,7 +89,6 @@ def test_all_parts_meet_at_a_name_that_has_only_an_ipv6_address(network, spawn, 
     assert client.wait() == 0 and client.out == "2 is prime\n"
 
 
-@next_stage
 def test_a_worker_that_has_connected_to_itself_does_not_keep_the_server_out(network, spawn):
     host = network.host()
     source_ports = Path("/proc/sys/net/ipv4/ip_local_port_range")

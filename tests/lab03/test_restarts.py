@@ -9,7 +9,6 @@ import zmq
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import GCD, PRIME, SERVER
-from tests.support.marks import NEXT_STAGE, next_stage
 
 ORDERS = [
     order
@@ -19,9 +18,7 @@ ORDERS = [
 
 
 # `make test` has the hardest order, in which the client is first and the server is last.
-@pytest.mark.parametrize(
-    "order", [*(pytest.param(order, marks=NEXT_STAGE) for order in ORDERS[:-1]), ORDERS[-1]]
-)
+@pytest.mark.parametrize("order", [*(order for order in ORDERS[:-1]), ORDERS[-1]])
 def test_the_first_commands_are_answered_whatever_the_order_of_starting(spawn, parts, order):
     started = {}
     for name in order:
@@ -48,7 +45,6 @@ def test_a_worker_keeps_its_answers_until_they_are_subscribed_to(parts, peer):
     assert outputs.poll(20_000) and outputs.recv() == b"7 is prime"
 
 
-@next_stage
 def test_a_worker_is_ready_only_when_it_hears_the_server_as_well(parts, peer):
     outputs, outputs_port = peer.bind(zmq.SUB)
     outputs.subscribe(b"")
@@ -60,7 +56,6 @@ def test_a_worker_is_ready_only_when_it_hears_the_server_as_well(parts, peer):
     wait_until(lambda: outputs.poll(10) or "Ready" in worker.out)
 
 
-@next_stage
 def test_a_very_long_line_from_a_server_of_any_author_ends_no_worker(parts, peer):
     inputs, inputs_port = peer.bind(zmq.XPUB)
     outputs, outputs_port = peer.bind(zmq.SUB)
@@ -74,7 +69,6 @@ def test_a_very_long_line_from_a_server_of_any_author_ends_no_worker(parts, peer
     assert outputs.poll(20_000) and outputs.recv() == b"gcd for 4 6 is 2"
 
 
-@next_stage
 def test_a_server_that_does_one_thing_after_the_other_loses_no_line(parts, peer):
     """It is the assignment's list of steps, word for word: it subscribes when it first receives."""
     inputs, inputs_port = peer.bind(zmq.XPUB)
@@ -88,7 +82,6 @@ def test_a_server_that_does_one_thing_after_the_other_loses_no_line(parts, peer)
         assert outputs.recv() == b"%d is prime" % number
 
 
-@next_stage
 def test_an_answer_waits_until_the_server_is_subscribed_again(parts, peer):
     inputs, inputs_port = peer.bind(zmq.XPUB)
     outputs, outputs_port = peer.bind(zmq.SUB)
@@ -120,7 +113,6 @@ def test_a_missing_worker_is_reported_at_once(parts):
     client.expect("gcd 1 2: no worker takes such a line; now taken: isprime$")
 
 
-@next_stage
 def test_a_line_that_waits_for_its_worker_holds_up_no_other_client(parts, peer):
     begun = time.monotonic()
     parts.server()
@@ -191,7 +183,6 @@ def test_a_restarted_server_is_found_again_by_all(parts):
     client.expect("13 is prime")
 
 
-@pytest.mark.slow
 def test_a_worker_killed_under_load_loses_no_command_silently(pipeline):
     client = pipeline.client()
     client.write("".join(f"isprime {n}\n" for n in range(1000, 1030)))
@@ -204,7 +195,6 @@ def test_a_worker_killed_under_load_loses_no_command_silently(pipeline):
         assert f"{n} is" in client.out or f"isprime {n}" in client.out
 
 
-@next_stage
 def test_a_server_killed_under_load_loses_no_command_silently(prime_pipeline):
     client = prime_pipeline.client()
     client.write("".join(f"isprime {n}\n" for n in range(1000, 1030)))

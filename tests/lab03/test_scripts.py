@@ -11,10 +11,8 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE, pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, PRIME, SERVER
 from tests.support.machine import needs_ipv6
-from tests.support.marks import NEXT_STAGE, next_stage, one_now
 
 
-@next_stage
 def test_a_client_whose_output_has_no_reader_ends_with_an_answer_to_any_client(
     shared_pipeline,
 ):
@@ -31,7 +29,6 @@ def test_a_client_whose_output_has_no_reader_ends_with_an_answer_to_any_client(
     assert client.err == ""
 
 
-@next_stage
 def test_a_host_that_does_not_resolve_is_one_line_for_each_command(spawn):
     client = spawn(CLIENT, 1, 2, "--host", "no-such-host.invalid")
     worker = spawn(PRIME, 1, 2, "--host", "no-such-host.invalid")
@@ -44,7 +41,6 @@ def test_a_host_that_does_not_resolve_is_one_line_for_each_command(spawn):
     assert worker.wait(5) == 0
 
 
-@next_stage
 def test_a_worker_at_the_port_for_clients_does_not_answer_its_own_answers(parts):
     """The server publishes at both ports; so the types of the sockets are right."""
     parts.start_all()
@@ -67,7 +63,7 @@ def test_all_parts_meet_over_ipv6(spawn):
     client.expect("^7 is prime$")
 
 
-@pytest.mark.parametrize("taken", one_now(*range(4)))
+@pytest.mark.parametrize("taken", [*range(4)])
 def test_each_taken_port_is_one_line_naming_it_and_exit_1(parts, taken, peer):
     _, parts.ports[taken] = peer.bind(zmq.PULL)
     server = parts.spawn(SERVER, *parts.ports)
@@ -109,7 +105,7 @@ def test_port_0_picks_free_ports_and_the_ready_line_names_them(spawn):
     client.expect("7 is prime")
 
 
-@pytest.mark.parametrize("signum", one_now(signal.SIGINT, signal.SIGTERM))
+@pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM])
 def test_every_part_stops_cleanly_while_the_others_run(pipeline, signum):
     client = pipeline.client()
     client.send("isprime 7")
@@ -137,9 +133,7 @@ def test_the_client_stops_while_it_waits_for_a_server(parts):
     assert "Traceback" not in client.out
 
 
-@pytest.mark.parametrize(
-    "script", ["prime.py", pytest.param("gcd.py", marks=NEXT_STAGE), "client.py"]
-)
+@pytest.mark.parametrize("script", ["prime.py", "gcd.py", "client.py"])
 def test_swapped_ports_are_reported(spawn, shared_ports, script):
     name, (first, second) = "worker", shared_ports[2:]
     if script == "client.py":
@@ -149,7 +143,6 @@ def test_swapped_ports_are_reported(spawn, shared_ports, script):
     expect(f"127.0.0.1:{first} is not the server's {name}_outputs: are the ports in")
 
 
-@next_stage
 def test_a_worker_with_swapped_ports_says_so_when_its_server_starts_later(parts):
     _, _, third, fourth = parts.ports
     worker = parts.spawn("lab03_zmq/gcd.py", fourth, third)
@@ -158,7 +151,6 @@ def test_a_worker_with_swapped_ports_says_so_when_its_server_starts_later(parts)
     worker.expect_err("is not the server's worker_outputs: are the ports in the right order")
 
 
-@next_stage
 def test_a_server_that_starts_again_with_its_ports_in_the_right_order_is_found(parts):
     first, second, third, fourth = parts.ports
     swapped = parts.spawn(SERVER, second, first, fourth, third)
@@ -173,7 +165,6 @@ def test_a_server_that_starts_again_with_its_ports_in_the_right_order_is_found(p
     client.expect("^gcd for 4 6 is 2$")
 
 
-@next_stage
 def test_a_worker_that_was_connected_finds_the_server_after_one_with_swapped_ports(parts):
     server, worker = parts.server(), parts.gcd()
     worker.expect("Ready")
@@ -193,7 +184,6 @@ def test_a_worker_that_was_connected_finds_the_server_after_one_with_swapped_por
     wait_until(answered, "an answer")
 
 
-@next_stage
 def test_a_client_with_a_wrong_first_port_answers_every_command(parts):
     parts.server()
     client = parts.spawn(CLIENT, parts.ports[2], parts.ports[1])
@@ -204,7 +194,6 @@ def test_a_client_with_a_wrong_first_port_answers_every_command(parts):
     client.expect("does not confirm: isprime 11")
 
 
-@next_stage
 def test_an_answer_of_an_unknown_worker_need_not_repeat_the_line(parts, peer):
     parts.server()
     lines = peer.connect(zmq.SUB, parts.ports[2], b"upper")
@@ -216,7 +205,6 @@ def test_an_answer_of_an_unknown_worker_need_not_repeat_the_line(parts, peer):
     assert client.out == "ABC\n"
 
 
-@next_stage
 def test_a_worker_names_the_first_port_if_it_is_not_the_servers(spawn, shared_ports):
     lines, _, _, outputs = shared_ports
     worker = spawn("lab03_zmq/prime.py", lines, outputs)
@@ -228,14 +216,12 @@ def test_a_worker_names_the_first_port_if_it_is_not_the_servers(spawn, shared_po
     assert worker.wait(5) == 0
 
 
-@next_stage
 def test_a_server_whose_host_does_not_exist_names_it_with_the_first_port(spawn):
     server = spawn(SERVER, 1001, 1002, 1003, 1004, "--host", "no-such-host.invalid")
     assert server.wait() == 1
     assert server.err.startswith("server.py: cannot listen on no-such-host.invalid:1001: ")
 
 
-@next_stage
 def test_a_client_names_the_port_where_no_server_is(spawn, shared_ports):
     nothing = free_port()
     client = spawn(CLIENT, shared_ports[0], nothing)

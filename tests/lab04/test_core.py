@@ -124,6 +124,7 @@ def asking():
     return asking
 
 
+@pytest.mark.slow
 def test_a_long_text_has_as_much_more_time_as_it_needs_at_100_kb_a_second(asking):
     """In both directions: a text of 1 MB, and a reply as long."""
     timeouts = []
@@ -137,6 +138,7 @@ def test_a_long_text_has_as_much_more_time_as_it_needs_at_100_kb_a_second(asking
     assert timeouts == [5.0, 25.0]
 
 
+@pytest.mark.slow
 def test_a_stream_has_the_time_of_all_its_answers_and_of_its_end(asking):
     timeouts = []
     asking.stub = SimpleNamespace(

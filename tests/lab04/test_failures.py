@@ -11,7 +11,6 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 from tests.support.harness import load
-from tests.support.marks import next_stage, one_now
 from tests.support.relays import TcpRelay
 
 REPORTED = 9.0  # s: silence may take 5, and a whole stream of one number 10
@@ -57,7 +56,6 @@ def test_a_server_that_hangs_is_one_line(server, spawn):
     client.expect("zyx")
 
 
-@next_stage
 def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(shared_server, spawn):
     with TcpRelay(int(shared_server.address.split(":")[1])) as relay:
         client = spawn(CLIENT, f"127.0.0.1:{relay.port}")
@@ -71,7 +69,6 @@ def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(shared_serve
         client.expect("zyx")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("command", ["reverse abc", "isprime 7 9", "isprime 7"])
 def test_a_function_that_hangs_is_reported_when_it_has_been_silent_for_5_s(fake, spawn, command):
     """The server's process goes on, and so does the connection."""
@@ -97,7 +94,6 @@ def test_a_function_that_hangs_is_reported_when_it_has_been_silent_for_5_s(fake,
     go_on.set()
 
 
-@next_stage
 def test_a_stream_may_take_longer_than_one_answer_may(fake, spawn):
     def answer_slowly(messages, requests, context):
         for request in requests:
@@ -110,7 +106,6 @@ def test_a_stream_may_take_longer_than_one_answer_may(fake, spawn):
     assert "does not answer" not in client.out
 
 
-@next_stage
 def test_a_client_that_was_suspended_goes_on_with_its_stream(fake, spawn):
     """Time in which the client could not read does not count as silence of the server."""
     begun, go_on = threading.Event(), threading.Event()
@@ -146,6 +141,7 @@ class PromptStream:
         self.cancelled = True
 
 
+@pytest.mark.slow
 def test_a_slow_reader_does_not_count_as_a_silent_server(monkeypatch):
     client = load(ROOT / "lab04_grpc/client.py")
     monkeypatch.setattr(client, "CALL_TIMEOUT", 0.5)
@@ -155,7 +151,7 @@ def test_a_slow_reader_does_not_count_as_a_silent_server(monkeypatch):
     assert not stream.cancelled
 
 
-@pytest.mark.parametrize("status", one_now("UNAVAILABLE", "DEADLINE_EXCEEDED"))
+@pytest.mark.parametrize("status", ["UNAVAILABLE", "DEADLINE_EXCEEDED"])
 def test_numbers_whose_answers_a_broken_stream_lost_are_sent_again(fake, spawn, status):
     """Each stream breaks after one answer, so each attempt makes some progress."""
     asked = []
@@ -174,7 +170,6 @@ def test_numbers_whose_answers_a_broken_stream_lost_are_sent_again(fake, spawn, 
     assert client.lines[:4] == [f"answer to {n}" for n in (1, 2, 3, 4)]
 
 
-@next_stage
 def test_a_stream_that_ends_early_is_reported(fake, spawn):
     def answer_once(messages, requests, context):
         yield messages.IsPrimeReply(text="an answer")

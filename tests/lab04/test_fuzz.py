@@ -10,9 +10,8 @@ from google.protobuf import text_format
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE
 
-pytestmark = NEXT_STAGE
+pytestmark = pytest.mark.slow
 
 client, server = load(ROOT / "lab04_grpc/client.py"), load(ROOT / "lab04_grpc/server.py")
 messages = client.messages

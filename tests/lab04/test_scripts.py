@@ -7,7 +7,6 @@ import pytest
 from labtools.common.ports import free_port
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 from tests.support.machine import needs_ipv6
-from tests.support.marks import NEXT_STAGE, next_stage
 
 # --- The session ---
 
@@ -93,13 +92,12 @@ def test_a_text_over_the_message_limit_is_one_line(shared_server, spawn):
     "typed, printed",
     [
         ("reverse abc\r\nisprime\t7\r\n", 'message: "cba"\n\n7 is prime\n'),
-        pytest.param("reverse a\0b\x1b\n", 'message: "\\033b\\000a"\n\n', marks=NEXT_STAGE),
-        pytest.param(
+        ("reverse a\0b\x1b\n", 'message: "\\033b\\000a"\n\n'),
+        (
             f"split {'a ' * 3}{'x' * 1_000_000}",
             "number: 4\n" + 'parts: "a"\n' * 3 + f'parts: "{"x" * 1_000_000}"\n\n',
-            marks=NEXT_STAGE,
         ),
-        pytest.param("\n" * 1000 + "isprime 7", "7 is prime\n", marks=NEXT_STAGE),
+        ("\n" * 1000 + "isprime 7", "7 is prime\n"),
     ],
     ids=["CRLF and tabs", "NUL and escape", "1 MB", "empty lines"],
 )
@@ -111,7 +109,6 @@ def test_input_of_any_kind_from_a_pipe_is_answered(shared_server, spawn, typed, 
     assert (client.out, client.err) == (printed + "Shutting down\n", "")
 
 
-@next_stage
 def test_characters_that_the_output_cannot_encode_are_replaced(shared_server, spawn):
     client = spawn(
         CLIENT, shared_server.address, env={"PYTHONIOENCODING": "ascii", "PYTHONUTF8": "0"}

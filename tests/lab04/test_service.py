@@ -9,7 +9,6 @@ import pytest
 
 from labtools.common.waiting import wait_until
 from tests.lab04.scripts import SERVER
-from tests.support.marks import NEXT_STAGE, next_stage
 from tests.support.patches import FEW_DESCRIPTORS
 
 END = 5.0  # s from a signal to the exit, on a busy machine
@@ -21,7 +20,6 @@ def test_an_empty_delimiter_is_an_invalid_argument(shared_stub, proto):
     assert error.value.code() == grpc.StatusCode.INVALID_ARGUMENT
 
 
-@next_stage
 def test_a_reply_may_be_as_long_as_a_client_takes(shared_stub, proto):
     """Each part takes two bytes more than its text; a client takes 4 MiB."""
     longest = shared_stub.split(proto[0].SplitRequest(text="," * 2_000_000, delim=","), timeout=20)
@@ -33,7 +31,7 @@ def test_a_reply_may_be_as_long_as_a_client_takes(shared_stub, proto):
     [
         ("ab," * 1_048_576, "4194306 bytes are larger than max"),  # no such reply is made
         # A character may take more bytes.
-        pytest.param("é," * 1_300_000, "Sent message larger than max", marks=NEXT_STAGE),
+        ("é," * 1_300_000, "Sent message larger than max"),
     ],
     ids=["in characters", "in bytes"],
 )
@@ -65,7 +63,6 @@ def idle_streams(stub, proto):
         stream.cancel()
 
 
-@pytest.mark.slow
 def test_two_thousand_idle_streams_are_the_limit_and_do_not_hold_up_the_end(
     server, stub, proto, idle_streams
 ):
@@ -88,7 +85,6 @@ def test_two_thousand_idle_streams_are_the_limit_and_do_not_hold_up_the_end(
     assert server.wait(END) == 0
 
 
-@pytest.mark.slow
 def test_a_burst_of_calls_within_the_limit_is_answered(server, stub, proto):
     request = proto[0].ReverseRequest(text="abc")
     stub.reverse(request, timeout=20)  # connects
@@ -98,7 +94,6 @@ def test_a_burst_of_calls_within_the_limit_is_answered(server, stub, proto):
     assert {call.result().message for call in calls} == {"cba"}
 
 
-@next_stage
 def test_a_hundred_connections_do_not_stop_a_new_client(spawn_after, proto):
     port = spawn_after(FEW_DESCRIPTORS, SERVER, 0).port()
     with contextlib.ExitStack() as stack:

@@ -7,7 +7,6 @@ import pytest
 
 from lab05_chord.chord_client import batches
 from tests.lab05.loop import codec, connections
-from tests.support.marks import next_stage
 
 grpc = connections.grpc
 protobuf = codec.protobuf
@@ -94,6 +93,7 @@ async def until(fact):
     await asyncio.wait_for(poll(), 20)
 
 
+@pytest.mark.slow
 def test_a_lone_call_opens_the_stream_and_takes_it():
     async def scene():
         async with serving() as node:
@@ -103,7 +103,7 @@ def test_a_lone_call_opens_the_stream_and_takes_it():
     asyncio.run(scene())
 
 
-@next_stage
+@pytest.mark.slow
 def test_each_call_gets_its_own_reply_and_none_waits_for_a_slow_one():
     async def test(node):
         slow = asyncio.create_task(node.ask("wait"))
@@ -115,6 +115,7 @@ def test_each_call_gets_its_own_reply_and_none_waits_for_a_slow_one():
     with_node(test)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "key, code, details",
     [
@@ -134,6 +135,7 @@ def test_a_call_fails_as_a_unary_one_does_and_the_stream_goes_on(key, code, deta
     assert ("NameError: misspelt" in caplog.text) == (key == "crash")
 
 
+@pytest.mark.slow
 def test_a_burst_of_paced_calls_lets_other_tasks_run_in_between():
     async def test(node):
         calls = asyncio.gather(*map(node.ask, ["key"] * 200))
@@ -180,6 +182,7 @@ def test_no_message_is_empty_if_its_calls_are_given_up_at_the_last_moment():
     asyncio.run(scene())
 
 
+@pytest.mark.slow
 def test_a_large_request_and_a_large_reply_have_calls_of_their_own():
     async def test(node):
         long_key = "x" * batches.LARGE_REQUEST
@@ -190,6 +193,7 @@ def test_a_large_request_and_a_large_reply_have_calls_of_their_own():
     with_node(test)
 
 
+@pytest.mark.slow
 def test_calls_in_flight_fail_when_the_server_ends():
     async def test(node):
         waiting = asyncio.create_task(node.ask("wait"))
@@ -202,6 +206,7 @@ def test_calls_in_flight_fail_when_the_server_ends():
     with_node(test)
 
 
+@pytest.mark.slow
 def test_no_call_fails_at_a_server_without_the_stream():
     async def scene():
         async with serving(has_stream=False) as node:
@@ -214,6 +219,7 @@ def test_no_call_fails_at_a_server_without_the_stream():
     asyncio.run(scene())
 
 
+@pytest.mark.slow
 def test_an_idle_stream_is_closed_but_not_while_a_call_waits(monkeypatch):
     monkeypatch.setattr(batches, "IDLE_TIMEOUT", 0.02)
 
@@ -228,6 +234,7 @@ def test_an_idle_stream_is_closed_but_not_while_a_call_waits(monkeypatch):
     with_node(test)
 
 
+@pytest.mark.slow
 def test_a_stream_is_not_idle_while_a_caller_waits_for_its_greeting(monkeypatch):
     class Late(services.BatchServiceServicer):
         async def batch(self, requests, context):
@@ -245,7 +252,7 @@ def test_a_stream_is_not_idle_while_a_caller_waits_for_its_greeting(monkeypatch)
     with_node(test, Late())
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_server_that_does_not_read_leaves_nothing_in_the_queue():
     class NotReading(services.BatchServiceServicer):
         async def batch(self, requests, context):

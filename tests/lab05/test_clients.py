@@ -8,7 +8,6 @@ import pytest
 
 from labtools.common.ports import free_port
 from tests.lab05.ring import Ring, save_some
-from tests.support.marks import next_stage
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import TcpRelay
 
@@ -25,7 +24,6 @@ def test_connect_tells_what_is_there(spawn, lone_ring):
     assert len(client.lines) == 3
 
 
-@pytest.mark.slow
 def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(spawn):
     ring = Ring(spawn, 1)
     with TcpRelay(ring.nodes[0].port) as relay:
@@ -40,7 +38,6 @@ def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(spawn):
         client.expect("False, Kazan does not exist")
 
 
-@pytest.mark.slow
 def test_many_clients_through_every_node_do_not_block_each_other(spawn, rpc):
     ring = Ring(spawn, 4)
     save_some(rpc, ring, 10)
@@ -55,7 +52,6 @@ def test_many_clients_through_every_node_do_not_block_each_other(spawn, rpc):
         list(threads.map(client, range(80)))  # raises the first failure of a client
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("asked", ["registry", "node"])
 def test_a_hundred_connections_do_not_stop_a_new_client(spawn, spawn_after, asked):
     registry = spawn_after(FEW_DESCRIPTORS, "lab05_chord/Registry.py", 0, 5)
@@ -71,7 +67,6 @@ def test_a_hundred_connections_do_not_stop_a_new_client(spawn, spawn_after, aske
         assert client.out == f"Connected to {asked.title()}\n"
 
 
-@next_stage
 def test_a_collection_of_garbage_passes_over_what_earlier_ones_have_left(spawn, patched):
     """It stops the node, and with millions of records for longer than a lease lasts."""
     environment = patched(
@@ -93,7 +88,6 @@ threading.Thread(target=collect, daemon=True).start()
     assert int(node.expect(r"passed over: (\d+)")[1]) > 10_000
 
 
-@pytest.mark.slow
 def test_of_several_saves_of_one_key_at_the_same_time_one_succeeds(spawn, rpc):
     ring = Ring(spawn, 3)
     stubs = [rpc.node(node) for node in ring.nodes]
@@ -146,7 +140,6 @@ def test_the_client_answers_every_line_until_the_end_of_its_input(spawn):
     assert "commands:" in client.lines[0] and "commands:" in client.lines[1]
 
 
-@pytest.mark.slow
 def test_info_and_keys_tell_what_each_node_has(spawn):
     ring = Ring(spawn, 4)  # with the ids 24, 26, 2 and 16
     ports = [node.port for node in ring.nodes]

@@ -14,7 +14,6 @@ from tests.lab05.test_simulation import outcome_of, settled_ring
 WITHOUT_16 = view_of([2, 24, 31], epoch=2)
 
 
-@pytest.mark.slow
 def test_a_node_whose_id_is_taken_says_so_claims_no_id_and_joins_when_one_is_free(spawn, rpc):
     ring = Ring(spawn, 2, m=1)
     wait_until(lambda: rpc.is_whole(ring), "both nodes to be in sync")

@@ -2,14 +2,11 @@
 
 import time
 
-import pytest
-
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.example import EXAMPLE
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
 
 
-@pytest.mark.slow
 def test_after_kill_9_of_two_neighbours_all_keys_are_found(spawn, rpc):
     ring = Ring(spawn, 6)
     keys = save_some(rpc, ring)
@@ -19,7 +16,6 @@ def test_after_kill_9_of_two_neighbours_all_keys_are_found(spawn, rpc):
     assert_all_found(rpc, ring, keys)
 
 
-@pytest.mark.slow
 def test_replicas_are_restored_so_that_others_may_die_later(spawn, rpc):
     ring = Ring(spawn, 5)
     keys = save_some(rpc, ring)
@@ -31,7 +27,6 @@ def test_replicas_are_restored_so_that_others_may_die_later(spawn, rpc):
     assert_all_found(rpc, ring, keys)
 
 
-@pytest.mark.slow
 def test_saves_go_on_when_a_node_is_killed_under_load(spawn, rpc):
     ring = Ring(spawn, 5)
     with load(rpc, ring) as clients:
@@ -43,7 +38,6 @@ def test_saves_go_on_when_a_node_is_killed_under_load(spawn, rpc):
         wait_until(lambda: sum(c.count for c in clients) > before + 60, "load to go on")
 
 
-@pytest.mark.slow
 def test_a_restarted_registry_learns_the_ring_from_its_nodes(spawn, rpc):
     ring = Ring(spawn, 5)
     keys = save_some(rpc, ring, 20)
@@ -72,7 +66,6 @@ def test_a_registry_says_once_what_it_cannot_learn_and_what_it_has_learned(spawn
     ]
 
 
-@pytest.mark.slow
 def test_nodes_serve_for_long_without_the_registry(spawn, rpc):
     ring = Ring(spawn, 3)
     keys = save_some(rpc, ring, 5)
@@ -83,7 +76,6 @@ def test_nodes_serve_for_long_without_the_registry(spawn, rpc):
             assert stub.find(rpc.KeyRequest(key=key), timeout=15).success
 
 
-@pytest.mark.slow
 def test_a_node_that_hung_answers_nothing_out_of_date(spawn, rpc):
     ring = Ring(spawn, 4)
     kazan = rpc.KeyRequest(key="Kazan")
@@ -101,7 +93,6 @@ def test_a_node_that_hung_answers_nothing_out_of_date(spawn, rpc):
     assert hung.get(kazan, timeout=15).text == "new"
 
 
-@pytest.mark.slow
 def test_a_ring_that_hung_as_a_whole_still_has_its_keys(spawn, rpc):
     ring = Ring(spawn, 4)
     keys = save_some(rpc, ring, 10)
@@ -117,7 +108,6 @@ def test_a_ring_that_hung_as_a_whole_still_has_its_keys(spawn, rpc):
     assert_all_found(rpc, ring, keys)
 
 
-@pytest.mark.slow
 def test_a_ring_whose_nodes_are_all_dead_admits_a_new_one(spawn, rpc):
     ring = Ring(spawn, 3)
     for node in ring.nodes:
@@ -126,7 +116,6 @@ def test_a_ring_whose_nodes_are_all_dead_admits_a_new_one(spawn, rpc):
     wait_until(lambda: rpc.members(ring) == [newcomer], "the dead ones to be dropped")
 
 
-@pytest.mark.slow
 def test_a_node_whose_port_another_ring_has_taken_is_dead(spawn, rpc):
     one, other = Ring(spawn, 1), Ring(spawn, 1)
     one.nodes[0].kill()
@@ -135,7 +124,6 @@ def test_a_node_whose_port_another_ring_has_taken_is_dead(spawn, rpc):
     wait_until(lambda: rpc.members(one) == [newcomer], "the dead one to be dropped")
 
 
-@pytest.mark.slow
 def test_rings_that_use_the_port_of_a_dead_node_do_not_mix(spawn, rpc):
     one, other = Ring(spawn, 2), Ring(spawn, 1)
     wait_until(lambda: rpc.is_whole(one), "both nodes to be in sync")

@@ -11,7 +11,6 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time
 from tests.lab05.parts import membership
 from tests.support.harness import VirtualTime, load
-from tests.support.marks import next_stage
 
 joining = load(ROOT / "lab05_chord/serving/joining.py")
 BUSY = joining.TOO_BUSY
@@ -66,7 +65,6 @@ sys.addaudithook(delay)
 """
 
 
-@next_stage
 def test_a_node_whose_start_was_delayed_gives_the_registry_as_much_time(spawn, patched):
     registry = f"127.0.0.1:{free_port()}"
     node = spawn("lab05_chord/Node.py", registry, "127.0.0.1:0", env=patched(SLOW_START))

@@ -8,7 +8,6 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
-from tests.support.marks import next_stage
 
 connections = load(ROOT / "lab05_chord/network/connections.py")
 codec = load(ROOT / "lab05_chord/network/codec.py")
@@ -45,7 +44,6 @@ def messages_of(descriptor, depth=3):
     return st.fixed_dictionaries({}, optional=fields).map(lambda given: kind(**given))
 
 
-@next_stage
 @pytest.mark.parametrize("name", RECEIVED)
 def test_any_message_is_a_value_or_a_value_error(name):
     @given(messages_of(getattr(codec.protobuf, name).DESCRIPTOR))
@@ -79,7 +77,6 @@ def test_records_arrive_as_they_were_sent(records):
     assert codec.from_message(codec.to_message(copies)) == copies
 
 
-@next_stage
 @given(st.text(max_size=40))
 def test_the_client_splits_any_line_into_a_key_and_a_text(line):
     split_key = load(ROOT / "lab05_chord/Client.py").split_key
@@ -90,7 +87,6 @@ def test_the_client_splits_any_line_into_a_key_and_a_text(line):
         assert line.strip().split(None, 1) == expected
 
 
-@next_stage
 @given(st.text(alphabet="0123456789:[]x.- ٣²", max_size=12))
 def test_any_argument_is_taken_or_named(text):
     registry = load(ROOT / "lab05_chord/Registry.py")

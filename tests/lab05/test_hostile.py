@@ -12,7 +12,6 @@ from tests.lab05.loop import codec, connections, runtime, serving
 from tests.lab05.parts import serving_node
 from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
-from tests.support.marks import next_stage, one_now
 
 LARGEST = 2**63 - 1
 
@@ -52,6 +51,7 @@ def test_records_whose_columns_do_not_fit_are_refused(wrong):
         codec.from_message(codec.protobuf.Records(**right | wrong))
 
 
+@pytest.mark.slow
 def test_a_key_of_any_length_leaves_room_for_the_reason_of_a_failure(loop):
     node, rpc = (load(ROOT / f"lab05_chord/{name}.py") for name in ("Node", "network/rpc"))
     member = serving_node()
@@ -85,7 +85,6 @@ def test_quotes_inside_a_key_or_a_text_are_a_part_of_it(line, parts):
     assert load(ROOT / "lab05_chord/Client.py").split_key(line) == parts
 
 
-@pytest.mark.slow
 def test_no_call_of_a_stranger_stops_a_ring(spawn, rpc):
     ring = Ring(spawn, 3)
     node, registry = rpc.node(ring.nodes[0]), rpc.registry(ring)
@@ -136,7 +135,6 @@ def test_no_call_of_a_stranger_stops_a_ring(spawn, rpc):
 HOSTILE = "\x1b]0;owned\x07\x9b31m\u202e"  # sets a window's title, colours, turns the text round
 
 
-@pytest.mark.slow
 def test_no_text_of_others_controls_a_terminal(spawn, rpc):
     """A key and a text of another client, the addresses of a false node, errors, a registry."""
     ring = Ring(spawn, 1)
@@ -174,7 +172,6 @@ def test_no_text_of_others_controls_a_terminal(spawn, rpc):
     assert sum("owned" in line for line in seen) == 8
 
 
-@next_stage
 def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
     ring = Ring(spawn, 1)  # with a node that is heard, or the false one would be waited for
     registry = rpc.registry(ring)
@@ -185,7 +182,7 @@ def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
     assert dropped[0].isprintable()
 
 
-@pytest.mark.parametrize("options", one_now((), ("--pipeline",)))
+@pytest.mark.parametrize("options", [(), ("--pipeline",)])
 def test_the_prompt_does_not_retry_a_value_that_is_too_large_for_a_node(spawn, options):
     class Small(codec.services.NodeServiceServicer):
         def get_finger_table(self, request, context):
@@ -199,6 +196,7 @@ def test_the_prompt_does_not_retry_a_value_that_is_too_large_for_a_node(spawn, o
         client.expect(".* says: .*larger than max.*")
 
 
+@pytest.mark.slow
 def test_a_malformed_reply_counts_as_no_reply(loop):
     class Liar(codec.services.NodeServiceServicer):
         def install(self, request, context):
@@ -211,6 +209,7 @@ def test_a_malformed_reply_counts_as_no_reply(loop):
         loop.call(port, "install", codec.View())
 
 
+@pytest.mark.slow
 def test_a_node_of_another_ring_counts_as_one_that_is_gone(loop):
     """Another process has the port that it had."""
 

@@ -14,7 +14,6 @@ from tests.lab05.parts import KEY, NOW, chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.lab05.test_slow_links import Link
 from tests.support.harness import load
-from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
 
 large_replies = load(ROOT / "lab05_chord/network/large_replies.py")
@@ -104,11 +103,13 @@ class Replica(codec.services.NodeServiceServicer):
 COPIES = messages.Copies(1, 1, (messages.Record(KEY, 1, LARGE),))
 
 
+@pytest.mark.slow
 def test_a_large_call_outlasts_its_timeout_while_the_peer_answers(loop):
     with TcpRelay(loop.serve(Replica()), rate=4 * MBIT) as relay:
         assert loop.call(relay.port, "replicate", COPIES, 0.1).accepted
 
 
+@pytest.mark.slow
 def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loop, monkeypatch):
     monkeypatch.setattr(runtime, "PROBE_TIMEOUT", 0.1)
     monkeypatch.setattr(runtime, "slow_link_time", lambda size: 3600)
@@ -122,7 +123,6 @@ def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loo
         assert loop.call(relay.port, "replicate", COPIES).accepted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("hung", [24, 26], ids=["owner", "replica"])
 def test_a_large_save_waits_for_a_hung_node_only_until_it_is_dropped(spawn, patched, hung):
     patch = f"import sys; sys.path.insert(0, {str(ROOT / 'lab05_chord')!r})\n"
@@ -161,10 +161,12 @@ class Flaky(Replica):
         return codec.protobuf.Ack(accepted=True)
 
 
+@pytest.mark.slow
 def test_a_large_call_of_a_node_outlasts_probes_that_fail(loop):
     assert loop.call(loop.serve(Flaky()), "replicate", COPIES, 0.1).accepted
 
 
+@pytest.mark.slow
 def test_a_large_call_of_a_client_outlasts_probes_that_fail(loop, monkeypatch):
     monkeypatch.setattr(large_replies, "_PROBE_INTERVAL", 0.01)
     with connections.grpc.insecure_channel(f"127.0.0.1:{loop.serve(Flaky())}") as channel:
@@ -189,7 +191,7 @@ class Owner(Replica):
         return codec.protobuf.NodeState(keys=[LARGE])
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_repeated_get_outlasts_its_timeout_while_the_owner_answers(loop, monkeypatch):
     monkeypatch.setattr(runtime, "OPERATION_TIMEOUT", 0.2)
     get = operation(messages.Kind.GET)
@@ -199,7 +201,6 @@ def test_a_repeated_get_outlasts_its_timeout_while_the_owner_answers(loop, monke
         assert loop.call(relay.port, "route", get, 0.2).text == LARGE
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("command", ["get Kazan", "keys"])
 def test_the_client_waits_for_a_large_reply_on_a_slow_link(spawn, loop, command):
     with TcpRelay(loop.serve(Owner()), rate=len(LARGE) / 12) as relay:
@@ -209,7 +210,6 @@ def test_the_client_waits_for_a_large_reply_on_a_slow_link(spawn, loop, command)
         assert (client.wait(60), client.lines[-1]) == (0, LARGE)
 
 
-@pytest.mark.slow
 def test_the_client_gives_up_a_get_on_connections_that_a_tunnel_has_forgotten(spawn, loop):
     with TcpRelay(loop.serve(Owner())) as relay:
         client = spawn("lab05_chord/Client.py")
@@ -223,7 +223,6 @@ def test_the_client_gives_up_a_get_on_connections_that_a_tunnel_has_forgotten(sp
         client.expect("True, Kazan")
 
 
-@pytest.mark.slow
 def test_a_large_save_through_another_node_succeeds_with_all_behind_slow_links(spawn, rpc):
     ring = Ring(spawn, 0)
     with contextlib.ExitStack() as relays:

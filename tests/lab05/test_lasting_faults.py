@@ -5,7 +5,7 @@ import pytest
 from tests.lab05.sim import member, membership, messages
 from tests.lab05.sim.scenarios import run, scenario
 from tests.lab05.test_simulation import assert_all_are, outcome_of, settled_ring
-from tests.support.marks import seeds
+from tests.support.seeds import seeds
 
 # The scenarios, and how a ring fails in each if it trusts every address.
 FINDINGS = {

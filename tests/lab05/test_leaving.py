@@ -3,11 +3,8 @@
 import re
 import signal
 
-import pytest
-
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
-from tests.support.marks import next_stage
 
 
 def test_keys_move_to_a_node_that_joins_and_back_when_it_leaves(spawn):
@@ -28,7 +25,6 @@ def test_keys_move_to_a_node_that_joins_and_back_when_it_leaves(spawn):
     assert ring.ask("get_info") == [f"24: 127.0.0.1:{first.port}"]
 
 
-@pytest.mark.slow
 def test_joining_and_leaving_under_load_loses_and_doubles_nothing(spawn, rpc):
     ring = Ring(spawn, 3)
     with load(rpc, ring) as clients:
@@ -40,7 +36,6 @@ def test_joining_and_leaving_under_load_loses_and_doubles_nothing(spawn, rpc):
         wait_until(lambda: min(client.count for client in clients) > 30, "some load")
 
 
-@pytest.mark.slow
 def test_values_of_many_megabytes_are_kept_and_handed_over(spawn):
     ring = Ring(spawn, 2)
     text = "ö" * 3_000_000
@@ -51,7 +46,6 @@ def test_values_of_many_megabytes_are_kept_and_handed_over(spawn):
     assert ring.ask("get big", at=ring.nodes[2])[1] == text
 
 
-@pytest.mark.slow
 def test_the_first_node_hands_all_over_to_the_second_that_has_just_joined(spawn, rpc):
     ring = Ring(spawn, 1)
     keys = save_some(rpc, ring, 1000)
@@ -62,7 +56,6 @@ def test_the_first_node_hands_all_over_to_the_second_that_has_just_joined(spawn,
     assert_all_found(rpc, ring, keys)
 
 
-@pytest.mark.slow
 def test_neighbours_that_leave_at_once_lose_nothing(spawn, rpc):
     ring = Ring(spawn, 6)
     keys = save_some(rpc, ring, 200)
@@ -84,7 +77,6 @@ def test_the_last_node_says_how_many_keys_go_with_it(spawn, rpc):
     )
 
 
-@pytest.mark.slow
 def test_a_node_that_leaves_without_a_registry_says_so_and_loses_nothing(spawn, rpc):
     ring = Ring(spawn, 4)
     wait_until(lambda: rpc.is_whole(ring), "all nodes to be in sync")
@@ -121,7 +113,6 @@ def test_a_second_ctrl_c_ends_a_node_that_waits_for_a_neighbour_and_says_what_it
     other.resume()
 
 
-@pytest.mark.slow
 def test_a_ring_that_ends_with_its_registry_says_how_many_keys_go_with_it(spawn, rpc):
     """As when Ctrl-C ends them all in one terminal."""
     ring = Ring(spawn, 4)
@@ -137,7 +128,6 @@ def test_a_ring_that_ends_with_its_registry_says_how_many_keys_go_with_it(spawn,
     assert "".join(node.err for node in ring.nodes).count(last) == 1
 
 
-@next_stage
 def test_ctrl_c_after_all_is_handed_over_gives_up_nothing(spawn, rpc, patched):
     """The process still waits for the last answers to its clients."""
     environment = patched(
@@ -168,7 +158,6 @@ grpc.aio.server = server
     assert_all_found(rpc, ring, keys)
 
 
-@pytest.mark.slow
 def test_all_nodes_may_leave_at_once(spawn):
     ring = Ring(spawn, 5)
     for node in ring.nodes:
@@ -181,7 +170,6 @@ def test_all_nodes_may_leave_at_once(spawn):
     wait_until(lambda: ring.ask("get_info") == [], "an empty ring")
 
 
-@next_stage
 def test_neither_a_doubled_signal_nor_a_closed_window_cuts_a_handoff_short(spawn, rpc):
     ring = Ring(spawn, 2)
     wait_until(lambda: rpc.is_whole(ring), "both nodes to be in sync")

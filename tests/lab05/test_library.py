@@ -12,10 +12,10 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring
 from tests.support.balancers import Balancer
-from tests.support.marks import next_stage
 from tests.support.readers import read_across
 from tests.support.relays import TcpRelay
 
+pytestmark = pytest.mark.slow
 KEYS = [f"key {number}" for number in range(40)]
 
 
@@ -59,7 +59,6 @@ def test_without_a_registry_a_save_has_certainly_not_happened():
         ring.save("key", "text")
 
 
-@pytest.mark.slow
 def test_a_save_at_a_node_that_hangs_is_retried_and_applied_once_or_else_unknown(spawn):
     ring = Ring(spawn, 1)
 
@@ -79,7 +78,6 @@ def test_a_save_at_a_node_that_hangs_is_retried_and_applied_once_or_else_unknown
     asyncio.run(scene())
 
 
-@pytest.mark.slow
 def test_a_client_follows_joins_leaves_and_deaths(spawn):
     ring = Ring(spawn, 2)
     with chord_client.Client(ring.address, timeout=30) as client:
@@ -91,7 +89,6 @@ def test_a_client_follows_joins_leaves_and_deaths(spawn):
             assert all(client.save(f"{key} {number}", "x") for key in KEYS)
 
 
-@pytest.mark.slow
 def test_a_client_with_a_stale_view_finds_the_owners_without_the_registry(spawn, rpc):
     ring = Ring(spawn, 3)
     with chord_client.Client(ring.address, timeout=30) as client:
@@ -110,7 +107,6 @@ def test_a_client_with_a_stale_view_finds_the_owners_without_the_registry(spawn,
         assert [client.get(key) for key in KEYS] == KEYS
 
 
-@next_stage
 def test_a_client_connects_anew_where_an_owner_s_name_has_led_to_another_node(spawn):
     ring = Ring(spawn, 0)
     ports = [free_port() for _ in range(4)]
@@ -135,7 +131,6 @@ def typed(spawn, node, lines, *options):
     return client.lines
 
 
-@pytest.mark.slow
 def test_with_pipeline_the_client_prints_what_it_prints_without(spawn):
     ring = Ring(spawn, 3)
     lines = [f"save large {'x' * 20_000}", "get large", "remove large"]
@@ -158,7 +153,6 @@ def test_with_pipeline_an_answer_does_not_wait_for_the_next_line(spawn, lone_rin
     assert (client.wait(), client.err) == (0, "")
 
 
-@pytest.mark.slow
 def test_readers_that_give_up_early_leave_a_stopped_owner(spawn, rpc):
     ring = Ring(spawn, 3)
     owner = rpc.node(ring.nodes[0]).save(rpc.SaveRequest(key="key", text="x"), 20).node_id
@@ -177,7 +171,6 @@ def relayed(spawn):
         yield ring.address, relay
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("count, size", [(250, 7000), (60, 30_000), (6, 300_000)])
 def test_operations_that_queue_on_a_slow_link_do_not_time_out(relayed, count, size):
     keys = [f"{n}" for n in range(count)]
@@ -191,7 +184,6 @@ def test_operations_that_queue_on_a_slow_link_do_not_time_out(relayed, count, si
     asyncio.run(scene())
 
 
-@pytest.mark.slow
 def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
     registry, relay = relayed
     node = rpc.node(SimpleNamespace(port=relay.server[1]))
@@ -216,7 +208,6 @@ def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
         assert node.remove(key, 5).success and ring.save("key", "x")  # each gets a ticket
 
 
-@pytest.mark.slow
 def test_clients_wait_for_a_node_that_has_too_many_operations(spawn):
     ring = Ring(spawn, 2)
     clients = [spawn("lab05_chord/Client.py", "--pipeline") for _ in range(12)]

@@ -18,7 +18,6 @@ from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.test_wrong_addresses import REGISTRY
 from tests.support.harness import load
 from tests.support.machine import needs_ipv6
-from tests.support.marks import next_stage
 from tests.support.namespaces import with_file
 
 NODE = "lab05_chord/Node.py"
@@ -71,6 +70,7 @@ def test_tests_of_the_connection_share_the_look_up_that_hangs(loop, names, addre
     assert names.asked == ["node.test"]
 
 
+@pytest.mark.slow
 def test_a_call_gets_only_the_time_that_its_look_up_has_left(loop, names):
     timeouts = []
 
@@ -144,6 +144,7 @@ def test_a_new_connection_takes_the_known_ip_address_while_the_name_does_not_res
     assert answers(loop, address)
 
 
+@pytest.mark.slow
 def test_an_old_ip_address_proves_a_death_only_once(loop, names):
     """The peer may be back on another machine, while the name server is down."""
     names.ips["node.test"] = ["127.0.0.1"]
@@ -168,7 +169,6 @@ def test_nothing_is_kept_of_a_name_that_is_no_longer_called(loop, names, address
     assert resolver() is None
 
 
-@next_stage
 def test_a_node_joins_although_the_ipv6_addresses_of_its_name_are_silent(network, spawn, tmp_path):
     silent = [f"2001:db8::{number}" for number in range(2, 6)]
     host = network.host()
@@ -211,7 +211,6 @@ asyncio.run(main())
 """
 
 
-@next_stage
 def test_names_that_hang_delay_neither_another_call_nor_the_exit(name_server, spawn, tmp_path):
     name_server.publish({"registry": "127.0.0.1"})
     spawn(REGISTRY, 5000, 5, interpreter=name_server.interpreter).expect("listens")

@@ -12,8 +12,9 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.loop import Loop, codec, connections, runtime, serving
 from tests.support.harness import LOSSY
 from tests.support.machine import needs_programs
-from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
+
+pytestmark = pytest.mark.slow
 
 values = connections.messages
 REGISTRY_PORT, NODE_PORT = 5000, 5001
@@ -165,7 +166,6 @@ class Distributed:
         return client
 
 
-@next_stage
 def test_a_client_connects_although_its_first_packet_is_lost(spawn, network):
     ring, host = Distributed(spawn, network, 0), network.host()
     ring.hosts[0].vanish()
@@ -175,7 +175,6 @@ def test_a_client_connects_although_its_first_packet_is_lost(spawn, network):
     client.expect("Connected to Registry")
 
 
-@pytest.mark.slow
 def test_connections_that_a_firewall_has_forgotten_are_made_anew(spawn, network):
     """Every node is in the ring and finds all keys within 5 s."""
     ring = Distributed(spawn, network, 3)
@@ -197,7 +196,6 @@ def test_connections_that_a_firewall_has_forgotten_are_made_anew(spawn, network)
     wait_until(lambda: all([finds_all(client) for client in clients]), "all to serve")
 
 
-@pytest.mark.slow
 def test_a_registry_that_is_cut_off_gives_the_ring_to_no_newcomer(spawn, network):
     """The nodes serve meanwhile, and the newcomer joins them when the line is mended."""
     ring = Distributed(spawn, network, 3)
@@ -230,7 +228,6 @@ def test_only_a_port_of_this_machine_without_a_listener_is_vacant(network):
         assert not any(here.call(vacant))
 
 
-@pytest.mark.slow
 @needs_programs("nft")
 def test_an_owner_behind_a_firewall_that_rejects_gives_no_old_value(spawn, network):
     ring = Distributed(spawn, network, 4)
@@ -244,7 +241,6 @@ def test_an_owner_behind_a_firewall_that_rejects_gives_no_old_value(spawn, netwo
     assert "cannot be reached" in owner.expect("True, .*|.* says: .*")[0]
 
 
-@pytest.mark.slow
 def test_a_transfer_holds_up_no_other_call_between_the_same_two_nodes(spawn, network):
     ring = Distributed(spawn, network, 1)
     saver = ring.client(ring.nodes[0].host, ring.nodes[0].address)

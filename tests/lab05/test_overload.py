@@ -163,6 +163,7 @@ def test_many_failures_cause_one_heartbeat_at_a_time(node):
     assert len(spawned) == 1
 
 
+@pytest.mark.slow
 def test_a_call_on_the_stream_does_not_time_out_while_the_peer_answers_others():
     async def test(peer):
         peer.calls = 1
@@ -189,7 +190,6 @@ def slow_ring(spawn, patched):
     return Ring(lambda *command: spawn(*command, env=patched(SLOW_STORE)), 3)
 
 
-@pytest.mark.slow
 def test_no_piped_save_fails_at_a_slow_ring(spawn, slow_ring):
     clients = [spawn("lab05_chord/Client.py", "--pipeline") for _ in range(16)]
     for client in clients:
@@ -202,7 +202,6 @@ def test_no_piped_save_fails_at_a_slow_ring(spawn, slow_ring):
         assert (client.wait(120), client.out.count("True, ")) == (0, 64)
 
 
-@pytest.mark.slow
 def test_no_save_of_many_library_clients_fails_at_a_slow_ring(slow_ring):
     async def save_all(name):
         async with chord_client.AsyncClient(slow_ring.address) as ring:

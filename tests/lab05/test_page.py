@@ -71,7 +71,6 @@ def answer(browser):
 
 
 @chromium.needs_browser()
-@pytest.mark.ci
 def test_the_page_draws_the_ring_and_the_walk_to_a_key(spawn, browser):
     from selenium.webdriver import ActionChains, Keys
 
@@ -134,7 +133,6 @@ def fill_in_a_save(spawn, browser, script):
 
 
 @chromium.needs_browser()
-@pytest.mark.ci
 def test_a_second_enter_does_not_save_again_while_the_first_is_under_way(spawn, browser):
     from selenium.webdriver import Keys
 
@@ -145,7 +143,6 @@ def test_a_second_enter_does_not_save_again_while_the_first_is_under_way(spawn, 
 
 
 @chromium.needs_browser()
-@pytest.mark.ci
 def test_a_second_enter_does_not_save_again_just_after_a_walk_without_animation(spawn, browser):
     from selenium.webdriver import Keys
 

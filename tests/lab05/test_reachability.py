@@ -7,7 +7,6 @@ import pytest
 from tests.lab05.parts import advance, messages
 from tests.lab05.test_network import Distributed
 from tests.support.machine import needs_programs
-from tests.support.marks import next_stage
 
 MEMBERS = ["near:1", "near:2", "far:1", "far:2"]  # They get the ids 24, 26, 2 and 16.
 NEWCOMER = "near:3"
@@ -127,7 +126,6 @@ def refusal(node):
     return line
 
 
-@next_stage
 def test_a_ring_on_loopback_refuses_nodes_of_another_machine_and_keeps_serving(spawn, network):
     ring = Distributed(spawn, network, 0)
     there = network.host()
@@ -152,7 +150,6 @@ def test_a_ring_on_loopback_refuses_nodes_of_another_machine_and_keeps_serving(s
     assert ring.registry.out.count("assigned") == 2
 
 
-@pytest.mark.slow
 def test_a_ring_on_several_machines_refuses_a_node_on_loopback(spawn, network):
     ring = Distributed(spawn, network, 1)
     node = ring.start(ring.hosts[0], "Node.py", ring.registry_address, "127.0.0.1:5001")
@@ -160,7 +157,6 @@ def test_a_ring_on_several_machines_refuses_a_node_on_loopback(spawn, network):
     assert f"{member} cannot reach this node at 127.0.0.1:5001: " in refusal(node)
 
 
-@pytest.mark.slow
 @needs_programs("nft")
 def test_a_node_is_refused_while_a_firewall_drops_its_packets_to_one_member(spawn, network):
     ring = Distributed(spawn, network, 3)

@@ -12,7 +12,6 @@ from tests.lab05.parts import (
     membership,
     messages,
 )
-from tests.support.marks import next_stage
 
 
 def test_ids_are_drawn_as_in_the_example(registry):
@@ -216,7 +215,6 @@ def test_a_newcomer_takes_the_place_of_a_node_that_does_not_answer_at_the_same_a
     assert "host:1" in {node.address for node in ring.view.members}
 
 
-@next_stage
 @pytest.mark.parametrize("heard, newcomers", [([25], 3), ([], 6)])
 def test_newcomers_must_replace_all_silent_nodes_but_two_and_all_if_no_node_is_heard(
     ring, heard, newcomers

@@ -16,7 +16,6 @@ from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.support.edits import copy_to_edit
 from tests.support.harness import load
-from tests.support.marks import NEXT_STAGE, next_stage
 
 script = load(ROOT / "lab05_chord/Node.py")
 
@@ -43,6 +42,7 @@ def test_the_clock_goes_on_while_the_machine_sleeps(monkeypatch):
     assert runtime.AsyncioHost().now() == 7.0
 
 
+@pytest.mark.slow
 def test_where_refusals_come_late_a_closed_port_is_told_from_a_process_that_hangs(monkeypatch):
     def is_closed():
         return asyncio.run(runtime.will_be_refused(address))
@@ -74,6 +74,7 @@ class SlowMember:
     route = operate
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["save", "remove", "route"])
 def test_a_write_runs_to_its_end_when_its_caller_gives_up(loop, rpc, caplog, method):
     member = SlowMember()
@@ -92,6 +93,7 @@ def test_a_write_runs_to_its_end_when_its_caller_gives_up(loop, rpc, caplog, met
     wait_until(lambda: "NameError: at the end of the rule" in caplog.text, "its traceback", 5)
 
 
+@pytest.mark.slow
 def test_an_operation_beyond_the_limit_is_refused_at_once(loop, rpc, monkeypatch):
     monkeypatch.setattr(script, "MAX_OPERATIONS", 1)
     servicer = script.Servicer(loop.host, SlowMember())
@@ -104,6 +106,7 @@ def test_an_operation_beyond_the_limit_is_refused_at_once(loop, rpc, monkeypatch
     wait_until(lambda: servicer.operations == 0, "room for the next")
 
 
+@pytest.mark.slow
 def test_a_call_outlives_the_replacement_of_its_channel(loop):
     class Node(codec.services.NodeServiceServicer):
         @runtime.handler
@@ -116,7 +119,7 @@ def test_a_call_outlives_the_replacement_of_its_channel(loop):
     assert loop.call(port, "install", chord.View()).accepted
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_copy_has_its_whole_timeout_after_the_greeting_of_a_new_stream(loop):
     """On a link with a long delay, the greeting alone takes most of it."""
 
@@ -167,9 +170,9 @@ def test_background_work_reports_all_but_an_unreachable_peer(loop, caplog, error
 @pytest.mark.parametrize(
     "file, line, ends",
     [
-        pytest.param("core/sync.py", "self.running = True", False, marks=NEXT_STAGE),  # a task
+        ("core/sync.py", "self.running = True", False),  # a task
         ("core/member.py", "messages.Ack(True, process=self.process)", False),  # a handler
-        pytest.param("core/member.py", "place.start_joining()", True, marks=NEXT_STAGE),
+        ("core/member.py", "place.start_joining()", True),
     ],
 )
 def test_a_node_prints_the_traceback_of_a_programming_error(spawn, tmp_path, file, line, ends):

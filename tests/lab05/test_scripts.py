@@ -4,17 +4,13 @@ import functools
 import re
 import signal
 
-import pytest
-
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.example import EXAMPLE
 from tests.lab05.ring import Ring, assert_all_found, save_some
-from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
 
 
-@pytest.mark.slow
 def test_a_full_ring_works_and_admits_no_other_node(spawn, rpc):
     ring = Ring(spawn, 4, m=2)
     assert_all_found(rpc, ring, save_some(rpc, ring, 12))
@@ -59,7 +55,6 @@ def test_port_0_is_any_port_and_is_named(spawn):
     assert client.wait() == 0
 
 
-@pytest.mark.slow
 def test_others_reach_a_node_by_what_it_announces(spawn, rpc):
     """On all addresses, and behind a relay as behind NAT."""
     ring = Ring(spawn, 1)
@@ -96,7 +91,6 @@ def test_a_node_that_announces_the_address_of_another_is_refused(spawn, lone_rin
     assert lone_ring.ask("get_info") == [f"{lone_ring.nodes[0].id}: {taken}"]
 
 
-@pytest.mark.slow
 def test_a_node_that_others_cannot_reach_is_refused(spawn):
     ring = Ring(spawn, 1)
     nothing = f"127.0.0.1:{free_port()}"
@@ -108,7 +102,6 @@ def test_a_node_that_others_cannot_reach_is_refused(spawn):
     ring.join()
 
 
-@pytest.mark.slow
 def test_nodes_that_join_at_once_and_the_registry_print_the_same_lines(spawn):
     ring = Ring(spawn, 0)
     nodes = [ring.start_node() for _ in range(5)]
@@ -131,7 +124,6 @@ def test_nodes_that_join_at_once_and_the_registry_print_the_same_lines(spawn):
     assert sorted(members) == sorted(EXAMPLE[:5])
 
 
-@next_stage
 def test_a_node_waits_for_a_registry_that_starts_a_little_later(spawn):
     """It waits for 2.5 s, in which a busy machine starts no process."""
     ring, own = Ring(spawn, 0), free_port()
@@ -143,7 +135,6 @@ def test_a_node_waits_for_a_registry_that_starts_a_little_later(spawn):
         node.expect("assigned node_id=24, .*")
 
 
-@pytest.mark.slow
 def test_ctrl_c_ends_everything_soon(spawn):
     ring = Ring(spawn, 3)
     client = spawn("lab05_chord/Client.py", tty=True)
@@ -156,7 +147,6 @@ def test_ctrl_c_ends_everything_soon(spawn):
         assert "Traceback" not in script.err
 
 
-@next_stage
 def test_output_without_a_reader_stops_no_server(spawn):
     """As with `python3 Registry.py ... | head -1`."""
     port = free_port()
@@ -185,7 +175,6 @@ for fd in (1, 2):
 """
 
 
-@pytest.mark.slow
 def test_a_ring_whose_lines_have_no_reader_serves_all_the_same(spawn_after, rpc):
     ring = Ring(functools.partial(spawn_after, FULL_PIPES), 0)
     for _ in range(3):

@@ -17,7 +17,7 @@ from tests.lab05.parts import (
     view_of,
 )
 from tests.lab05.sim.scenarios import scenario
-from tests.support.marks import seeds
+from tests.support.seeds import seeds
 
 KEYS = [key for key in map(str, range(1000)) if 2 < chord.key_id(key, 5) <= 16]  # of node 16
 REPLICAS = "host:24", "host:31"

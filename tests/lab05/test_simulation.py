@@ -12,7 +12,7 @@ from tests.lab05.sim.faults import hang, join, leave, nothing
 from tests.lab05.sim.processes import start
 from tests.lab05.sim.ring import Ring
 from tests.lab05.sim.scenarios import QUIET, play, scenario
-from tests.support.marks import next_stage, one_now, seeds, some_in_ci
+from tests.support.seeds import seeds
 
 SEEDS = seeds(8)
 DROPPED_WHILE_LEAVING = 706  # With this seed, a node is dropped while it leaves.
@@ -30,7 +30,7 @@ UNDER_LOAD = (
 )
 
 
-@pytest.mark.parametrize("name", one_now(*UNDER_LOAD))
+@pytest.mark.parametrize("name", UNDER_LOAD)
 def test_a_ring_under_load_answers_as_one_dictionary_and_becomes_whole_again(name):
     scenario(name, 0)
 
@@ -43,13 +43,13 @@ def test_a_ring_under_load_does_so_with_further_seeds(seed, name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", some_in_ci([*range(8), DROPPED_WHILE_LEAVING], 0))
+@pytest.mark.parametrize("seed", [*range(8), DROPPED_WHILE_LEAVING])
 def test_writes_in_doubt_are_decided_once_and_for_all(seed):
     scenario("writes in doubt", seed)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", some_in_ci(range(4), 0))
+@pytest.mark.parametrize("seed", range(4))
 def test_faults_that_overlap_lose_nothing_as_long_as_two_nodes_at_most_are_away(seed):
     scenario("storm", seed)
     scenario("storm on one key", seed)
@@ -61,7 +61,7 @@ def test_an_operation_that_is_asked_for_again_is_done_once_whatever_came_in_betw
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", some_in_ci(range(8), 0))
+@pytest.mark.parametrize("seed", range(8))
 def test_removed_keys_stay_removed_when_their_tombstones_are_swept_away(seed, monkeypatch):
     monkeypatch.setattr(store, "TOMBSTONE_TIMEOUT", 8.0)  # longer than any node hangs
     ring = play(seed, [join, leave, hang], QUIET, peace=40)
@@ -74,7 +74,6 @@ def test_removed_keys_stay_removed_when_their_tombstones_are_swept_away(seed, mo
     assert tombstones == []
 
 
-@next_stage
 @pytest.mark.parametrize("seed", SEEDS[:4])
 def test_a_ring_of_one_of_two_and_of_all_ids_works(seed):
     for nodes, m in ((1, 3), (2, 3), (8, 3)):
@@ -244,7 +243,7 @@ print(ring.sim.now, *map(str, ring.history))
 """
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_seed_replays_in_every_process():
     """Python draws the hashes of strings anew for each, and with them the order of sets."""
     histories = set()
@@ -272,7 +271,6 @@ def leave_all(seed, nodes):
     return have_heirs
 
 
-@next_stage
 @pytest.mark.parametrize("nodes, first", [(2, 0), (2, 100), (4, 250)])
 def test_the_last_of_all_that_leave_without_a_registry_knows_that_it_is_the_last(nodes, first):
     """As when Ctrl-C ends a whole ring in one terminal."""
@@ -304,7 +302,6 @@ def test_writes_at_nodes_that_have_yet_to_join_are_told_apart():
     ring.close()
 
 
-@next_stage
 def test_a_node_that_joins_as_the_last_one_leaves_has_all_its_keys_or_none():
     """It has copied them before one was removed."""
     seen = set()
@@ -325,7 +322,7 @@ def test_a_node_that_joins_as_the_last_one_leaves_has_all_its_keys_or_none():
     assert seen == {(True, False, True), (False, False, False)}
 
 
-@pytest.mark.parametrize("also", one_now("leaves", "hangs", "joins"))
+@pytest.mark.parametrize("also", ["leaves", "hangs", "joins"])
 def test_a_leaving_node_serves_until_others_have_its_keys_whatever_happens_meanwhile(
     also, monkeypatch
 ):

@@ -115,7 +115,6 @@ def test_a_key_that_changes_often_is_listed_once_and_takes_no_more_room():
         assert len(node_store.digest(0, 0, 0, 0).keys) == 20 and len(node_store._log) <= 25
 
 
-@pytest.mark.slow
 def test_a_real_node_hands_its_keys_over_at_100_kbit_per_second(spawn, rpc):
     ring = Ring(spawn, 3)  # 24, 26, 2
     port = free_port()

@@ -6,7 +6,6 @@ from labtools.clients import chord_client
 from labtools.common.waiting import wait_until
 from tests.lab05.ring import Ring
 from tests.support.live_page import do
-from tests.support.marks import next_stage
 from tests.support.tunnels import Tunnel
 
 
@@ -25,7 +24,6 @@ def far_registry(local, spawn, network):
         yield tunnel.address
 
 
-@next_stage
 def test_the_library_says_that_its_save_has_had_no_effect(local, far_registry, monkeypatch):
     # A timeout during an attempt rightly gives OutcomeUnknown. With attempts after 0.5 and 1.5 s
     # only, it comes in the pause that follows them.
@@ -36,13 +34,11 @@ def test_the_library_says_that_its_save_has_had_no_effect(local, far_registry, m
     assert local.ask("keys", at=local.nodes[0]) == []
 
 
-@pytest.mark.slow
 def test_info_does_not_show_the_local_node_as_the_far_one(far_registry, spawn):
     client = spawn("lab05_chord/Client.py", "-c", f"connect {far_registry}", "-c", "info")
     assert client.wait() == 1 and "is a node of another ring" in client.lines[-1]
 
 
-@pytest.mark.slow
 def test_the_page_saves_nothing_in_the_local_ring(local, far_registry, spawn):
     port = spawn("lab05_chord/watch.py", "--port", 0, far_registry).port()
     save = {"key": "city", "text": "far", "at": local.nodes[0].id}

@@ -2,11 +2,9 @@
 
 from labtools.common.waiting import wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
-from tests.support.marks import next_stage
 from tests.support.releases import LATEST, unpacked
 
 
-@next_stage
 def test_a_ring_of_the_last_release_is_upgraded_one_process_at_a_time_and_loses_no_key(spawn, rpc):
     """The registry's turn comes in the middle, so that each release's registry has both nodes."""
 

@@ -13,7 +13,6 @@ from tests.lab05.example import CLOCKWISE, FINGERS
 from tests.lab05.page import Page, states_in
 from tests.lab05.ring import Ring
 from tests.support.live_page import HOSTILE, Events, do
-from tests.support.marks import next_stage
 
 WELL = dict.fromkeys(CLOCKWISE, "in sync")
 
@@ -43,7 +42,6 @@ def owner_of(key):
 # --- What it tells ---
 
 
-@next_stage
 def test_it_shows_each_node_with_its_fingers_and_its_lease(watched):
     state = watched.state()
     assert (state["m"], state["registry"]["state"]) == (5, "up")
@@ -52,7 +50,6 @@ def test_it_shows_each_node_with_its_fingers_and_its_lease(watched):
         assert node["epoch"] == state["epoch"] and 0 < node["lease"] <= 2.5
 
 
-@next_stage
 def test_it_counts_the_keys_that_a_node_owns_and_holds(watched):
     assert watched.do("save", key="Kazan", text="a city", at=2)[1]["success"]
     held = {24: (1, 1), 25: (0, 1), 26: (0, 1)}
@@ -66,7 +63,6 @@ def test_it_counts_the_keys_that_a_node_owns_and_holds(watched):
     wait_until(lambda: all(node["held"] == 0 for node in watched.state()["nodes"]))
 
 
-@pytest.mark.slow
 def test_a_killed_node_is_seen_at_once_and_then_dropped(example):
     ring, page = example
     with closing(Events(page.port)) as events:
@@ -80,7 +76,6 @@ def test_a_killed_node_is_seen_at_once_and_then_dropped(example):
     wait_until(lambda: page.texts()[-1] == "all nodes are in sync in epoch 7")
 
 
-@pytest.mark.slow
 def test_a_hung_node_is_seen_as_silent_until_it_goes_on(example):
     ring, page = example
     with closing(Events(page.port)) as events:
@@ -90,7 +85,6 @@ def test_a_hung_node_is_seen_as_silent_until_it_goes_on(example):
     page.wait_for(WELL)
 
 
-@pytest.mark.slow
 def test_joining_and_leaving_are_told(example, rpc):
     ring, page = example
     # A newcomer that copies its keys for long, at an address that answers.
@@ -108,7 +102,6 @@ def test_joining_and_leaving_are_told(example, rpc):
     assert f"node {id} at 127.0.0.1:{newcomer.port} has an id, and copies" in "".join(page.texts())
 
 
-@pytest.mark.slow
 def test_a_registry_that_goes_away_and_comes_back_takes_no_node_off_the_page(example):
     ring, page = example
     ring.registry.kill()
@@ -123,7 +116,6 @@ def test_a_registry_that_goes_away_and_comes_back_takes_no_node_off_the_page(exa
     assert not any("dropped" in text or "left" in text for text in page.texts())
 
 
-@pytest.mark.slow
 def test_it_waits_for_a_registry_that_is_not_there_yet(spawn):
     ring = Ring(spawn, 1)
     ring.registry.kill()
@@ -137,7 +129,6 @@ def test_it_waits_for_a_registry_that_is_not_there_yet(spawn):
 # --- What it does ---
 
 
-@next_stage
 @pytest.mark.parametrize("start", CLOCKWISE)
 def test_a_walk_ends_at_the_keys_owner_in_at_most_m_hops(watched, start):
     for key in ("Kazan", "Minsk", "Moscow", "é", "", HOSTILE):
@@ -151,7 +142,6 @@ def test_a_walk_ends_at_the_keys_owner_in_at_most_m_hops(watched, start):
             assert step["next"] in FINGERS[step["node"]] or "remembers" in step["text"]
 
 
-@pytest.mark.slow
 def test_a_second_find_shows_that_the_node_has_asked_only_the_owner(example):
     _, page = example
     first, second = (page.do("find", key="Kazan", at=2)[1] for _ in range(2))
@@ -160,7 +150,6 @@ def test_a_second_find_shows_that_the_node_has_asked_only_the_owner(example):
     assert second["steps"][0]["text"].endswith("the path by fingers is 2, 16, 24")
 
 
-@pytest.mark.slow
 def test_a_walk_goes_around_a_dead_finger_and_names_a_dead_node_that_was_asked(example):
     ring, page = example
     ring.node(16).kill()
@@ -177,7 +166,6 @@ def test_a_walk_goes_around_a_dead_finger_and_names_a_dead_node_that_was_asked(e
     assert [step["node"] for step in answer["steps"]] == [24]
 
 
-@next_stage
 def test_keys_are_saved_found_and_removed_and_text_stays_as_it_is(watched):
     for key, text in (("Minsk", "a\ncity"), (HOSTILE, HOSTILE), ("Москва", "…")):
         node = owner_of(key)
@@ -191,7 +179,6 @@ def test_keys_are_saved_found_and_removed_and_text_stays_as_it_is(watched):
         assert removed["message"] == f"True, {key} is removed from node {node}"
 
 
-@next_stage
 @pytest.mark.parametrize(
     "arguments, reason",
     [
@@ -210,14 +197,12 @@ def test_wrong_arguments_are_refused_with_a_reason(watched, arguments, reason):
     assert status == 400 and reason in answer["error"]
 
 
-@next_stage
 @pytest.mark.parametrize("text", ["", None, 5, "x" * 1001])
 def test_a_save_needs_a_text(watched, text):
     status, answer = watched.do("save", key="x", at=2, text=text)
     assert status == 400 and "a text of" in answer["error"]
 
 
-@next_stage
 @pytest.mark.parametrize("header", [{"Host": "evil.example"}, {"Origin": "http://evil.example"}])
 def test_another_sites_page_can_remove_nothing(watched, header):
     assert watched.do("save", key="mine", text="x", at=2)[1]["success"]

@@ -12,7 +12,6 @@ from labtools.common.waiting import wait_until
 from tests.lab05.parts import chord, membership, messages
 from tests.lab05.ring import Ring
 from tests.support.harness import load
-from tests.support.marks import next_stage
 
 POLLING = ROOT / "lab05_chord/page/polling.py"
 
@@ -177,7 +176,6 @@ def test_time_for_which_the_watcher_itself_was_stopped_makes_no_node_silent(monk
     assert clock.now - 0.1 < watching.QUIET_TIMEOUT
 
 
-@next_stage
 def test_a_node_that_is_asked_for_no_numbers_counts_no_keys(spawn, rpc):
     ring = Ring(spawn, 1)
     node = rpc.node(ring.nodes[0])
@@ -189,7 +187,6 @@ def test_a_node_that_is_asked_for_no_numbers_counts_no_keys(spawn, rpc):
     assert before.changes != after.changes == brief.changes
 
 
-@next_stage
 def test_a_node_that_waits_for_its_registry_says_that_it_is_not_in_the_ring(spawn, rpc):
     ring = Ring(spawn, 0)
     ring.registry.pause()

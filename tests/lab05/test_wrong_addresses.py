@@ -10,7 +10,6 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.parts import Contact, messages
 from tests.lab05.ring import Ring, assert_all_found, save_some
-from tests.support.marks import next_stage
 from tests.support.namespaces import with_file
 from tests.support.relays import TcpRelay
 
@@ -65,7 +64,6 @@ def test_a_connection_is_possible_only_where_a_server_takes_it(loop, lone_ring):
         assert not can_connect(silent.getsockname()[1], 0.2)
 
 
-@next_stage
 def test_a_node_that_can_no_longer_be_called_is_dropped_and_comes_back(spawn, rpc):
     ring = Ring(spawn, 3)
     port = free_port()
@@ -83,7 +81,6 @@ def test_a_node_that_can_no_longer_be_called_is_dropped_and_comes_back(spawn, rp
         victim.expect("assigned")
 
 
-@pytest.mark.slow
 def test_a_node_stays_although_each_connection_to_it_takes_longer_than_a_call_may(spawn, rpc):
     ring = Ring(spawn, 2)
     port = free_port()
@@ -95,7 +92,6 @@ def test_a_node_stays_although_each_connection_to_it_takes_longer_than_a_call_ma
         assert len(rpc.members(ring)) == 3 and ring.registry.err == ""
 
 
-@next_stage
 def test_two_nodes_come_back_with_each_other_s_ip_addresses(network, spawn, tmp_path):
     hosts_file, switch = tmp_path / "hosts", tmp_path / "nsswitch.conf"
     switch.write_text("hosts: files\n")

@@ -12,7 +12,6 @@ from labtools.catalog import ROOT
 from tests.lab06.disks import MEMBERS, Disk, Entry, StorageError, unsaved
 from tests.lab06.released import unpack
 from tests.lab06.test_migration import execute, opened, whole
-from tests.support.marks import next_stage
 
 RESTORED = (
     "raft-0.sqlite3 is older than raft-0.saves: using it as a restored backup. This is normal if"
@@ -151,7 +150,6 @@ def test_the_write_ahead_log_stays_below_a_megabyte(backed_up, tmp_path):
         assert (tmp_path / "data/raft-0.sqlite3-wal").stat().st_size < 1_000_000
 
 
-@next_stage
 def test_a_server_ends_when_a_backup_is_copied_over_its_directory(start, tmp_path):
     cluster = start(1, "--data-dir", tmp_path / "data")
     cluster.write("a", "1")
@@ -174,7 +172,7 @@ def test_an_idle_server_ends_with_one_line_when_its_directory_is_deleted(start, 
     assert line.startswith("server.py: cannot save: ") and "was deleted" in line
 
 
-@next_stage
+@pytest.mark.slow
 @pytest.mark.linux
 def test_a_migration_makes_no_temporary_file(tmp_path):
     """SQLite removes such a file at once, so only the time of its folder tells."""

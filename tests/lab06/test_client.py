@@ -10,7 +10,6 @@ from labtools.common.ports import listens
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, messages, rpc
 from tests.support.harness import VirtualTime, load
-from tests.support.marks import next_stage, one_now
 
 read_config = load(ROOT / "lab06_raft/network/config.py").read_config
 
@@ -50,7 +49,7 @@ def test_the_client_takes_an_ipv6_address_in_every_form(spawn):
     assert client.lines[1:-1] == [f"The server [::1]:{port} is unavailable" for port in (1, 2, 3)]
 
 
-@pytest.mark.parametrize("key", one_now("\x03", "\x04"))
+@pytest.mark.parametrize("key", ["\x03", "\x04"])
 def test_ctrl_c_and_ctrl_d_end_the_client_on_a_terminal(key, spawn):
     client = spawn(CLIENT, tty=True)
     client.expect("> ")
@@ -75,7 +74,6 @@ def test_sigterm_ends_client_and_server(spawn, start):
         assert (script.wait(), script.err) == (0, "")
 
 
-@next_stage
 def test_no_leader_is_known_before_the_first_election(spawn, start):
     cluster = start(2)
     cluster.servers[1].kill()
@@ -163,6 +161,7 @@ def test_a_call_whose_connection_broke_is_made_once_more_and_not_without_end(cap
     assert len(requests) == 2
 
 
+@pytest.mark.slow
 def test_a_server_has_2_s_for_an_answer_and_4_s_for_a_commit(monkeypatch, capsys):
     def answer(call, request, timeout):
         timeouts.append(timeout)

@@ -16,7 +16,7 @@ from tests.lab06.test_operators import await_catch_up, fill, stop
 from tests.lab06.test_store import client_of
 from tests.support.edits import change, copy_to_edit
 from tests.support.harness import load
-from tests.support.marks import seeds
+from tests.support.seeds import seeds
 
 commands = load(ROOT / "lab06_raft/core/commands.py")
 codec = load(ROOT / "lab06_raft/network/codec.py")
@@ -66,8 +66,6 @@ def lab(tmp_path):
     return lab
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, lab, monkeypatch):
     monkeypatch.syspath_prepend(lab.parent)
     cluster = start(3, "--data-dir", "data")
@@ -95,7 +93,6 @@ def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, lab, m
     assert cluster.start(0).wait() == 1 and "does not know" in cluster.servers[0].err
 
 
-@pytest.mark.slow
 def test_a_command_that_waits_for_a_server_does_not_hold_up_the_other_writes(
     start, lab, monkeypatch
 ):
@@ -123,8 +120,6 @@ def count_at(cluster, lab, key):
     return cluster.spawn(lab / "count.py")
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 def test_a_command_that_raises_ends_the_servers_until_its_code_is_mended(start, lab):
     cluster = start(3, "--data-dir", "data", script=lab / "server.py")
     cluster.write("n", "abc")

@@ -9,7 +9,6 @@ import pytest
 
 from tests.lab06.disks import MEMBERS, Disk, Entry, Snapshot, StorageError, unsaved
 from tests.lab06.test_migration import execute
-from tests.support.marks import next_stage
 
 
 @pytest.fixture
@@ -76,7 +75,6 @@ def test_a_truncated_file_is_detected(size, good):
         load_copy(good)
 
 
-@next_stage
 def test_a_file_with_changed_bytes_is_refused_or_read_as_it_was(good, tmp_path):
     whole, expected = good.read_bytes(), load_copy(good)
     chance, refused = random.Random(0), 0

@@ -11,10 +11,8 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, Cluster, messages
 from tests.lab06.disks import MEMBERS, Disk
-from tests.support.marks import next_stage, one_now
 
 
-@pytest.mark.slow
 def test_with_data_dir_term_vote_and_values_survive_kill_9_of_all(start):
     cluster = start(3, "--data-dir", "data")
     cluster.followers()  # all three are there
@@ -82,7 +80,6 @@ def test_a_broken_data_file_is_one_line_and_exit_1(start):
     )
 
 
-@next_stage
 def test_a_data_dir_that_is_a_file_is_one_line_and_exit_1(spawn, tmp_path):
     (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {free_port()}\n")
     server = spawn(SERVER, 0, "--data-dir", "config.conf", cwd=tmp_path)
@@ -90,7 +87,6 @@ def test_a_data_dir_that_is_a_file_is_one_line_and_exit_1(spawn, tmp_path):
     assert server.err == "server.py: [Errno 17] File exists: 'config.conf'\n"
 
 
-@next_stage
 def test_a_server_starts_in_a_directory_that_its_user_has_locked(spawn, tmp_path):
     """`flock DIR python3 server.py ...` is a common way to have one process only."""
     (tmp_path / "data").mkdir()
@@ -104,7 +100,7 @@ def test_a_server_starts_in_a_directory_that_its_user_has_locked(spawn, tmp_path
 
 
 @pytest.mark.linux
-@pytest.mark.parametrize("stderr", one_now("", "os.dup2(os.open('/dev/full', os.O_WRONLY), 2)"))
+@pytest.mark.parametrize("stderr", ["", "os.dup2(os.open('/dev/full', os.O_WRONLY), 2)"])
 def test_a_server_that_cannot_save_ends(spawn_after, tmp_path, stderr):
     """It would forget a vote. Its log may be on the same full disk."""
     limit = "import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (300_000, 300_000))"
@@ -116,7 +112,6 @@ def test_a_server_that_cannot_save_ends(spawn_after, tmp_path, stderr):
     assert re.fullmatch("" if stderr else "server.py: cannot save: .*\n", cluster.servers[0].err)
 
 
-@next_stage
 def test_a_server_that_starts_empty_beside_another_ones_file_says_so(start, tmp_path):
     Disk(tmp_path / "data", 2, MEMBERS).close()
     cluster = start(1, "--data-dir", tmp_path / "data")

@@ -7,16 +7,13 @@ from tests.lab06.explore_log import Exploration
 from tests.lab06.explore_raft import TransitionTable, explore, raft
 from tests.lab06.reduction import Reduction
 from tests.lab06.sim_core.properties import Violation
-from tests.support.marks import next_stage
 
 
-@next_stage
 def test_no_order_of_events_gives_one_term_two_leaders_or_one_server_two_votes():
     table = TransitionTable(raft.Raft, last_term=3)
     assert len(explore(table, Reduction(table))) > 9_000
 
 
-@next_stage
 @pytest.mark.parametrize("mutant", broken.ELECTIONS)
 def test_the_exploration_finds_the_order_in_which_a_broken_election_rule_shows(mutant):
     table = TransitionTable(mutant, last_term=2)
@@ -31,7 +28,6 @@ def test_no_order_of_events_loses_a_committed_command_or_lets_logs_differ():
     assert exploration.truncations > 10
 
 
-@next_stage
 @pytest.mark.parametrize("mutant, properties", broken.LOGS)
 def test_the_exploration_finds_the_order_in_which_a_broken_log_rule_shows(mutant, properties):
     with pytest.raises(Violation, match=properties):

@@ -10,13 +10,11 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, messages, rpc, services
 from tests.support.harness import load
-from tests.support.marks import next_stage
 from tests.support.relays import turn_away
 
 link = load(ROOT / "lab06_raft/network/link.py")
 
 
-@pytest.mark.slow
 def test_commands_go_on_without_a_follower_which_then_catches_up(start):
     cluster = start(3)
     for fault in ("kill", "stop", "suspend"):
@@ -44,7 +42,6 @@ def test_a_majority_goes_on_and_a_cut_off_leader_commits_nothing(start, relay):
         wait_until(lambda n=n: cluster.value(n, "k") == "after", f"the value at server {n}")
 
 
-@pytest.mark.slow
 def test_a_minority_elects_no_leader_while_the_majority_goes_on(start, relay):
     cluster = start(5, relay=relay)
     leader, (one, other, *rest) = cluster.roles()
@@ -59,7 +56,6 @@ def test_a_minority_elects_no_leader_while_the_majority_goes_on(start, relay):
     wait_until(lambda: cluster.value(one, "k") == "1", "the value in the former minority")
 
 
-@pytest.mark.slow
 def test_a_line_that_comes_back_with_its_old_connections_dead_is_used_again(start, relay):
     cluster = start(3, relay=relay)
     leader, (follower, other) = cluster.roles()
@@ -69,7 +65,6 @@ def test_a_line_that_comes_back_with_its_old_connections_dead_is_used_again(star
     wait_until(lambda: cluster.value(follower, "k") == "1", "the value at the follower")
 
 
-@pytest.mark.slow
 def test_a_restarted_server_is_found_without_a_growing_back_off(start):
     cluster = start(2)  # with a third one, a new leader might make new connections
     cluster.write("k", "1")
@@ -80,7 +75,6 @@ def test_a_restarted_server_is_found_without_a_growing_back_off(start):
     wait_until(lambda: cluster.value(follower, "k") == "1", "the value at the restarted server")
 
 
-@pytest.mark.slow
 def test_a_suspended_follower_stands_for_no_election(start):
     cluster = start(3)
     server = cluster.servers[follower := cluster.followers()[0]]
@@ -108,7 +102,6 @@ def stop_the_followers(cluster) -> tuple[int, list[int]]:
     return wait_until(attempt, "a leader whose followers are stopped")
 
 
-@next_stage
 def test_commands_of_a_leader_without_followers_are_committed_when_a_majority_returns(start):
     cluster = start(3)
     leader, followers = stop_the_followers(cluster)
@@ -122,7 +115,6 @@ def test_commands_of_a_leader_without_followers_are_committed_when_a_majority_re
         wait_until(lambda n=n: all(cluster.value(n, key) == "1" for key in "abcd"), "the copies")
 
 
-@pytest.mark.slow
 def test_a_follower_that_was_stopped_for_a_moment_starts_no_election(start):
     cluster = start(3)
 
@@ -140,7 +132,6 @@ def test_a_follower_that_was_stopped_for_a_moment_starts_no_election(start):
     assert elections <= 6  # 12 if it acts before it reads; none when nothing else runs
 
 
-@next_stage
 def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
     cluster = start(3, relay=relay)
     cluster.followers()
@@ -158,6 +149,7 @@ def test_the_options_give_up_a_dead_connection_for_heartbeats_in_two_election_ti
         assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 600
 
 
+@pytest.mark.slow
 def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up(relay):
     states = []
     ready = rpc.grpc.ChannelConnectivity.READY
@@ -175,7 +167,6 @@ def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up(relay):
         wait_until(lambda: states[-1] is not ready, "its end")
 
 
-@pytest.mark.slow
 def test_a_leader_with_a_slow_disk_goes_on_leading(start):
     cluster = start(3, "--data-dir", "data", script=TROUBLED)
     cluster.write("k", "0")
@@ -194,7 +185,6 @@ def test_a_leader_with_a_slow_disk_goes_on_leading(start):
     cluster.settled(scene)
 
 
-@next_stage
 def test_a_server_that_is_interrupted_with_calls_under_way_ends_at_once_and_silently(start):
     cluster = start(3)
     leader, followers = stop_the_followers(cluster)

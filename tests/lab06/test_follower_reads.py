@@ -5,9 +5,7 @@ import pytest
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.network import messages
 from tests.lab06.sim_servers.scenes import followers, led
-from tests.support.marks import seeds
-
-pytestmark = pytest.mark.ci
+from tests.support.seeds import seeds
 
 
 def answer_to(cluster: Cluster, member: int, method: str, request):
@@ -42,7 +40,6 @@ def test_a_follower_that_is_behind_shows_a_write_that_went_through_it(seed):
         assert reply == messages.GetValReply(success=False)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("has_caught_up", [False, True])
 @pytest.mark.parametrize("seed", seeds(3))
 def test_without_a_leader_a_follower_answers_only_if_it_has_such_a_write(seed, has_caught_up):

@@ -103,8 +103,6 @@ def test_no_caller_is_waited_for_if_each_write_fills_a_request(one, monkeypatch)
     assert expected == [0] * 4
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 def test_the_threads_of_a_client_come_to_share_each_request(one, monkeypatch):
     session = raft_client.session.Session
     commit = session._commit

@@ -21,7 +21,6 @@ from tests.lab06.released import unpack
 from tests.lab06.test_library import service
 from tests.lab06.test_state_machine import state_machine
 from tests.lab06.test_store import client_of
-from tests.support.marks import next_stage
 
 # Listings
 
@@ -52,7 +51,6 @@ def test_a_small_listing_of_many_keys_takes_one_turn_of_the_server(play):
 # Sessions
 
 
-@next_stage
 @pytest.mark.parametrize("is_applied", [True, False])
 @pytest.mark.parametrize("arrived", [True, False])
 @pytest.mark.parametrize("others", [9_999, 10_000])
@@ -65,7 +63,6 @@ def test_a_retry_is_too_late_only_after_10_000_other_clients(others, arrived, is
     assert replica.may_apply_twice(7, since=50_000) == (others == 10_000)
 
 
-@pytest.mark.slow
 def test_a_new_client_after_10_000_others_gets_its_first_write_through_a_failover(start):
     cluster = start(3)
     cluster.roles()
@@ -105,7 +102,6 @@ def size(directory):
     return sum(file.stat().st_size for file in directory.iterdir())
 
 
-@next_stage
 def test_deleting_gives_the_space_back_without_further_writes(start):
     cluster = start(1, "--data-dir", "data")
     with client_of(cluster) as store:
@@ -132,6 +128,7 @@ def test_a_follower_that_is_away_does_not_keep_deleted_values_in_the_leaders_log
         assert core.log.snapshot_index == compacted
 
 
+@pytest.mark.slow
 def test_a_delete_needs_little_space_and_the_manual_shrinks_an_older_file(tmp_path):
     data = unpack("format4/0", tmp_path / "data")
     values = dict.fromkeys("abcdefgh", "x" * 900_000)

@@ -13,7 +13,6 @@ from tests.lab06.cluster import SERVER, messages, rpc, services
 from tests.lab06.driven import protocol, until
 from tests.lab06.sim_servers.network import Context, grpc, server
 from tests.support.harness import load
-from tests.support.marks import one_now
 
 link = load(ROOT / "lab06_raft/network/link.py")
 IMPOSSIBLE = [
@@ -54,6 +53,7 @@ def test_a_request_that_no_server_of_the_cluster_can_have_sent_changes_nothing(s
     assert not re.search(r"Term: (99|\d{9})", server.out)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["RequestVote", "AppendEntries", "InstallSnapshot"])
 def test_a_reply_that_is_no_message_is_no_reply(kind, caplog):
     # A captured traceback would keep the call alive, and with it a thread of gRPC.
@@ -160,7 +160,7 @@ def test_a_command_of_1_mb_is_replicated_and_a_larger_one_refused(three):
     three.write("k", "y")
 
 
-@pytest.mark.parametrize("size", one_now(1_000_000, 5_000_000))  # gRPC refuses the second one
+@pytest.mark.parametrize("size", [1_000_000, 5_000_000])  # gRPC refuses the second one
 def test_the_client_says_that_a_value_is_too_large(size, one):
     (answer,) = one.ask(0, f"setval k {'x' * size}")
     assert re.search(r"1 to 1000000 bytes|larger than max", answer)

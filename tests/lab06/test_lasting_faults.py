@@ -11,7 +11,7 @@ from tests.lab06.sim_servers.network import NO_CONNECTION, Detour
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.lab06.test_simulated_servers import writes
 from tests.support.harness import load
-from tests.support.marks import next_stage, seeds
+from tests.support.seeds import seeds
 
 checks = load(ROOT / "lab06_raft/network/checked_link.py")
 FAULTS = {fault.__name__: fault for fault in lasting.FAULTS}
@@ -94,7 +94,6 @@ def test_a_server_that_starts_behind_a_firewall_deposes_no_leader(seed):
         assert sum("cannot be called" in line for line in cluster.complaints) == peers
 
 
-@next_stage
 @pytest.mark.parametrize("seed", range(5))
 def test_restarts_and_pauses_cause_no_warning(seed):
     with led(seed) as (cluster, _):

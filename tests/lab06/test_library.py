@@ -93,6 +93,7 @@ def test_a_program_that_knows_only_a_follower_sets_and_gets_at_the_leader(three)
         cluster.set("library", "x")
 
 
+@pytest.mark.slow
 def test_without_a_server_a_write_has_certainly_not_happened():
     with raft_client.Client(f"127.0.0.1:{free_port()}", timeout=0.3) as cluster:
         for operation in (lambda: cluster.set("key", "value"), lambda: cluster.get("key")):
@@ -100,7 +101,6 @@ def test_without_a_server_a_write_has_certainly_not_happened():
                 operation()
 
 
-@pytest.mark.slow
 def test_a_leader_without_a_majority_leaves_a_write_unknown_and_answers_no_read(start):
     cluster = start(2)
     with raft_client.Client(*addresses(cluster), timeout=3) as client:
@@ -145,7 +145,6 @@ def applied(cluster):
         return keys
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
 def test_writes_are_applied_once_and_in_order_although_the_leader_fails(start, fault):
     cluster = start(3, "--data-dir", "data")
@@ -164,7 +163,6 @@ def test_writes_are_applied_once_and_in_order_although_the_leader_fails(start, f
     assert applied(cluster) == keys
 
 
-@pytest.mark.slow
 def test_writes_keep_their_order_in_each_kind_of_event_loop(start):
     cluster = start(3, "--data-dir", "data")
     client = raft_client.AsyncClient(*addresses(cluster), timeout=30)
@@ -208,7 +206,6 @@ def test_the_client_keeps_its_connection_from_command_to_command(one, relay, cap
     assert capsys.readouterr().out == f"True\n1\n1\nThe server {client.target} is unavailable\n"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("timeout, wait", [(2, None), (10, 1)])
 def test_readers_that_give_up_early_leave_a_stopped_leader(three, timeout, wait):
     three.write("stopped", "x")

@@ -10,10 +10,7 @@ from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import Cluster
 from tests.support.balancers import Balancer
-from tests.support.marks import NEXT_STAGE
 from tests.support.tunnels import Tunnel
-
-pytestmark = NEXT_STAGE
 
 LARGE = "x" * 100_000
 ON_THE_SECOND_CHANNEL = {

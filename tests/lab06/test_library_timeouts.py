@@ -8,10 +8,7 @@ from labtools.clients import raft_client
 from labtools.common.waiting import PATIENCE
 from tests.support.relays import TcpRelay
 
-pytestmark = pytest.mark.slow
 
-
-@pytest.mark.ci
 def test_later_reads_do_not_keep_a_write_from_timing_out(one):
     async def scene(address):
         async with raft_client.AsyncClient(address, timeout=2) as client:
@@ -40,7 +37,6 @@ def test_a_write_waits_for_earlier_reads_and_writes_as_long_as_these_succeed(one
         asyncio.run(scene(f"127.0.0.1:{link.port}"))
 
 
-@pytest.mark.ci
 def test_status_waits_for_a_server_that_starts_later(start):
     cluster = start(1)
     cluster.servers[0].kill()

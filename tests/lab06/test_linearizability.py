@@ -84,7 +84,6 @@ class Clients:
         return sum(op.kind == kind and op.returned < float("inf") for op in self.history)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
 def test_histories_of_real_servers_are_linearizable_when_leaders(fault, spawn, tmp_path):
     cluster = Cluster(spawn, tmp_path, 3, "--data-dir", "data")

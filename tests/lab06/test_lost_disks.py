@@ -11,7 +11,7 @@ from tests.lab06.sim_servers import network
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.faults import violation
 from tests.support.harness import load
-from tests.support.marks import seeds
+from tests.support.seeds import seeds
 
 disk_guard = load(ROOT / "lab06_raft/core/disk_guard.py")
 Guard = disk_guard.DiskGuard

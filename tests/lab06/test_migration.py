@@ -17,7 +17,6 @@ from labtools.common.waiting import wait_until
 from tests.lab06.core import raft
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
-from tests.support.marks import next_stage, one_now
 
 PAGE = 4096  # bytes of a page of SQLite
 EARLIER_FORMATS = ["format1", "format2/0", "format3/0", "format4/0", "format5/0"]
@@ -80,7 +79,6 @@ def test_a_released_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
         assert (disk.load().snapshot, disk.load().log) == (new, before.log)
 
 
-@next_stage
 def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
     cluster = start(3, "--data-dir", unpack("format1", tmp_path / "data"))
     cluster.write("new", "1")
@@ -90,7 +88,6 @@ def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
         assert ({key: cluster.value(node_id, key) for key in VALUES}, server.err) == (VALUES, "")
 
 
-@next_stage
 @pytest.mark.parametrize("name", ["format4", "format5", "format6"])
 def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, name, tmp_path):
     for node_id in range(3):
@@ -173,7 +170,6 @@ def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path, monk
         assert opened(path.parent) == whole(name)
 
 
-@next_stage
 @pytest.mark.linux
 @each_earlier_format
 def test_kill_9_at_each_statement_of_the_migration_loses_nothing(name, spawn, tmp_path):
@@ -208,7 +204,8 @@ def test_a_kill_before_the_commit_leaves_the_old_format(tmp_path, monkeypatch):
     assert opened(tmp_path / "killed") == whole(name)
 
 
-@pytest.mark.parametrize("name", one_now(*EARLIER_FORMATS))
+@pytest.mark.slow
+@pytest.mark.parametrize("name", EARLIER_FORMATS)
 def test_a_full_disk_ends_the_migration_and_loses_nothing(name, tmp_path):
     code = (
         "import pathlib, resource, sys\n"
@@ -321,7 +318,6 @@ def test_a_server_with_its_own_file_ignores_format_2_of_another_that_runs(tmp_pa
 # What format 3 is for
 
 
-@next_stage
 @pytest.mark.linux
 @pytest.mark.parametrize("migrated", [False, True])
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import CLIENT, SERVER, messages, rpc, services, wait_for_followers
 from tests.support.harness import load
 from tests.support.machine import needs_ipv6
-from tests.support.marks import next_stage
+
+pytestmark = pytest.mark.slow
 
 links = load(ROOT / "lab06_raft/network/link.py")
 grpc = rpc.grpc
@@ -172,7 +173,6 @@ def start_with_names(count, name_server, spawn, options):
     return [spawn(SERVER, *on_disk(n), **options) for n in range(count)]
 
 
-@next_stage
 def test_three_of_five_go_on_although_the_names_of_the_dead_ones_hang(name_server, spawn, tmp_path):
     options = {"cwd": tmp_path, "interpreter": name_server.interpreter}
     servers = start_with_names(5, name_server, spawn, options)
@@ -190,7 +190,6 @@ def test_three_of_five_go_on_although_the_names_of_the_dead_ones_hang(name_serve
     assert [servers[n].err for n in alive] == ["", "", ""]
 
 
-@next_stage
 def test_a_server_at_a_dead_one_s_old_ip_address_causes_no_warning(name_server, spawn, tmp_path):
     options = {"cwd": tmp_path, "interpreter": name_server.interpreter}
     servers = start_with_names(3, name_server, spawn, options)

@@ -9,7 +9,6 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import CLIENT, Cluster
 from tests.support.harness import load
-from tests.support.marks import next_stage
 from tests.support.relays import TcpRelay
 
 PORT = 50000
@@ -45,7 +44,6 @@ def write(cluster, n, key, value):
     return cluster.ask(n, f"setval {key} {value}") == ["True"]
 
 
-@pytest.mark.slow
 def test_a_large_value_crosses_a_slow_link_once(cluster):
     for host in cluster.hosts:
         limit = "tbf rate 16mbit burst 16kb latency 400ms"
@@ -70,7 +68,6 @@ def test_a_large_value_crosses_a_slow_link_once(cluster):
     cluster.settled(scene)
 
 
-@pytest.mark.slow
 def test_a_leader_whose_machine_vanishes_is_replaced_and_follows_when_it_is_back(cluster):
     cluster.followers()
     old = cluster.leader()
@@ -81,7 +78,6 @@ def test_a_leader_whose_machine_vanishes_is_replaced_and_follows_when_it_is_back
     wait_until(lambda: cluster.ask(old, "getval k") == ["1"], "the value there")
 
 
-@pytest.mark.slow
 def test_connections_that_a_firewall_has_forgotten_are_made_anew(cluster, network):
     cluster.followers()
     wait_until(lambda: write(cluster, cluster.leader(), "k", "1"), "a write before")
@@ -91,7 +87,6 @@ def test_connections_that_a_firewall_has_forgotten_are_made_anew(cluster, networ
         wait_until(lambda n=n: cluster.ask(n, "getval k") == ["2"], "the value everywhere")
 
 
-@next_stage
 def test_a_command_of_the_page_is_sent_although_the_first_attempt_to_connect_fails(spawn, tmp_path):
     """An attempt takes 1.5 s."""
     actions = load(ROOT / "lab06_raft/watch.py").Actions

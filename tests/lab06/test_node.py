@@ -270,6 +270,7 @@ def test_the_election_timer_begins_anew_after_a_suspension(play):
     play(scene, leads=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "used", "timeout"),
     [(0, "small", 0.5), (31_900, "small", 6.88), (32_000, "large", 6.9), (10**6, "large", 200.5)],

@@ -17,7 +17,6 @@ from tests.lab06.disks import MEMBERS, Disk, StorageError, storage
 from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
 from tests.lab06.test_store import client_of
-from tests.support.marks import next_stage
 
 RECOVER = "lab06_raft/recover.py"
 VALUES = {f"key{n}": f"{n}" for n in range(50)}
@@ -100,7 +99,6 @@ def test_status_names_all_servers_to_a_client_that_knows_one(start):
         store.status()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size, options", [(3, ()), (3, ("--data-dir", "data")), (1, ())])
 def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     start, spawn, tmp_path, size, options
@@ -119,7 +117,6 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     assert code == 1 and ["another cluster" in line for line in lines] == [True, False, False]
 
 
-@next_stage
 def test_status_knows_a_peer_under_two_addresses(start, relay):
     await_good_status(start(3, relay=relay))
 
@@ -133,7 +130,6 @@ def test_status_fails_for_two_leaders_of_one_term():
     assert [judge(member, reply, first).is_caught_up for reply in replies] == [True, False]
 
 
-@next_stage
 def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster):
     stop(cluster, 2)
     fill(cluster)
@@ -151,7 +147,6 @@ def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster)
     assert has(cluster)
 
 
-@pytest.mark.slow
 def test_one_good_directory_is_kept_and_makes_a_cluster_again(cluster, spawn):
     stop(cluster, 2)
     fill(cluster)
@@ -174,7 +169,6 @@ def test_one_good_directory_is_kept_and_makes_a_cluster_again(cluster, spawn):
     await_catch_up(cluster)
 
 
-@next_stage
 def test_a_server_that_is_stopped_right_after_a_commit_remembers_it(start):
     cluster = start(1, "--data-dir", "data")
     cluster.write("last", "1")
@@ -227,7 +221,6 @@ def test_a_stop_signal_ends_recover_and_leaves_only_the_old_data(spawn, tmp_path
     assert opened(folder / "old")[1] == LATER_VALUES
 
 
-@next_stage
 def test_servers_with_the_files_of_separate_recoveries_say_so(cluster, spawn):
     stop(cluster, 0, 1, 2)
     cluster.options = "--data-dir", "recovered"
@@ -237,7 +230,6 @@ def test_servers_with_the_files_of_separate_recoveries_say_so(cluster, spawn):
     wait_until(lambda: all("files of another cluster" in server.err for server in cluster.servers))
 
 
-@pytest.mark.slow
 def test_a_trial_copy_that_names_a_server_of_the_original_does_it_no_harm(cluster, spawn, tmp_path):
     fill(cluster, {"first": "1"})
     (tmp_path / "trial").mkdir()
@@ -263,7 +255,6 @@ def test_a_read_only_directory_is_named_as_the_cause(tmp_path, monkeypatch):
         raise sqlite3.OperationalError("disk I/O error")
 
 
-@pytest.mark.slow
 def test_a_server_moves_to_a_new_address(cluster):
     fill(cluster)
     stop(cluster, 2)

@@ -1,7 +1,5 @@
 """Lab 6's live page in a browser."""
 
-import pytest
-
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.page import watch
 from tests.support import chromium
@@ -78,7 +76,6 @@ def press(browser, button: str) -> str:
 
 
 @chromium.needs_browser()
-@pytest.mark.ci
 def test_the_page_shows_a_leaders_end_and_the_next_leader(with_page, browser):
     cluster, _, port = with_page()
     browser.get(f"http://127.0.0.1:{port}/")
@@ -203,7 +200,6 @@ def test_one_click_shows_the_last_election_also_after_minutes(with_page, browser
 
 
 @chromium.needs_browser()
-@pytest.mark.ci
 def test_a_paused_picture_stays_and_a_forgotten_moment_says_so(with_page, browser):
     cluster, script, port = with_page()
     chromium.look(browser, 1280, 800)

@@ -9,7 +9,6 @@ from tests.lab06.sim_servers.faults import violation
 from tests.lab06.sim_servers.network import server
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.support.harness import load
-from tests.support.marks import next_stage
 
 parts = load(ROOT / "lab06_raft/network/parts.py")
 protocol = load(ROOT / "lab06_raft/core/protocol.py")
@@ -75,7 +74,6 @@ def calls_of(cluster):
     return calls
 
 
-@next_stage
 @pytest.mark.parametrize("snapshot_after", [1, 1000], ids=["snapshot", "log"])
 @pytest.mark.parametrize(
     ("rate", "count", "size"), [(125_000, 60, 10_000), (12_500, 60, 1000), (12_500, 1, 60_000)]
@@ -105,7 +103,6 @@ def test_a_slow_disk_does_not_pass_for_a_slow_link():
         assert {call.path for call in calls} == {"/raft.Raft/AppendEntries"}
 
 
-@next_stage
 @pytest.mark.linux  # Elsewhere a timer must be later to show overload.
 @pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A kill finds tasks unstarted.
 @pytest.mark.parametrize("seed", range(3))
@@ -133,7 +130,6 @@ def test_a_slow_processor_passes_neither_for_a_slow_link_nor_for_a_dead_leader(s
         cluster.wait(lambda: len(cluster.leaders) > count, 1.0, "the timers stay long")
 
 
-@next_stage
 def test_an_overloaded_leader_sends_an_idle_follower_no_larger_parts_than_its_link_allows():
     with led(1) as (cluster, leader):
         cluster.network.line.bandwidth = 12_500
@@ -181,7 +177,6 @@ def test_all_properties_hold_when_parts_are_lost_doubled_and_overtaken(monkeypat
 # Real servers
 
 
-@next_stage
 def test_a_part_that_makes_no_sense_is_refused(start):
     cluster = start(2)
     cluster.roles()
@@ -198,7 +193,6 @@ def test_a_part_that_makes_no_sense_is_refused(start):
     assert cluster.servers[0].err == ""
 
 
-@pytest.mark.slow
 def test_a_snapshot_crosses_a_link_of_one_megabit(start, relay):
     cluster = start(3, relay=relay)
     cluster.servers[2].kill()

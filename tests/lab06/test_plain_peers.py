@@ -10,8 +10,6 @@ from tests.lab06.cluster import SERVER
 from tests.lab06.test_store import client_of
 from tests.support.plain import compiled
 
-pytestmark = pytest.mark.slow
-
 IS_PLAIN = "server 2 is a plain solution"
 
 
@@ -35,7 +33,6 @@ def await_refusals(cluster):
         wait_until(lambda member=member: IS_PLAIN in cluster.ask(member, "delete absent")[0])
 
 
-@pytest.mark.ci
 def test_a_plain_server_that_starts_after_a_swap_applies_nothing_wrong(cluster, tmp_path):
     with client_of(cluster) as store:
         assert not store.compare_and_set("city", "Oslo", "Perm")

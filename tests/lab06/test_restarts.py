@@ -12,7 +12,7 @@ from tests.lab06.sim_servers.network import Line
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.lab06.test_lasting_faults import is_written
 from tests.lab06.test_simulated_servers import lose
-from tests.support.marks import next_stage, seeds
+from tests.support.seeds import seeds
 
 # Real servers
 
@@ -24,7 +24,6 @@ def all_have(cluster, key):
     return [cluster.value(member, key) for member in range(3)]
 
 
-@next_stage
 def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start):
     cluster = start(3)
     leader, (behind, restarted) = cluster.roles()
@@ -58,7 +57,6 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
     assert all_have(cluster, "city") == ["Kazan"] * 3
 
 
-@next_stage
 def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
     cluster = start(3)
     cluster.roles()
@@ -76,7 +74,6 @@ def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
     assert "drops its values and starts over" in cluster.servers[2].err
 
 
-@next_stage
 def test_a_history_without_a_write_gives_way_to_the_server_that_has_the_values(start):
     cluster = start(3)
     cluster.roles()
@@ -93,7 +90,6 @@ def test_a_history_without_a_write_gives_way_to_the_server_that_has_the_values(s
     assert not any("starts over" in server.err for server in cluster.servers)
 
 
-@next_stage
 def test_two_stops_and_one_start_leave_a_cluster_with_its_values(start):
     cluster = start(3)
     cluster.roles()
@@ -218,6 +214,7 @@ def test_a_server_that_starts_late_elects_a_caretaker_beside_a_suspended_leader(
         assert is_written(cluster, 1 - leader)
 
 
-@next_stage
-def test_every_seed_with_restarts_keeps_its_promise():
-    assert [found for seed in range(40) if (found := restarts.violation(seed))] == []
+@pytest.mark.parametrize("batch", seeds(5))
+def test_every_seed_with_restarts_keeps_its_promise(batch):
+    eight_seeds = range(8 * batch, 8 * (batch + 1))
+    assert [found for seed in eight_seeds if (found := restarts.violation(seed))] == []

@@ -7,7 +7,6 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT
-from tests.support.marks import next_stage, one_now
 
 
 def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
@@ -19,7 +18,6 @@ def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
     client.expect(f"^0 127.0.0.1:{port}$")
 
 
-@pytest.mark.slow
 def test_two_of_five_may_be_lost_and_not_three(start):
     cluster = start(5)
     cluster.followers()
@@ -37,7 +35,6 @@ def test_two_of_five_may_be_lost_and_not_three(start):
         assert "leader. Term" not in server.out[server.out.rindex("The leader is dead") :]
 
 
-@pytest.mark.slow
 def test_every_server_in_turn_can_be_killed_and_started_again(start):
     cluster = start(3)
     for n in range(3):
@@ -48,7 +45,6 @@ def test_every_server_in_turn_can_be_killed_and_started_again(start):
     cluster.followers()
 
 
-@next_stage
 def test_a_server_alone_of_three_never_leads(start):
     cluster = start(3)
     for server in cluster.servers[1:]:
@@ -60,7 +56,6 @@ def test_a_server_alone_of_three_never_leads(start):
         assert "I am a leader" not in lonely.out
 
 
-@pytest.mark.slow
 def test_an_idle_cluster_keeps_its_leader_and_its_term(start):
     cluster = start(3)
     cluster.followers()
@@ -86,7 +81,6 @@ def test_the_client_says_when_a_server_is_not_there(spawn):
     assert client.wait() == 0
 
 
-@next_stage
 def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, one, relay):
     line = relay(one.ports[0])
     line.hold()
@@ -98,7 +92,7 @@ def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, one
     assert client.expect("^True$|unavailable")[0] == "True"
 
 
-@pytest.mark.parametrize("suspended", one_now(False, True))
+@pytest.mark.parametrize("suspended", [False, True])
 def test_ctrl_c_stops_a_server_also_during_a_suspension(suspended, start):
     cluster = start(1)
     cluster.leader()

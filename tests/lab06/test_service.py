@@ -4,11 +4,8 @@ import contextlib
 import socket
 from functools import partial
 
-import pytest
-
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
-from tests.support.marks import next_stage
 from tests.support.patches import FEW_DESCRIPTORS
 
 
@@ -30,7 +27,6 @@ def test_a_client_reads_what_it_wrote_at_any_server(spawn, three):
     three.settled(scene)
 
 
-@pytest.mark.slow
 def test_a_read_that_a_leader_cannot_confirm_is_printed_with_a_warning_and_exit_1(spawn, start):
     cluster = start(2)
     cluster.write("k", "old")
@@ -52,7 +48,6 @@ def test_a_read_that_a_leader_cannot_confirm_is_printed_with_a_warning_and_exit_
     cluster.settled(scene)
 
 
-@pytest.mark.slow
 def test_a_value_survives_the_loss_of_the_leader_that_committed_it(start):
     cluster = start(5)
     follower = cluster.followers()[0]
@@ -64,7 +59,6 @@ def test_a_value_survives_the_loss_of_the_leader_that_committed_it(start):
     wait_until(lambda: cluster.value(old, "a") == "1", "the value at the restarted server")
 
 
-@next_stage
 def test_a_follower_that_is_stopped_and_started_alone_shows_a_write_that_went_through_it(start):
     cluster = start(3, "--data-dir", "data")
     follower = cluster.followers()[0]
@@ -98,7 +92,6 @@ def test_a_write_with_a_session_is_passed_on_to_the_next_leader(three):
     assert three.value(three.leader(), "session") == str(number)
 
 
-@pytest.mark.slow
 def test_a_command_of_a_session_is_done_once_and_never_after_a_later_one(start):
     cluster = start(3, "--data-dir", "data")
     cluster.followers()
@@ -144,7 +137,6 @@ def test_a_command_that_is_sent_again_takes_no_second_place_in_the_log(one):
     assert one.setval(0, "k", "2", client_id=7, sequence=2) is False  # not the delete's result
 
 
-@pytest.mark.slow
 def test_a_session_loses_no_command_through_small_snapshots_and_restarts(start):
     cluster = start(3, "--data-dir", "data", script=TROUBLED)
     for n in range(3):
@@ -164,7 +156,6 @@ def test_a_session_loses_no_command_through_small_snapshots_and_restarts(start):
         wait_until(lambda s=server: all(cluster.value(s, f"k{n}") == "1" for n in range(1, 31)))
 
 
-@pytest.mark.slow
 def test_a_follower_that_is_behind_the_leaders_log_catches_up_by_snapshot(start):
     cluster = start(3, "--data-dir", "data")
     leader, (follower, *_) = cluster.roles()
@@ -185,7 +176,6 @@ def test_a_taken_port_is_one_line_and_exit_1(spawn, one):
     assert second.err.startswith(f"server.py: cannot listen on {address}: Address already in use")
 
 
-@next_stage
 def test_a_hundred_connections_do_not_stop_a_new_client(spawn_after, tmp_path):
     cluster = Cluster(partial(spawn_after, FEW_DESCRIPTORS), tmp_path, 1)
     cluster.leader()

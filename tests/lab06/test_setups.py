@@ -10,18 +10,18 @@ from tests.lab06.cluster import SERVER
 from tests.lab06.sim_servers.by_hand import SHORTEST_RESTART
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.test_wrong_addresses import Apart
-from tests.support.marks import next_stage, one_row_now, seeds
+from tests.support.seeds import seeds
 
 # Real servers
 
 
 @pytest.mark.parametrize(
     "usual, options, size, difference",
-    one_row_now(
+    [
         (["--data-dir", "data"], [], 3, "runs with --data-dir, but this server runs without"),
         ([], ["--data-dir", "data"], 3, "runs without --data-dir, but this server runs with it"),
         ([], [], 5, "has the ids 0 1 2 in its config.conf, but this server has 0 1 2 3 4"),
-    ),
+    ],
 )
 def test_a_server_that_comes_back_differently_says_what_differs_and_exits(
     start, usual, options, size, difference
@@ -45,7 +45,6 @@ def test_a_server_that_comes_back_differently_says_what_differs_and_exits(
     wait_until(lambda: cluster.value(2, "city") == "Kazan" and cluster.value(2, "river"))
 
 
-@next_stage
 def test_a_newcomer_with_other_ids_says_that_its_new_files_name_them(spawn, tmp_path, start):
     cluster = start(1, "--data-dir", "data")
     cluster.write("city", "Kazan")
@@ -56,7 +55,6 @@ def test_a_newcomer_with_other_ids_says_that_its_new_files_name_them(spawn, tmp_
     assert cluster.value(0, "city") == "Kazan"
 
 
-@next_stage
 def test_the_setup_that_has_a_majority_stays_although_the_other_has_started_first(spawn, tmp_path):
     apart = Apart(spawn, tmp_path, [free_port() for _ in range(3)])
     odd = apart.start(0, [*apart.ports, free_port(), free_port()])

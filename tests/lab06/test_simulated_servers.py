@@ -11,7 +11,7 @@ from tests.lab06.sim_servers.cluster import Cluster, replica
 from tests.lab06.sim_servers.faults import run, violation
 from tests.lab06.sim_servers.network import messages
 from tests.lab06.sim_servers.scenes import followers, led
-from tests.support.marks import next_stage, seeds
+from tests.support.seeds import seeds
 
 
 def history(seed: int) -> list:
@@ -24,7 +24,7 @@ def test_every_seed_keeps_all_properties_and_answers_as_one_register(first):
     assert [found for seed in range(first, first + 20) if (found := violation(seed))] == []
 
 
-@next_stage
+@pytest.mark.slow
 def test_the_seeds_include_elections_snapshots_writes_and_confirmed_reads():
     leaders = compacted = writes = reads = 0
     for seed in range(20):
@@ -38,7 +38,7 @@ def test_the_seeds_include_elections_snapshots_writes_and_confirmed_reads():
     assert leaders > 30 and compacted > 6 and writes > 100 and reads > 60
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_seed_replays_to_the_last_answer_in_another_process():
     code = "from tests.lab06.test_simulated_servers import history; print(history(3))"
     there = subprocess.run(
@@ -47,7 +47,6 @@ def test_a_seed_replays_to_the_last_answer_in_another_process():
     assert there.stdout == f"{history(3)}\n"
 
 
-@next_stage
 def test_the_seeds_notice_a_batch_whose_commands_all_get_the_last_result(monkeypatch):
     def last_result(machine, client_id, sequence, result=replica.StateMachine.result):
         return result(machine, client_id, max(sequence, machine.sessions.get(client_id, 0)))
@@ -175,7 +174,6 @@ def test_a_server_without_others_leads_on_though_its_disk_hangs():
         assert cluster.leaders == {1: 0}
 
 
-@next_stage
 @pytest.mark.parametrize("seed", range(5))
 def test_servers_whose_disks_are_all_slow_elect_a_leader(seed):
     """A candidate's time for votes begins when its own is on disk."""

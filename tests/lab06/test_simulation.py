@@ -5,17 +5,14 @@ import pytest
 from tests.lab06 import broken
 from tests.lab06.sim_core.cluster import Cluster, raft, violation
 
-pytestmark = pytest.mark.ci
 ENOUGH = 5000  # seeds within which a mutant must be found; most take a few dozen
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("first", [0, 50])
 def test_no_seed_violates_a_property_or_loses_what_was_acknowledged(first):
     assert [found for seed in range(first, first + 50) if (found := violation(seed))] == []
 
 
-@pytest.mark.slow
 def test_the_seeds_include_elections_and_commits():
     leaders = acknowledged = 0
     for seed in range(20):
@@ -36,7 +33,6 @@ def test_a_seed_replays_to_the_last_event():
     assert history(7) == history(7)
 
 
-@pytest.mark.slow
 def test_two_servers_cut_from_each_other_may_take_turns_and_agree_when_the_cut_is_mended():
     """The rules of the assignment have no PreVote: each of the two may depose the other."""
     clusters = [it for it in map(Cluster, range(40)) if len(it.members) == 3]
@@ -61,7 +57,6 @@ def first_violation(server_class, property_broken="", amnesia=False):
     return next((text for text in found if text and property_broken in text), None)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mutant", "property_broken"),
     [

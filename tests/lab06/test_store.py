@@ -10,7 +10,6 @@ from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, messages, settled
 from tests.support.harness import load
-from tests.support.marks import next_stage
 from tests.support.releases import LATEST, unpacked
 
 
@@ -82,7 +81,6 @@ def test_a_new_cluster_takes_every_command_as_soon_as_it_has_a_majority(start):
     settled(cluster.servers[:2], scene)
 
 
-@next_stage
 def test_a_client_that_knows_only_a_follower_with_a_hung_disk_writes(start):
     cluster = start(3, "--data-dir", "data", script=TROUBLED)
     leader, (follower, _) = cluster.roles()
@@ -93,7 +91,6 @@ def test_a_client_that_knows_only_a_follower_with_a_hung_disk_writes(start):
         assert store.get("k") == "2"
 
 
-@pytest.mark.slow
 def test_a_counter_of_eight_threads_reaches_200_while_leaders_are_killed(start):
     cluster = start(3, "--data-dir", "data")
 
@@ -115,7 +112,6 @@ def test_a_counter_of_eight_threads_reaches_200_while_leaders_are_killed(start):
         assert store.get("n") == "200"
 
 
-@pytest.mark.slow
 def test_a_retry_of_a_batch_gets_its_first_results_from_a_snapshot_after_a_restart(start):
     cluster = start(3, "--data-dir", "data", script=TROUBLED)
     for folder, server in zip(cluster.folders, cluster.servers, strict=True):
@@ -145,7 +141,6 @@ def test_a_retry_of_a_batch_gets_its_first_results_from_a_snapshot_after_a_resta
     assert cluster.value(2, "k") == "last"
 
 
-@pytest.mark.slow
 def test_a_listing_larger_than_a_message_shows_one_instant(start):
     cluster = start(1)
     large = {f"large {n}": "x" * 999_000 for n in range(6)}
@@ -166,8 +161,6 @@ def test_a_listing_larger_than_a_message_shows_one_instant(start):
     asyncio.run(scene())
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 @pytest.mark.parametrize("options", [(), ("--data-dir", "data")], ids=["memory", "disk"])
 def test_a_cluster_of_the_last_release_is_upgraded_one_server_at_a_time(start, options):
     cluster = start(3, *options, script=unpacked(LATEST) / SERVER)

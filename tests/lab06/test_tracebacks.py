@@ -5,7 +5,6 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.support.edits import copy_to_edit
-from tests.support.marks import one_now
 
 PLACES = {
     "an RPC": ("core/raft.py", "granted = self._may_vote(request)"),
@@ -15,7 +14,7 @@ PLACES = {
 }
 
 
-@pytest.mark.parametrize("place", one_now(*PLACES))
+@pytest.mark.parametrize("place", PLACES)
 def test_a_name_error_is_shown_with_its_place_in(place, start, tmp_path):
     name, statement = PLACES[place]
     lab = copy_to_edit(ROOT / "lab06_raft", tmp_path / "lab")

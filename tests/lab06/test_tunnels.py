@@ -11,16 +11,13 @@ from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, Cluster
-from tests.support.marks import some_in_ci
 from tests.support.plain import compiled
 from tests.support.tunnels import Tunnel
-
-pytestmark = pytest.mark.slow
 
 FOREIGN = "the server there may be of another cluster"
 
 
-@pytest.fixture(params=some_in_ci(["full", "plain"], "full"))
+@pytest.fixture(params=["full", "plain"])
 def script(request, tmp_path):
     """The full server, or a plain one, which lacks the RPC Status."""
     return SERVER if request.param == "full" else compiled("6c", tmp_path) / "server.py"
@@ -105,7 +102,6 @@ def test_a_local_cluster_that_lacks_a_server_is_not_taken_for_the_far_one(twins)
     assert city_of(both.local) == "local"
 
 
-@pytest.mark.ci
 def test_the_prompt_neither_changes_nor_shows_the_local_cluster(twins, spawn):
     both = twins()
 

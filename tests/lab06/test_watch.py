@@ -15,7 +15,6 @@ from tests.lab06.cluster import Cluster, messages, rpc, services
 from tests.lab06.page import watch
 from tests.support.harness import LOSSY
 from tests.support.live_page import HOSTILE, Events, do
-from tests.support.marks import next_stage, one_now
 
 
 @pytest.fixture
@@ -64,7 +63,6 @@ def test_the_events_show_which_server_leads_and_when_its_heartbeats_arrive(
     ]
 
 
-@next_stage
 def test_the_events_show_votes_and_entries_with_their_replies(with_page, listening):
     cluster, script, port = with_page()
     events = listening(port)
@@ -89,7 +87,6 @@ def test_the_events_show_votes_and_entries_with_their_replies(with_page, listeni
     assert all(m["sent"] <= m["received"] for m in seen.values())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "fault, status", [("kill", "not running"), ("stop", "no answer"), ("suspend", "suspended")]
 )
@@ -108,7 +105,6 @@ def test_a_server_that_is_killed_stopped_or_suspended_is_shown_so_until_it_is_ba
     events.until(has_status(leader, ""))
 
 
-@pytest.mark.slow
 def test_a_server_that_no_longer_reaches_the_others_is_shown_as_cut_off(
     spawn, tmp_path, listening, relay
 ):
@@ -124,7 +120,6 @@ def test_a_server_that_no_longer_reaches_the_others_is_shown_as_cut_off(
     events.until(has_status(leader, ""))
 
 
-@next_stage
 def test_many_pages_cost_a_server_one_stream(spawn, tmp_path, listening):
     """A server of the test's own counts the streams; its role is a hostile text."""
     asked = []
@@ -268,7 +263,7 @@ def test_a_server_that_does_not_run_is_named(lone):
 # --- The script ---
 
 
-@pytest.mark.parametrize("signum", one_now(signal.SIGINT, signal.SIGTERM, signal.SIGHUP))
+@pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_ends_it_at_once_while_pages_are_open(spawn, tmp_path, listening, signum):
     (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {free_port()}\n")
     script, port = watch(spawn, tmp_path)

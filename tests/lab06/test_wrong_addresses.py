@@ -13,7 +13,6 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import CLIENT, SERVER, Cluster, messages, rpc, wait_for_followers
 from tests.lab06.fake_peers import FakePeer, Surrounded
 from tests.lab06.test_operators import await_catch_up, fill, has, stop
-from tests.support.marks import next_stage, some_in_ci
 from tests.support.namespaces import with_file
 from tests.support.plain import compiled
 
@@ -62,7 +61,6 @@ def test_a_call_for_another_process_changes_nothing(apart):
     assert server.err == ""
 
 
-@next_stage
 def test_two_of_five_are_no_majority_although_one_gets_the_calls_for_three(start, relay):
     cluster = start(5, relay=relay)
     leader, (heir, *others) = cluster.roles()
@@ -80,7 +78,6 @@ def test_two_of_five_are_no_majority_although_one_gets_the_calls_for_three(start
     assert not cluster.setval(leader if has_warned(leader, heir) else heir, "key", "value")
 
 
-@next_stage
 def test_servers_find_each_other_after_two_have_swapped_their_ip_addresses(
     network, spawn, tmp_path
 ):
@@ -122,7 +119,6 @@ def test_servers_find_each_other_after_two_have_swapped_their_ip_addresses(
     wait_until(is_fine, "a write, and a good status")
 
 
-@next_stage
 def test_a_server_that_cannot_be_called_leads_until_the_others_can(apart):
     expected_port = apart.ports[2]
     own_ports = [*apart.ports[:2], free_port()]
@@ -147,8 +143,7 @@ def other(apart, spawn, tmp_path):
     return Apart(spawn, tmp_path / "other", [free_port(), free_port(), apart.ports[2]])
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("their_others", some_in_ci(["0 1", "0", "1"], "1"))
+@pytest.mark.parametrize("their_others", ["0 1", "0", "1"])
 def test_two_clusters_that_share_a_port_do_not_mix(apart, other, their_others):
     their_members = [*map(int, their_others.split()), 2]
     for member in their_members:
@@ -169,7 +164,6 @@ def test_two_clusters_that_share_a_port_do_not_mix(apart, other, their_others):
         assert re.fullmatch(f"{one_way}{of_leader}.* ignoring server 2 .*\n{of_leader}", server.err)
 
 
-@next_stage
 def test_a_foreign_server_passes_for_a_peer_until_another_id_runs_in_both_clusters(apart, other):
     other.start(1)
     other.start(2)
@@ -183,7 +177,6 @@ def test_a_foreign_server_passes_for_a_peer_until_another_id_runs_in_both_cluste
     assert other.value(2, "city") == "theirs"
 
 
-@next_stage
 @pytest.mark.parametrize("own_ip, warns", [("127.0.1.1", True), ("0.0.0.0", False)])
 def test_a_server_warns_if_its_name_means_the_loopback_and_its_peers_are_elsewhere(
     network, spawn, tmp_path, own_ip, warns
@@ -197,8 +190,6 @@ def test_a_server_warns_if_its_name_means_the_loopback_and_its_peers_are_elsewhe
     assert ("only on the loopback (here is 127.0.1.1 here)" in server.err) == warns
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 def test_a_plain_peer_counts_although_it_cannot_answer_the_checks(apart, tmp_path):
     script = compiled("6b", tmp_path) / "server.py"
     full = apart.start(0)
@@ -210,7 +201,6 @@ def test_a_plain_peer_counts_although_it_cannot_answer_the_checks(apart, tmp_pat
     assert full.err == ""
 
 
-@next_stage
 def test_a_peer_that_fails_every_call_beyond_the_assignment_counts(spawn, tmp_path, monkeypatch):
     """The grader's fake peers do so."""
 
@@ -222,7 +212,6 @@ def test_a_peer_that_fails_every_call_beyond_the_assignment_counts(spawn, tmp_pa
         assert Surrounded(spawn, tmp_path, stack).lead()
 
 
-@next_stage
 def test_the_manual_s_steps_move_the_data_to_a_cluster_of_another_size(start, spawn, tmp_path):
     section = (ROOT / "docs/labs/raft.md").read_text("utf-8").partition("### Another size")[2]
     save, load = re.findall(r"(?m)(?:^ {7}.*\n)+", section.partition("\n## ")[0])

@@ -19,7 +19,7 @@ from tests.grading.samples import put
 from tests.grading.scripted import lab1, python, running, write_rubric
 from tests.support.edits import copy_to_edit
 
-pytestmark = [pytest.mark.linux, pytest.mark.slow, pytest.mark.ci]
+pytestmark = [pytest.mark.slow, pytest.mark.linux]
 
 # How to start the grader in each setting, and a command that works only where that is possible.
 NAMESPACES = ["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "true"]

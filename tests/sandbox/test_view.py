@@ -17,7 +17,7 @@ from labtools.sandbox.view import View
 from tests.grading.samples import put
 from tests.sandbox.test_sandbox import LANDLOCK, NAMESPACES
 
-pytestmark = [pytest.mark.linux, pytest.mark.slow, pytest.mark.ci]
+pytestmark = pytest.mark.linux
 
 TOOLS = 40
 TOOL = '#!/bin/sh\ncat "$(dirname "$(readlink -f "$0")")/../lib/words"\n'
@@ -47,6 +47,7 @@ def behind_links(tool, top, chance):
     return tool
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind, trial", [(sandbox.NAMESPACES, NAMESPACES), (sandbox.LANDLOCK, LANDLOCK)]
 )

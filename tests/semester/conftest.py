@@ -8,6 +8,7 @@ import os
 import re
 import shlex
 from pathlib import Path
+from types import SimpleNamespace
 from unittest import mock
 
 import pytest
@@ -163,6 +164,15 @@ def teacher(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(cli, "this_machine", lambda args: contextlib.nullcontext(machine))
     monkeypatch.setattr(comparison, "is_available", lambda: False)
     return Teacher(tmp_path, machine, capsys)
+
+
+@pytest.fixture
+def pip(monkeypatch):
+    """Let `--with` install nothing; return the result that its pip gets, which a test may edit."""
+    result = SimpleNamespace(returncode=0)
+    monkeypatch.setattr(cli, "_installer", lambda: ["pip"])
+    monkeypatch.setattr(cli, "subprocess", SimpleNamespace(run=lambda *_, **__: result))
+    return result
 
 
 @pytest.fixture

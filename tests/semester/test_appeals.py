@@ -8,7 +8,6 @@ import pytest
 
 from tests.grading.samples import put
 from tests.semester.works import RUBRIC, canvas, moodle, work
-from tests.support.marks import one_now
 
 FORMS = {
     "Canvas": partial(canvas, "bob_2", 11),
@@ -36,7 +35,7 @@ def sources(teacher):
 
 
 @each_form
-@pytest.mark.parametrize("name", one_now("first submissions.zip", "fresh submissions.zip"))
+@pytest.mark.parametrize("name", ["first submissions.zip", "fresh submissions.zip"])
 def test_a_fresh_download_does_not_undo_an_appeal(teacher, bobs, name):
     teacher.download("first submissions.zip", bobs(1, 0))
     teacher.grade("first submissions.zip")

@@ -26,7 +26,6 @@ def grade(folder, export, test):
     return (folder / "out/gradebook.csv").read_text().splitlines()[1:]
 
 
-@pytest.mark.ci
 def test_overrides_start_an_odd_program_and_survive_regrading(tmp_path):
     files = lab_files(1)
     needs_a_word = "import sys\nassert sys.argv.pop(1) == 'serve'\n" + files["server.py"]

@@ -7,7 +7,6 @@ import pytest
 from labtools.semester.storage.record import Semester
 from tests.grading.samples import put
 from tests.semester.works import canvas, work
-from tests.support.marks import next_stage, one_now
 
 HEADER = "identifier,github_username,github_id,name"
 ANN = "ann@example.org"
@@ -53,7 +52,7 @@ def test_a_student_has_one_row_through_weeks_a_late_submission_and_a_pull(teache
     assert set(teacher.marks()) == {ANN, MARY, BOB, CY}
 
 
-@pytest.mark.parametrize("others", one_now({}, {"bob": 40}))
+@pytest.mark.parametrize("others", [{}, {"bob": 40}])
 @pytest.mark.parametrize(
     "archive, folder, subs",
     [
@@ -77,7 +76,6 @@ def test_the_clones_may_be_inside_subs_or_zipped(teacher, archive, folder, subs,
     assert filled(teacher) == {MARY: "60"} | ({BOB: "40"} if others else {})
 
 
-@next_stage
 @pytest.mark.parametrize("into", ["", "renamed"])
 @pytest.mark.parametrize("stranger", ["jo-ann", "ann-1", "an-n", "Cy"])
 def test_a_stranger_has_a_row_until_the_roster_links_the_username(teacher, stranger, into):
@@ -176,7 +174,7 @@ def test_rows_that_were_graded_without_a_roster_join_with_all_their_marks(teache
     assert not teacher.graded
 
 
-@pytest.mark.parametrize("header", one_now("username,first_name,last_name", "Login,Name,Notes"))
+@pytest.mark.parametrize("header", ["username,first_name,last_name", "Login,Name,Notes"])
 @pytest.mark.parametrize("form", ["{}", "ds-lab2-{}", "a-b_submissions_2026_05_09_T_14_30/a-b-{}"])
 def test_any_list_with_logins_finds_its_folders_and_keeps_namesakes_apart(teacher, header, form):
     teacher.write("subs/scores.csv", "")

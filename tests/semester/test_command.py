@@ -136,7 +136,6 @@ def test_a_path_without_a_lab_is_an_error(machine, tmp_path, out, capsys, place,
     assert complaint in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_ctrl_c_ends_the_grader_and_its_programs(spawn, arguments, subs, out):
     for name in ("ann", "bob"):
         lab1(subs / name / "week 1", HANGS)

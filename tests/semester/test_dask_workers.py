@@ -13,8 +13,6 @@ from labtools.grading.submissions import Unusable, pack
 from labtools.semester.recorded_marks.basis import edition
 from tests.grading.scripted import ScriptedMachine, scores
 
-pytestmark = [pytest.mark.slow, pytest.mark.ci]
-
 
 @pytest.fixture
 def spread():
@@ -48,11 +46,13 @@ def test_a_worker_with_other_checks_gives_no_mark(spread):
         spread.task(pack(plain_folder(1)), Options([1], []), "1-0")
 
 
+@pytest.mark.slow
 def test_a_shell_without_the_key_is_told_so(spread):
     with pytest.raises(Unusable, match="this shell has no key"):
         spread.connect(f"tls://127.0.0.1:{free_port()}")
 
 
+@pytest.mark.slow
 def test_two_runs_wait_for_a_worker_and_keep_namesakes_apart(spread, subs, rubric, tmp_path):
     (tmp_path / "others").mkdir()
     (subs / "bob").rename(tmp_path / "others/ann")

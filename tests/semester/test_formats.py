@@ -7,7 +7,6 @@ import pytest
 
 from tests.semester.released import FORMATS
 from tests.semester.works import RUBRIC, canvas, moodle, work
-from tests.support.marks import next_stage
 from tests.tools.commands import python
 
 # It prints the format's number, and then all that the record and results.json store.
@@ -33,7 +32,7 @@ def stored_today():
     return int(number), hashlib.sha256(shape.encode()).hexdigest()[:12]
 
 
-@next_stage
+@pytest.mark.slow
 def test_the_stored_fields_change_only_with_the_format_s_number():
     number, digest = stored_today()
     assert DIGESTS[number] == digest

@@ -7,7 +7,6 @@ import pytest
 from tests.grading.samples import put
 from tests.semester.test_gradebooks import anonymous, feedback, worksheet
 from tests.semester.works import moodle, work
-from tests.support.marks import one_row_now
 
 TEAMS = "Red", "Red", "Blue"
 SHEET = worksheet(11, TEAMS)
@@ -135,14 +134,14 @@ def test_a_class_list_does_not_tell_who_is_in_moodle_s_groups(week1):
 
 @pytest.mark.parametrize(
     "name, in_download",
-    one_row_now(
+    [
         ("Ann & Bob", "Ann amp; Bob"),
         ("R&D", "Ramp;D"),
         ("A -> B", "A -gt; B"),
         ("1 < 2", "1 lt; 2"),
         ("Camp; site", "Camp; site"),
         ("Ann & Bob", "Ann & Bob"),  # The teacher has renamed the folder.
-    ),
+    ],
 )
 def test_a_group_is_found_although_moodle_has_escaped_its_name(teacher, name, in_download):
     teacher.download("week1.zip", moodle(f"{in_download}_7", 1, 60), moodle("Blue_12"))

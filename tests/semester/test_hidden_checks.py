@@ -4,7 +4,6 @@ import pytest
 
 from tests.semester.conftest import shows_hidden_check
 from tests.semester.works import HIDING, RUBRIC, work
-from tests.support.marks import one_now
 
 
 @pytest.fixture
@@ -44,7 +43,7 @@ def test_a_resit_s_submission_shows_no_hidden_check_to_one_beside_it(week1):
     assert not shows_hidden_check(1)
 
 
-@pytest.mark.parametrize("choice", one_now("--reset rubric", "--rubric open.csv"))
+@pytest.mark.parametrize("choice", ["--reset rubric", "--rubric open.csv"])
 def test_showing_an_earlier_lab_s_checks_shows_none_of_a_new_lab(week1, choice):
     week1.run(f"week1.zip out {choice}")
     for _ in range(2):

@@ -4,7 +4,6 @@ import pytest
 
 from tests.semester.test_gradebooks import worksheet
 from tests.semester.works import moodle, work
-from tests.support.marks import next_stage, one_now
 
 COLUMNS = ["GitHub username", "Email", "ID"]
 PLACEHOLDERS = ["n/a", "-", "none", "TBD", "?", "0", "ask again", "folgt"]
@@ -29,7 +28,7 @@ def two_weeks(teacher, header, first, second):
 
 
 @pytest.mark.parametrize("column", COLUMNS)
-@pytest.mark.parametrize("value", one_now(*PLACEHOLDERS))
+@pytest.mark.parametrize("value", PLACEHOLDERS)
 @pytest.mark.parametrize("others", [[], ["Bob Roe"]], ids=["one at a time", "two at once"])
 def test_a_newcomer_with_a_leaver_s_placeholder_gets_no_mark(teacher, column, value, others):
     if others and column == "ID" and value == "folgt":
@@ -41,7 +40,6 @@ def test_a_newcomer_with_a_leaver_s_placeholder_gets_no_mark(teacher, column, va
     assert teacher.marks()["Ann Lee"] == ["60", ""]
 
 
-@next_stage
 @pytest.mark.parametrize("column", COLUMNS)
 @pytest.mark.parametrize("value", ["n/a", "not on github", "guest"])
 def test_a_placeholder_does_not_join_students_with_one_surname(teacher, column, value):
@@ -91,7 +89,6 @@ def test_a_placeholder_for_the_name_joins_nothing(teacher):
     assert marks(teacher) == {"TBD": ",100"}
 
 
-@next_stage
 @pytest.mark.parametrize(
     "header, before, after",
     [

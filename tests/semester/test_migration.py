@@ -9,7 +9,6 @@ import pytest
 from tests.grading.samples import contents, put
 from tests.semester.released.courses import OVERRIDES
 from tests.semester.works import canvas, moodle, work
-from tests.support.marks import next_stage
 
 FORMAT_1 = "1.0.1"
 FORMAT_2 = "1.1.0"
@@ -77,7 +76,7 @@ def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
     assert list(teacher.marks().values()) == [["40"], [""]]
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_gradescope_group_of_format_2_becomes_its_members_also_if_the_run_is_killed(teacher):
     teacher.resume("gradescope_group", FORMAT_2)
     for _ in teacher.killed_at_each_write("week1.zip", "--new-marks"):

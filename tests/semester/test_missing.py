@@ -25,7 +25,6 @@ from tests.semester.test_removal import (
     remove,
     traces,
 )
-from tests.support.marks import next_stage
 
 OF_ZED = "zed", "record/zed.json"
 
@@ -80,6 +79,7 @@ def test_a_run_that_is_interrupted_erases_nothing(penalised):
     assert penalised.marks()["zed"] == ["53", ""]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_regrade", [False, True])
 def test_a_run_that_its_deadline_has_cut_off_erases_nothing(appealed, is_regrade):
     if is_regrade:
@@ -178,7 +178,7 @@ def test_a_no_keeps_the_last_version_although_its_step_is_deleted(appealed):
     assert "zed: Lab 1: changed from 53 to 100" in appealed.run("appeal-zed out")
 
 
-@next_stage
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "typed, is_logged, is_erased",
     [(b"y\n", False, True), (b"\n", False, False), (b"\x04", False, False), (b"n\n", True, True)],

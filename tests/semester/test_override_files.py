@@ -5,7 +5,6 @@ import shutil
 import pytest
 
 from tests.semester.works import work
-from tests.support.marks import one_row_now
 
 LATE = ",,-3,Late"
 
@@ -28,7 +27,7 @@ def mark_with(teacher, name, *rows):
 
 @pytest.mark.parametrize(
     "first, second, mark, notice",
-    one_row_now(
+    [
         (LATE, ",,,The mark stands", 97, "still counts"),
         (LATE, ",,-1,Style", 96, "still counts"),
         (LATE, ",50,,", 47, "still counts"),
@@ -36,7 +35,7 @@ def mark_with(teacher, name, *rows):
         (LATE, ",,-3.0,Late", 97, "Needs review: nothing"),
         (",50,-3,", ",80,,", 77, "is overruled"),
         ("file_is_saved,10,,", "start_is_acked,20,,", 30, "still counts"),
-    ),
+    ],
 )
 def test_a_later_file_overrules_only_what_it_decides(teacher, first, second, mark, notice):
     mark_with(teacher, "1.csv", first)

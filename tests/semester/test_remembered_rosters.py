@@ -8,7 +8,6 @@ import pytest
 
 from tests.semester.test_gradebooks import worksheet
 from tests.semester.works import moodle, work
-from tests.support.marks import next_stage
 
 
 @pytest.fixture
@@ -49,7 +48,6 @@ def test_a_student_whom_the_list_lacks_is_graded_and_named(week1):
     assert week1.table()[-1] == ["cy", "3", "100"]
 
 
-@next_stage
 def test_a_moved_course_follows_its_own_class_list(week1, monkeypatch, tmp_path_factory):
     week1.run("week1.zip out --roster class.csv")
     monkeypatch.chdir(shutil.copytree(".", tmp_path_factory.mktemp("moved") / "course"))

@@ -19,7 +19,7 @@ from tests.semester.conftest import Killed
 from tests.semester.test_gradebooks import worksheet
 from tests.semester.test_undo import kills, semester
 from tests.semester.works import RUBRIC, canvas, moodle, work
-from tests.support.marks import next_stage
+from tests.support.similarity import needs_copydetect
 
 CLASS = "Name,Email\nAnn Lee,ann@example.org\nBob Roe,bob@example.org\n"
 ZED = "Zed Quist,zed@example.org\n"
@@ -285,7 +285,6 @@ def test_a_record_that_a_killed_run_has_not_written_is_no_removal(teacher):
 
 @pytest.fixture
 def comparing(teacher, monkeypatch):
-    pytest.importorskip("copydetect", reason="needs the extra `similarity`")
     monkeypatch.setattr(comparison, "is_available", lambda: True)
     return teacher
 
@@ -300,8 +299,8 @@ def pairs():
     return re.findall("<h2>(.*):", Path("out/similarity/lab1.html").read_text("utf-8"))
 
 
-@next_stage
 @pytest.mark.parametrize("has_extra", [True, False])
+@needs_copydetect
 def test_a_lab_that_is_not_due_keeps_its_other_pairs(comparing, monkeypatch, has_extra):
     hand_in_copies("lab06_raft/core/log.py", "ann", "zed")
     hand_in_copies("lab03_zmq/client.py", "bob", "cy")
@@ -313,7 +312,7 @@ def test_a_lab_that_is_not_due_keeps_its_other_pairs(comparing, monkeypatch, has
     assert re.findall(r"% like (\w+)", comparing.section("review")) == ["cy", "bob"]
 
 
-@next_stage
+@needs_copydetect
 def test_the_remaining_copies_are_paired_and_a_reviewed_one_stays_reviewed(comparing):
     hand_in_copies("lab06_raft/core/log.py", "Zed", "ann", "bob")
     comparing.grade("alike", "--labs", "1")
@@ -325,7 +324,7 @@ def test_the_remaining_copies_are_paired_and_a_reviewed_one_stays_reviewed(compa
     assert re.findall(r"% like (\w+)", comparing.section("review")) == ["ann"]
 
 
-@next_stage
+@needs_copydetect
 def test_a_group_s_pair_passes_to_another_member(comparing, monkeypatch):
     hand_in_copies("lab06_raft/core/log.py", "Red", "bob")
     comparing.write("teams.csv", "Name,Group\nZed,Red\nann,Red\nbob,\n")

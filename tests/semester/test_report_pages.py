@@ -9,7 +9,7 @@ from tests.grading.failures import logs, routing_loop
 from tests.grading.samples import a_class, lab, result, write_reports
 from tests.support.chromium import look, needs_browser, texts
 
-pytestmark = [needs_browser(), pytest.mark.slow, pytest.mark.ci]
+pytestmark = needs_browser()
 
 
 def element(browser, selector):

@@ -5,11 +5,9 @@ import re
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.grading.commands import cli
 from tests.grading.samples import put
 from tests.semester.conftest import offered
 from tests.semester.works import CORRECTED, FOR_RESITS, RUBRIC, work
-from tests.support.marks import one_now, one_row_now
 
 CLASS = work("ann/", 1, 0), work("bob/"), work("cy/")
 CORRECTION = "week1.zip out --rubric corrected.csv"
@@ -17,10 +15,9 @@ RESIT = "resit.zip out --rubric resit.csv"
 
 
 @pytest.fixture
-def teacher(teacher, monkeypatch):
+def teacher(teacher, monkeypatch, pip):
     """Right work gets 100 points at first, 110 after the correction, and 70 in a resit."""
     monkeypatch.chdir(teacher.folder)
-    monkeypatch.setattr(cli, "_installer", lambda: ["true"])
     teacher.write("corrected.csv", CORRECTED)
     teacher.write("resit.csv", FOR_RESITS)
     teacher.download("week1.zip", *CLASS)
@@ -68,13 +65,13 @@ def test_an_appeal_after_a_resit_gets_the_rubric_of_the_class(week1):
 
 @pytest.mark.parametrize(
     "option, line",
-    one_row_now(
+    [
         ("--seed 0", "seed of lab 1: 0"),
         ("--task-edition 1.3", "task-edition of lab 1: 1.3.0"),
         ("--with six", "with of lab 1: six"),
         ("--simulate", "simulate of lab 1: yes"),
         ("--map map.csv", "map of lab 1: map.csv"),
-    ),
+    ],
 )
 def test_an_appeal_takes_each_other_option_from_the_class_there_and_back(appealed, option, line):
     appealed.write("map.csv", "bob,1,.\n")
@@ -87,10 +84,10 @@ def test_an_appeal_takes_each_other_option_from_the_class_there_and_back(appeale
 
 @pytest.mark.parametrize(
     "option",
-    one_now(
+    [
         *("--rubric resit.csv", "--reset rubric", "--seed 5", "--task-edition 1.3"),
         *("--with six", "--simulate", "--map map.csv"),
-    ),
+    ],
 )
 def test_no_option_of_a_resit_passes_to_another_download(week1, option):
     week1.write("map.csv", "eve,1,.\n")
@@ -277,7 +274,7 @@ def test_undo_takes_a_correction_back_for_later_downloads_too(appealed):
     assert set(appealed.points().values()) == {100}
 
 
-@pytest.mark.parametrize("command", one_now("both.zip out", "week2.zip out --labs 2"))
+@pytest.mark.parametrize("command", ["both.zip out", "week2.zip out --labs 2"])
 def test_a_run_at_a_terminal_asks_nothing_and_does_as_in_a_script(week1, command):
     week1.write("rubric.csv", CORRECTED)
     in_a_script = in_force(week1.run(command)), week1.marks()

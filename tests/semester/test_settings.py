@@ -8,12 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from labtools.grading.commands import cli
 from labtools.grading.submissions import rubrics
 from tests.grading.samples import put
 from tests.semester.conftest import offered, shows_hidden_check
 from tests.semester.works import HIDING, work
-from tests.support.marks import next_stage, one_now
 
 OPTIONS = {
     "rubric": "--rubric rubric.csv",
@@ -29,10 +27,9 @@ OPTIONS = {
 
 
 @pytest.fixture
-def teacher(teacher, monkeypatch):
+def teacher(teacher, monkeypatch, pip):
     """Ann hands in all her work each week, and has mended lab 1 after its deadline."""
     monkeypatch.chdir(teacher.folder)
-    monkeypatch.setattr(cli, "_installer", lambda: ["true"])
     teacher.write("rubric.csv", HIDING)
     teacher.write("class.csv", "Name,ID,Sockets\nAnn,1,\nBob,2,\n")
     teacher.write("map.csv", "ann,2,old\n")
@@ -52,7 +49,7 @@ def stored(out="out"):
     return json.loads(Path(out, "settings.json").read_text())
 
 
-@pytest.mark.parametrize("forgotten", one_now(*OPTIONS))
+@pytest.mark.parametrize("forgotten", OPTIONS)
 def test_a_week_without_an_option_ends_like_a_week_with_it(teacher, forgotten):
     everything = " ".join(OPTIONS.values())
     teacher.run(f"week1.zip out --labs 1 {everything}")
@@ -66,7 +63,6 @@ def test_a_week_without_an_option_ends_like_a_week_with_it(teacher, forgotten):
     assert "--map ../map.csv, --seed 0, --with six" in teacher.section("settings")
 
 
-@next_stage
 def test_each_option_has_a_way_back_to_its_default(teacher):
     teacher.run(f"week1.zip out --labs 1 {' '.join(OPTIONS.values())}")
     resets = " ".join(f"--reset {name}" for name in ("labs", *OPTIONS))
@@ -92,7 +88,7 @@ def test_the_file_has_only_what_was_given_and_says_what_was_typed(week1):
 
 
 @pytest.mark.parametrize(
-    "edit", one_now({"seed": "7"}, {"sede": 7}, {"rubric": "other.csv"}, {"typed": [7]})
+    "edit", [{"seed": "7"}, {"sede": 7}, {"rubric": "other.csv"}, {"typed": [7]}]
 )
 def test_a_mistake_in_the_settings_stops_the_run_and_names_its_field(week1, edit):
     settings = stored()
@@ -174,7 +170,6 @@ def test_a_half_edited_rubric_stops_only_a_new_lab(week1):
     assert "That is the --rubric of an earlier run" in week1.stopped("week2.zip out --labs 2")
 
 
-@next_stage
 def test_a_rubric_from_a_pipe_is_kept(teacher):
     reader, writer = os.pipe()
     with open(writer, "w") as pipe:
@@ -228,7 +223,6 @@ def test_the_copy_of_the_overrides_has_their_last_edit(week1):
 # Maps and packages
 
 
-@next_stage
 def test_a_late_student_s_map_and_packages_do_not_replace_those_of_the_class(week1):
     week1.run("week2.zip out --labs 2 --map map.csv --with six")
     put(week1.folder, work("late/cy/mine/", 2) | {"late.csv": "cy,2,mine\n"})
@@ -237,7 +231,6 @@ def test_a_late_student_s_map_and_packages_do_not_replace_those_of_the_class(wee
     assert week1.graded == 0
 
 
-@next_stage
 def test_a_remembered_map_does_not_hide_an_appeal_with_another_layout(week1):
     week1.run("week2.zip out --labs 2 --map map.csv")
     put(week1.folder, work("appeal/ann/", 2))
@@ -274,8 +267,8 @@ def test_last_week_s_map_does_not_take_this_week_s_folder_for_last_week_s_lab(te
     assert teacher.marks()["ann"] == ["60", "100"]
 
 
-def test_a_package_that_cannot_be_installed_is_not_remembered(week1, monkeypatch):
-    monkeypatch.setattr(cli, "_installer", lambda: ["false"])
+def test_a_package_that_cannot_be_installed_is_not_remembered(week1, pip):
+    pip.returncode = 1
     assert "could not install nunpy" in week1.stopped("week1.zip out --with nunpy")
 
 

@@ -19,15 +19,13 @@ from labtools.semester.storage.record import Semester, Work
 from tests.grading.samples import lab_files, put
 from tests.semester.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
+from tests.support.similarity import needs_copydetect
 
-pytestmark = pytest.mark.slow
+pytestmark = needs_copydetect
 
 
 @pytest.fixture
 def teacher(teacher, monkeypatch):
-    pytest.importorskip(
-        "copydetect", reason="needs copydetect: pip install -r requirements-dev.txt"
-    )
     monkeypatch.setattr(comparison, "is_available", lambda: True)
     return teacher
 
@@ -57,7 +55,6 @@ def likenesses(teacher):
     return dict(entries)
 
 
-@pytest.mark.ci
 def test_a_disguised_copy_of_our_solution_is_shown_beside_it_and_keeps_its_points(teacher):
     put(teacher.folder / "subs", disguised(lab_files(1, "ann/")))
     teacher.grade("subs")
@@ -68,7 +65,6 @@ def test_a_disguised_copy_of_our_solution_is_shown_beside_it_and_keeps_its_point
     assert "like" not in (teacher.out / "ann/report.md").read_text()
 
 
-@pytest.mark.ci
 def test_a_late_copy_is_found_and_the_starter_alone_makes_no_likeness(teacher):
     put(teacher.folder / "subs", own_work("ann", "lab03_zmq") | own_work("bob", "lab06_raft"))
     teacher.decide("bob,1,,,Well done")
@@ -96,6 +92,7 @@ def renamed(source):
     return ast.unparse(tree)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher, lab):
     plain = plain_folder(lab)
@@ -110,6 +107,7 @@ def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher
     assert found.keys() == {("ann", "the plain solution"), ("bob", "the full solution")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab, file", [(5, "core/member.py"), (6, "core/raft.py")])
 def test_a_copy_from_a_subfolder_of_the_full_solution_is_found(teacher, lab, file):
     text = renamed((full_folder(lab) / file).read_text("utf-8"))
@@ -131,6 +129,7 @@ def compared(teacher, lab, **works):
     return {(match.name, match.other): match.percent for match in matches}
 
 
+@pytest.mark.slow
 def test_two_copies_of_our_solution_are_also_paired_until_the_teacher_comments(teacher):
     put(teacher.folder / "subs", lab_files(1, "ann/") | lab_files(1, "bob/"))
     teacher.grade("subs")
@@ -141,6 +140,7 @@ def test_two_copies_of_our_solution_are_also_paired_until_the_teacher_comments(t
     assert list(likenesses(teacher)) == ["ann"]
 
 
+@pytest.mark.slow
 def test_equal_submissions_are_paired_though_a_third_has_a_part_of_them(teacher):
     part = (ROOT / "lab06_raft/core/log.py").read_text("utf-8")
     rest = (ROOT / "lab06_raft/core/raft.py").read_text("utf-8")
@@ -149,6 +149,7 @@ def test_equal_submissions_are_paired_though_a_third_has_a_part_of_them(teacher)
     assert {("bob", "cy"), ("cy", "bob")} <= found.keys()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "path, is_compared",
     [("core/tcp.py", True), ("a/b/c.py", True), ("env/bin/tool.py", False), ("lab4/x.py", False)],
@@ -177,6 +178,7 @@ class WithoutNotes(ast.NodeTransformer):
         return node
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_annotations_and_docstrings_make_no_difference(teacher, lab):
     bare = {}
@@ -189,6 +191,7 @@ def test_annotations_and_docstrings_make_no_difference(teacher, lab):
     assert found["ann", "the plain solution"] == found["bob", "the plain solution"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 @pytest.mark.parametrize("head", ["", "\n\n", "# é\f\u2028 #\n", "def broken(:\n"])
 def test_exactly_the_copied_lines_are_marked(teacher, end, head):
@@ -204,6 +207,7 @@ def test_exactly_the_copied_lines_are_marked(teacher, end, head):
     assert [line for line in marked if "line 59" not in line] == copied * 2
 
 
+@pytest.mark.slow
 def test_a_solution_that_the_teacher_adds_is_compared_too(teacher):
     put(teacher.folder / "subs", own_work("ann", "lab03_zmq"))
     teacher.grade("subs")
@@ -212,6 +216,7 @@ def test_a_solution_that_the_teacher_adds_is_compared_too(teacher):
     assert likenesses(teacher) == {"ann": "the solution old"}
 
 
+@pytest.mark.slow
 def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher):
     lab = copy_to_edit(ROOT / "labtools/course/examples/nim", teacher.folder / "nim")
     source = (lab / "solution/server.py").read_text("utf-8")
@@ -223,7 +228,6 @@ def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher
     assert (teacher.out / link).is_file()
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("release", releases_since("1.13.0"))
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL], ids=label)
 def test_nothing_of_an_earlier_starter_counts_as_a_students_own(teacher, tmp_path, lab, release):

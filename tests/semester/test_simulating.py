@@ -21,7 +21,6 @@ from labtools.simulation.search.shrinking import GIVEN_UP
 from tests.grading.scripted import running, scores, write_rubric
 from tests.simulation.bugs import OWN_VOTE_IS_ENOUGH, SECOND_VOTE, with_bugs
 from tests.simulation.planted import CASES, edited, planted, simulate, story, with_asyncio
-from tests.support.marks import NEXT_STAGE
 from tests.tools.commands import labs
 
 ON_SUSPEND = 'print(f"Sleeping for {request.period} seconds")'
@@ -49,6 +48,7 @@ def search(real_machine, monkeypatch):
     return search
 
 
+@pytest.mark.slow
 def test_the_report_on_a_race_has_a_command_that_repeats_its_screen(tmp_path):
     folder = planted(tmp_path / "subs/ann", CASES["l6-vote-checks-then-locks"])
     rubric = write_rubric(tmp_path / "rubric.json", 6, old_terms_are_refused=10)
@@ -102,7 +102,7 @@ def test_a_right_program_gets_all_its_runs(search, tmp_path, lab, name):
         ("sum(range(10**15))", "has not returned"),
         ("while True: print('x' * 1000)", "Every loop ends"),
         ("while True: sys.modules['posix'].write(1, b'x' * 10**5)", "Every loop ends"),
-        pytest.param("import faulthandler; faulthandler._sigsegv()", "crashed", marks=NEXT_STAGE),
+        ("import faulthandler; faulthandler._sigsegv()", "crashed"),
         ("def (", "SyntaxError"),
     ],
     ids=["a hang", "prints", "a flood on the real stdout", "a crash", "no start"],
@@ -128,7 +128,6 @@ def test_no_other_script_is_searched_than_the_one_that_was_graded(search, tmp_pa
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_searched_program_cannot_read_the_solution(search, real_machine, tmp_path):
     if real_machine.isolation == sandbox.NONE:
         pytest.skip("this machine has no sandbox")

@@ -11,7 +11,6 @@ from labtools.semester.storage.record import Semester
 from tests.grading.samples import put
 from tests.semester.released import releases_since, unpack_handout
 from tests.support.edits import copy_to_edit
-from tests.support.marks import next_stage
 
 SOLVED = 9  # a milestone after the last
 
@@ -34,7 +33,6 @@ def as_on_windows(files):
     return {name: ("\ufeff" + files[name].replace("\n", "\r\n")).encode() for name in files}
 
 
-@next_stage
 @pytest.mark.parametrize("lab", [6, REPLICATION])
 @pytest.mark.parametrize("milestone", [0, 1], ids=["untouched", "with lab 6 copied"])
 @pytest.mark.parametrize("saved", [dict, as_on_windows])

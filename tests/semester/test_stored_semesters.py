@@ -11,7 +11,6 @@ from tests.semester.released import graders_since
 from tests.semester.test_removal import traces
 from tests.semester.test_undo import semester
 from tests.semester.works import canvas
-from tests.support.marks import some_in_ci
 
 ROSTER = "--roster class.csv"
 OPTIONS = f"--rubric rubric.csv {ROSTER} --overrides mine.csv --seed 7"
@@ -21,7 +20,10 @@ WITH_LATE = MARKS | {"3": ["", "40"]}
 
 
 def each_grader_since(first):
-    return pytest.mark.parametrize("teacher", graders_since(first), indirect=True)
+    """Run a test for each grader. Only the oldest and the latest are quick cases."""
+    oldest, *between, latest = graders_since(first)
+    slow_cases = [pytest.param(grader, marks=pytest.mark.slow) for grader in between]
+    return pytest.mark.parametrize("teacher", [oldest, *slow_cases, latest], indirect=True)
 
 
 @pytest.fixture
@@ -43,7 +45,7 @@ def report(teacher, name):
     return (teacher.out / name / "report.md").read_text("utf-8")
 
 
-@each_grader_since("1.2.0")
+@pytest.mark.parametrize("teacher", graders_since("1.2.0"), indirect=True)
 def test_the_marks_and_overrides_stay_while_the_semester_goes_on(teacher):
     assert marks(teacher) == MARKS
     said = teacher.run(LATE)
@@ -55,9 +57,12 @@ def test_the_marks_and_overrides_stay_while_the_semester_goes_on(teacher):
 
 
 @each_grader_since("1.11.0")
-def test_the_upgrade_holds_no_mark(teacher):
+def test_the_upgrade_holds_no_mark(teacher, request):
+    # These graders already hold Canvas's marks in a run that is not given its export.
+    needs_roster = request.node.callspec.params["teacher"] in graders_since("1.16.0")
+    roster = ROSTER if needs_roster else ""
     for download in "week1.zip", "week2.zip", "appeal.zip":
-        assert "changed" not in teacher.run(f"{download} out")
+        assert "changed" not in teacher.run(f"{download} out {roster}")
         assert marks(teacher) == MARKS
 
 
@@ -156,9 +161,7 @@ def test_one_record_of_a_newer_grader_keeps_all_others_from_being_upgraded(teach
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "teacher", some_in_ci(graders_since("1.2.0"), "1.2.0", "1.11.0", "1.14.0"), indirect=True
-)
+@pytest.mark.parametrize("teacher", graders_since("1.2.0"), indirect=True)
 def test_an_upgrade_that_is_killed_at_any_write_loses_nothing(teacher):
     files = "--roster", "class.csv", "--overrides", "mine.csv"
     for _ in teacher.killed_at_each_write("late.zip", "--labs", 2, "--seed", 7, *files):

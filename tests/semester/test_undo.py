@@ -14,7 +14,6 @@ from labtools.semester.storage.journal import KEPT_STEPS
 from tests.grading.samples import contents
 from tests.semester.conftest import Killed, offered
 from tests.semester.works import RUBRIC, canvas
-from tests.support.marks import next_stage
 
 MISTAKE = "late.zip out --rubric other.csv"
 
@@ -105,7 +104,6 @@ def test_a_regrade_by_a_deleted_folder_does_not_come_back(week1):
     assert semester() == before
 
 
-@next_stage
 def test_only_the_last_steps_are_kept(week1):
     for seed in range(KEPT_STEPS + 1):
         week1.run(f"week1.zip out --seed {seed}")
@@ -119,7 +117,6 @@ def test_another_folder_is_left_alone(teacher):
         teacher.run("--undo out --labs 1")
 
 
-@next_stage
 def test_an_undo_that_is_killed_blocks_grading_and_can_be_finished(week1):
     before = semester()
     week1.run(MISTAKE)

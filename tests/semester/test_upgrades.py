@@ -16,7 +16,6 @@ from tests.grading.samples import put, zipped
 from tests.grading.scripted import scores
 from tests.semester.released import releases_since
 from tests.semester.works import RUBRIC, canvas, moodle, work
-from tests.support.marks import one_now, one_row_now
 
 
 def test_a_mark_is_kept_and_listed_until_the_teacher_asks(upgraded):
@@ -83,13 +82,13 @@ def test_each_report_names_the_release(upgraded):
 
 @pytest.mark.parametrize(
     "column, cell",
-    one_row_now(
+    [
         ("sentence", "Der Server antwortet."),
         ("name", "Antwort"),
         ("milestone", 2),
         ("visibility", "hidden"),
         ("task_edition", "1.3.0"),
-    ),
+    ],
 )
 def test_an_edit_of_the_rubric_that_moves_no_points_leaves_a_mark_kept(upgraded, column, cell):
     upgraded.grade("week1.zip")
@@ -157,7 +156,14 @@ def test_new_points_apply_to_the_results_that_are_kept(upgraded, was_kept):
     assert "changed from 30 to 100" in upgraded.grade("week1.zip", "--new-marks")
 
 
-@pytest.mark.parametrize("rubric", one_now("rubric.csv", "rubric.json", "built-in"))
+@pytest.mark.parametrize(
+    "rubric",
+    [
+        "rubric.csv",
+        pytest.param("rubric.json", marks=pytest.mark.slow),
+        pytest.param("built-in", marks=pytest.mark.slow),
+    ],
+)
 @pytest.mark.parametrize("release", releases_since("1.1.0"))
 def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
     teacher.resume(f"lenient/{rubric}", release)

@@ -278,7 +278,6 @@ def test_a_run_that_is_killed_at_any_write_loses_no_mark(week1):
         assert "Changed marks: 1" in week1.section("changes")
 
 
-@pytest.mark.slow
 def test_a_second_run_on_the_same_out_is_refused(week1, spawn):
     hold = (
         "import sys, pathlib, labtools.semester.storage.record as r\n"

@@ -5,7 +5,6 @@ import pytest
 from tests.grading.samples import put
 from tests.semester.test_gradebooks import cells, feedback, worksheet
 from tests.semester.works import RUBRIC, moodle, work
-from tests.support.marks import one_now, one_row_now
 
 
 def grades(teacher):
@@ -64,7 +63,7 @@ def test_labs_of_two_worksheets_are_not_added_up(week1):
     assert grades(week1) == ["16", "", ""] and "Bob Roe has handed in only lab 2" in said
 
 
-@pytest.mark.parametrize("no", one_now("Nein", "No", "Нет"))
+@pytest.mark.parametrize("no", ["Nein", "No", "Нет"])
 @pytest.mark.parametrize("workflow", [False, True])
 def test_a_grade_that_cannot_be_changed_stays_and_is_named(week1, no, workflow):
     text = worksheet(11).replace(',,"20,00",Ja', f',"5,00","20,00",{no}', 1)
@@ -77,13 +76,13 @@ def test_a_grade_that_cannot_be_changed_stays_and_is_named(week1, no, workflow):
 
 @pytest.mark.parametrize(
     "status, late",
-    one_row_now(
+    [
         ("Submitted for grading - 1 day 2 hours late - Graded -  - ", "lab1"),
         ("Zur Bewertung abgegeben - 5 Minuten später", "lab1"),
         ("Submitted for grading - 2 hours early", ""),
         ("No submission - Assignment is overdue by: 3 days", ""),
         ("Submitted for grading - Extension granted until: 5 May 2025 12:00 AM", ""),
-    ),
+    ],
 )
 def test_lateness_is_shown_for_the_worksheet_s_own_lab_and_is_kept(week1, status, late):
     week1.download("week2.zip", moodle("Ann Lee_21", 2))

@@ -13,8 +13,8 @@ from tests.simulation.planted import (
     story,
     with_asyncio,
 )
-from tests.support.marks import next_stage
 
+pytestmark = pytest.mark.slow
 VOTE = "        if is_granted:\n"
 OBSERVE = "        if term <= self.current_term:\n"
 ELECT = "            self.start_election()\n"
@@ -127,7 +127,6 @@ BUGS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("bug", BUGS)
 def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, bug):
     lab, edits, shown = BUGS[bug]
@@ -141,7 +140,6 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, bug):
     assert story(again.stdout) == story(found.stdout)
 
 
-@next_stage
 def test_the_page_steps_through_an_election_and_a_write(step, tmp_path):
     run = step(with_asyncio(tmp_path, "6c"))
     run.time_out(1)
@@ -160,7 +158,6 @@ def test_the_page_steps_through_an_election_and_a_write(step, tmp_path):
     assert run.snapshot() == after_commit
 
 
-@pytest.mark.slow
 def test_a_breakpoint_stops_in_a_coroutine(tmp_path):
     folder = with_asyncio(tmp_path, "6", before(ELECT, "            breakpoint()"))
     typed = "p self.state\nq\n"

@@ -7,7 +7,6 @@ from labtools.testing import Cluster
 from tests.designs.catalog import Program
 from tests.simulation.planted import CASES, edited, planted, read_cases, story
 
-slow = pytest.mark.slow
 RIGHT_CASES = read_cases("right_cases.json")
 POLLING = """        while True:
             time.sleep(0.005)
@@ -56,6 +55,7 @@ def test_the_members_are_those_that_the_manual_promises():
     assert [name for name in dir(Cluster) if not name.startswith("_")] == promised.split()
 
 
+@pytest.mark.slow
 def test_a_write_succeeds_only_at_a_leader_with_a_majority():
     with Cluster(plain_folder("6b"), servers=3) as cluster:
         follower = cluster.servers[1]
@@ -76,8 +76,7 @@ def test_a_write_succeeds_only_at_a_leader_with_a_majority():
         assert cluster.call(1, "GetVal", "x").reply.value == "1"
 
 
-@slow
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_broken_rule_fails_the_test_with_the_screen_of_its_finding(tmp_path):
     with Cluster(planted(tmp_path, CASES["l6-late-vote"])) as cluster:
         count_a_late_vote(cluster)
@@ -93,14 +92,14 @@ def test_a_broken_rule_fails_the_test_with_the_screen_of_its_finding(tmp_path):
     assert "labs check" not in screen and len(screen.splitlines()) <= 40
 
 
-@slow
+@pytest.mark.slow
 def test_a_right_server_does_not_count_a_late_vote():
     with Cluster(plain_folder(6)) as cluster:
         count_a_late_vote(cluster)
         assert roles(cluster)[0] == "candidate 2"
 
 
-@slow
+@pytest.mark.slow
 def test_the_run_of_a_seed_fails_with_the_table_of_its_race(tmp_path):
     folder = planted(tmp_path, CASES["l6-no-lock"])
     cluster = Cluster(folder, seed="11.81", faults="jb4l")
@@ -108,7 +107,7 @@ def test_the_run_of_a_seed_fails_with_the_table_of_its_race(tmp_path):
         cluster.run(seconds=1)
 
 
-@slow
+@pytest.mark.slow
 def test_an_exception_in_a_handler_fails_the_test(tmp_path):
     raises = "server.py", 'print("Command from client: getleader")', "print({}['key'])"
     with Cluster(edited(tmp_path, 6, raises)) as cluster:
@@ -117,8 +116,7 @@ def test_an_exception_in_a_handler_fails_the_test(tmp_path):
             cluster.call(1, "GetLeader")
 
 
-@slow
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_wait_that_cannot_end_fails_with_the_state_of_the_cluster():
     with Cluster(plain_folder(6)) as cluster:
         cluster.time_out(0)
@@ -133,7 +131,7 @@ def test_a_wait_that_cannot_end_fails_with_the_state_of_the_cluster():
     assert "Held: RequestVote from server 0 to server 1 (term=1)" in rows
 
 
-@slow
+@pytest.mark.slow
 def test_a_message_is_held_until_its_release_and_a_dropped_one_never_arrives():
     with Cluster(plain_folder(6)) as cluster:
         cluster.time_out(0)
@@ -150,7 +148,7 @@ def test_a_message_is_held_until_its_release_and_a_dropped_one_never_arrives():
             cluster.run_until(lambda: cluster.leader, seconds=0)
 
 
-@slow
+@pytest.mark.slow
 @pytest.mark.parametrize(("index", "term"), [(0, 1), (1, 2), (-1, 3)])
 def test_the_index_chooses_among_messages_with_one_name(index, term):
     with Cluster(plain_folder(6)) as cluster:
@@ -160,7 +158,7 @@ def test_the_index_chooses_among_messages_with_one_name(index, term):
         assert cluster.servers[1].term == term
 
 
-@slow
+@pytest.mark.slow
 def test_a_cut_of_one_way_lets_a_request_through_and_loses_its_reply():
     with Cluster(plain_folder(6), servers=2) as cluster:
         cluster.cut(1, 0, one_way=True)
@@ -170,7 +168,7 @@ def test_a_cut_of_one_way_lets_a_request_through_and_loses_its_reply():
         assert roles(cluster) == ["candidate 1", "candidate 2"]
 
 
-@slow
+@pytest.mark.slow
 def test_heal_ends_the_faults_that_name_its_servers():
     with Cluster(plain_folder(6)) as cluster:
         cluster.cut(0, 1)
@@ -184,7 +182,7 @@ def test_heal_ends_the_faults_that_name_its_servers():
         assert "Fault" not in str(cluster)
 
 
-@slow
+@pytest.mark.slow
 def test_a_restart_of_lab_6c_keeps_term_and_vote_and_a_dead_server_takes_no_call():
     with Cluster(plain_folder("6c")) as cluster:
         elect(cluster, 0)
@@ -195,8 +193,7 @@ def test_a_restart_of_lab_6c_keeps_term_and_vote_and_a_dead_server_takes_no_call
         assert (roles(cluster)[0], cluster.servers[0].voted_for) == ("follower 1", 0)
 
 
-@slow
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_printed_cluster_words_a_delete_as_the_page_does():
     with Cluster(plain_folder("6c")) as cluster:
         elect(cluster, 0)
@@ -204,7 +201,7 @@ def test_a_printed_cluster_words_a_delete_as_the_page_does():
         assert "(1, 'delete x if 1')" in str(cluster)
 
 
-@slow
+@pytest.mark.slow
 @pytest.mark.parametrize("timer", OTHER_TIMERS)
 def test_time_out_works_with_any_timer_and_leaves_the_others_alone(tmp_path, timer):
     with Cluster(edited(tmp_path, 6, ("server.py", POLLING, OTHER_TIMERS[timer]))) as cluster:
@@ -213,15 +210,14 @@ def test_time_out_works_with_any_timer_and_leaves_the_others_alone(tmp_path, tim
             assert roles(cluster) == [expected, "follower 0", "follower 0"]
 
 
-@slow
+@pytest.mark.slow
 def test_time_out_ends_at_a_pre_vote(tmp_path):
     with Cluster(planted(tmp_path, RIGHT_CASES["l6-prevote-rpc"])) as cluster:
         cluster.time_out(0)
         assert cluster.messages == [("PreVote", 0, 1), ("PreVote", 0, 2)]
 
 
-@slow
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_leader_with_the_names_of_the_paper_is_seen_to_step_down(tmp_path):
     with Cluster(Program("paper6b").plant(tmp_path)) as cluster:
         elect(cluster, 0)
@@ -230,7 +226,7 @@ def test_a_leader_with_the_names_of_the_paper_is_seen_to_step_down(tmp_path):
         assert roles(cluster) == ["follower 2", "leader 2", "follower 2"]
 
 
-@slow
+@pytest.mark.slow
 @pytest.mark.filterwarnings("error")
 def test_an_impossible_action_fails_a_strict_test_and_is_skipped_in_another(capsys):
     missing = "there is no AppendEntries from server 0 to server 1 to deliver"
@@ -243,7 +239,7 @@ def test_an_impossible_action_fails_a_strict_test_and_is_skipped_in_another(caps
     assert capsys.readouterr().out == f"A step is skipped: {missing}.\n"
 
 
-@slow
+@pytest.mark.slow
 def test_a_wrong_argument_is_named_and_changes_nothing():
     with Cluster(plain_folder("6b"), strict=False) as cluster:
         before = str(cluster)
@@ -271,7 +267,7 @@ def test_a_wrong_argument_is_named_and_changes_nothing():
         cluster.heal()
 
 
-@slow
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

@@ -11,7 +11,7 @@ from labtools.testing import Cluster
 from tests.simulation.bugs import OWN_VOTE_IS_ENOUGH, SECOND_VOTE, with_bugs
 from tests.simulation.planted import CASES, edited, planted
 
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("error")]
+pytestmark = pytest.mark.filterwarnings("error")
 RACE = {"seed": "11.81", "faults": "jb4l"}  # of "l6-no-lock"
 
 
@@ -42,7 +42,8 @@ def send_a_heartbeat(cluster, leader, follower):
     cluster.deliver("AppendEntries", leader, follower)
 
 
-@pytest.mark.parametrize("restarted", [pytest.param(4, marks=pytest.mark.ci), 3, 0])
+@pytest.mark.slow
+@pytest.mark.parametrize("restarted", [4, 3, 0])
 def test_a_restart_does_not_excuse_the_second_vote_of_another_server(tmp_path, restarted):
     with Cluster(with_bugs(tmp_path, 6, SECOND_VOTE), servers=5) as cluster:
         cluster.time_out(0)
@@ -55,6 +56,7 @@ def test_a_restart_does_not_excuse_the_second_vote_of_another_server(tmp_path, r
             ask(cluster, 1, 2)
 
 
+@pytest.mark.slow
 def test_a_restarted_server_is_held_to_its_votes_since_the_restart(tmp_path):
     with Cluster(with_bugs(tmp_path, 6, SECOND_VOTE), servers=5) as cluster:
         for candidate in 0, 1, 2:
@@ -66,6 +68,7 @@ def test_a_restarted_server_is_held_to_its_votes_since_the_restart(tmp_path):
             ask(cluster, 2, 4)
 
 
+@pytest.mark.slow
 def test_the_votes_before_a_restart_do_not_make_a_leader_after_it(tmp_path):
     with Cluster(with_bugs(tmp_path, 6, OWN_VOTE_IS_ENOUGH)) as cluster:
         cluster.time_out(0)
@@ -78,7 +81,8 @@ def test_the_votes_before_a_restart_do_not_make_a_leader_after_it(tmp_path):
             cluster.deliver("AppendEntries", 0, 1, index=-1)
 
 
-@pytest.mark.parametrize("restarted", [pytest.param(2, marks=pytest.mark.ci), 0])
+@pytest.mark.slow
+@pytest.mark.parametrize("restarted", [2, 0])
 def test_two_leaders_by_a_forgotten_vote_are_a_warning_and_no_finding(restarted):
     warns = pytest.warns(
         UserWarning, match=f"Term 1 has two leaders.*server {restarted} has forgot"
@@ -93,6 +97,7 @@ def test_two_leaders_by_a_forgotten_vote_are_a_warning_and_no_finding(restarted)
         send_a_heartbeat(cluster, 1, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab", ["6", "6b", "6c"])
 def test_an_ordinary_restart_is_no_warning(lab):
     with Cluster(plain_folder(lab)) as cluster:
@@ -107,6 +112,7 @@ def test_an_ordinary_restart_is_no_warning(lab):
         cluster.run(seconds=1)
 
 
+@pytest.mark.slow
 def test_a_write_that_restarts_have_lost_is_a_warning():
     warns = pytest.warns(UserWarning, match="Logs and reads are no longer judged")
     with warns, Cluster(plain_folder("6b")) as cluster:
@@ -119,6 +125,7 @@ def test_a_write_that_restarts_have_lost_is_a_warning():
         replicate(cluster, 2, followers=[1], value="second")
 
 
+@pytest.mark.slow
 def test_terms_that_begin_again_far_below_the_highest_are_a_warning():
     warns = pytest.warns(UserWarning, match="has voted in term 1. That election is not judged")
     with warns, Cluster(plain_folder(6), servers=2) as cluster:
@@ -130,6 +137,7 @@ def test_terms_that_begin_again_far_below_the_highest_are_a_warning():
         cluster.deliver()
 
 
+@pytest.mark.slow
 def test_a_handler_that_is_not_written_is_a_warning(tmp_path):
     gap = "server.py", 'print("Command from client: getleader")', "raise NotImplementedError"
     warns = pytest.warns(UserWarning, match="GetLeader has raised NotImplementedError")
@@ -137,7 +145,7 @@ def test_a_handler_that_is_not_written_is_a_warning(tmp_path):
         cluster.call(0, "GetLeader")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_saved_race_warns_once_its_function_has_another_name(tmp_path):
     folder = planted(tmp_path, CASES["l6-no-lock"])
     source = (folder / "server.py").read_text()
@@ -147,37 +155,41 @@ def test_a_saved_race_warns_once_its_function_has_another_name(tmp_path):
         cluster.run(seconds=1)
 
 
+@pytest.mark.slow
 def test_a_test_that_ends_before_its_fault_warns(tmp_path):
     folder = planted(tmp_path, CASES["l6-no-lock"])
     with cautioned("not come up in the test: jb4l."), Cluster(folder, **RACE):
         pass
 
 
+@pytest.mark.slow
 def test_a_set_of_faults_without_names_warns():
     cluster = Cluster(plain_folder(6), seed="1", faults="0AQAA")
     with cautioned("known only by their order"), cluster:
         cluster.run(seconds=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("faults", [None, "all", "none"])
 def test_a_seed_without_a_list_of_faults_is_no_warning(faults):
     with Cluster(plain_folder(6), seed=1, faults=faults) as cluster:
         cluster.run(seconds=1)
 
 
+@pytest.mark.slow
 def test_a_test_that_has_skipped_all_its_messages_warns():
     with cautioned("Every step"), Cluster(plain_folder(6), strict=False) as cluster:
         cluster.time_out(0)
         cluster.deliver("PreVote", 0, 1)
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("seed", [1.20, 11.81, 3.0])
 def test_a_seed_that_is_a_float_warns(seed):
     with cautioned(f"runs the seed {seed}. Put quotes"):
         Cluster(plain_folder(6), seed=seed)
 
 
+@pytest.mark.slow
 def test_a_value_without_a_name_is_sent_as_it_is_or_with_a_warning():
     with Cluster(plain_folder("6c")) as cluster:
         must_elect(cluster, 0, voters=[1, 2])
@@ -196,6 +208,7 @@ def test_a_value_without_a_name_is_sent_as_it_is_or_with_a_warning():
         assert not reply_to("GetVal", "x").success
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_right", [True, False])
 def test_a_deposed_leader_ends_no_judging_after_a_harmless_restart(tmp_path, is_right):
     true_at_timeout = "server.py", "return self.commit_index >= index and", "return True or"

@@ -23,7 +23,6 @@ from tests.simulation.planted import (
     story,
 )
 from tests.support.edits import change
-from tests.support.marks import next_stage
 from tests.tools.commands import python
 
 VOTE = "            if result:\n                self.vote_for(request.candidate_id)\n"
@@ -53,6 +52,7 @@ def without_lines(rows):
     return [re.sub(r"\.py:\d+", "", row) for row in rows]
 
 
+@pytest.mark.slow
 def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_path):
     folder = edited(tmp_path, 6, TWO_LOCKS)
     before = digest(folder)
@@ -74,6 +74,7 @@ def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_
     assert re.search(request, again.stdout)
 
 
+@pytest.mark.slow
 def test_finding_and_compiling_a_lab_imports_no_check(tmp_path):
     done = python("-c", PREPARE, plain_folder("6c"), tmp_path)
     of_checks = [module for module in done.stdout.split() if ".checks." in module]
@@ -126,11 +127,10 @@ def test_a_seed_alone_is_shrunk_to_a_command_with_its_faults(tmp_path):
 @pytest.mark.parametrize(
     ("lab", "edit", "shown"),
     [
-        pytest.param(
+        (
             6,
             ("server.py", OBSERVE, f"        self.addresses[term]\n{OBSERVE}"),
             r"No exception escapes: KeyError in observe.*self.addresses\[term\]",
-            marks=pytest.mark.ci,
         ),
         (
             6,
@@ -142,11 +142,10 @@ def test_a_seed_alone_is_shrunk_to_a_command_with_its_faults(tmp_path):
             ("server.py", "\n\nclass Server(", f"{UNREAD_FUTURE}\n\nclass Server("),
             r">  0.0\d+ s  server \d raises KeyError.*KeyError: peer 1\n",
         ),
-        pytest.param(
+        (
             "6b",
             ("election.py", "threading.RLock()", "threading.Lock()"),
             "No deadlock.*a thread waits for itself.*with self.lock:",
-            marks=pytest.mark.ci,
         ),
         (
             "6b",
@@ -168,11 +167,10 @@ def test_a_seed_alone_is_shrunk_to_a_command_with_its_faults(tmp_path):
             ("server.py", "len(addresses) // 2 + 1", "len(addresses) + 1"),
             "A majority elects a leader.*has got (\\d) of \\1 votes.*without any fault",
         ),
-        pytest.param(
+        (
             "6c",
             ("server.py", "        os.fsync(file.fileno())\n", ""),
             "loses? (its|their) power.*unsynced changes to state.json.*lost",
-            marks=pytest.mark.ci,
         ),
     ],
     ids=[
@@ -187,7 +185,6 @@ def test_each_kind_of_finding_names_its_place(tmp_path, lab, edit, shown):
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven():
     done = simulate("--seconds", 1)
     assert done.returncode == 0
@@ -207,7 +204,7 @@ def test_a_search_of_so_many_runs_plays_just_those():
     assert done.stdout.endswith(f"simulate --runs {MEASURED_RUNS} --start 14\n")
 
 
-@next_stage
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--ignore", "votes once"]])
 def test_a_long_search_proves_nothing_either_and_says_how_to_go_on(monkeypatch, capsys, options):
     monkeypatch.setattr(cli, "MEASURED_RUNS", 15)
@@ -231,7 +228,7 @@ def test_a_search_begins_at_the_given_seed(tmp_path):
     assert 5000 <= int(options_in(found.stdout)[1].partition(".")[0]) < 6000
 
 
-@next_stage
+@pytest.mark.slow
 def test_the_command_of_a_finding_that_is_gone_says_so(tmp_path):
     done = simulate(plain_folder(6), "--seed", "1.18.6.13.6.24", "--faults", "5mnp,4bij")
     assert done.returncode == 0
@@ -248,10 +245,9 @@ def test_a_starter_is_told_that_no_server_asks_for_votes(tmp_path):
 @pytest.mark.parametrize(
     ("new", "reason"),
     [
-        pytest.param(
+        (
             "    import socket; socket.socket().accept()\n",
             r"server.py:\d+ uses socket.accept. The simulation stops at the first such line.*",
-            marks=pytest.mark.ci,
         ),
         ("    raft.begin()\n", r"the server does not start: AttributeError: .* at server.py:\d+"),
         (

@@ -13,14 +13,11 @@ from labtools.simulation.world.chance import Seed
 from tests.designs.catalog import right_programs
 from tests.simulation.bugs import design_bugs
 from tests.simulation.planted import searching
-from tests.support.marks import named_rows_in_ci
 
 pytestmark = pytest.mark.slow
 RIGHT = {str(program): program for program in right_programs()}
 RUNS = 180
 MOST_RUNS = 600
-BUGS = [(str(bug), bug) for bug in design_bugs(are_held_out=False)]
-IN_CI = "6c pipeline6c: leader-counts-queued-entry"  # It needs a fault of the disk.
 
 
 def first_finding(folder, spare, runs):
@@ -35,13 +32,12 @@ def test_a_right_server_survives_and_every_rule_is_judged(tmp_path, name):
     assert not tally.coverage.never_judged(RIGHT[name].lab)
 
 
-@pytest.mark.parametrize("bug", named_rows_in_ci(BUGS, IN_CI))
+@pytest.mark.parametrize("bug", design_bugs(are_held_out=False), ids=str)
 def test_a_bug_is_found(tmp_path, bug):
     found, _ = first_finding(bug.plant(tmp_path), tmp_path / "spare", MOST_RUNS)
     assert found
 
 
-@pytest.mark.ci
 def test_pauses_that_hit_each_pre_vote_end_so_that_an_election_can_begin(tmp_path):
     with searching(RIGHT["actor6c.prevote"].plant(tmp_path), tmp_path / "spare") as search:
         plan = search.plan_without_faults()
@@ -50,7 +46,6 @@ def test_pauses_that_hit_each_pre_vote_end_so_that_an_election_can_begin(tmp_pat
     assert result.faults and not result.rule
 
 
-@pytest.mark.ci
 def test_reads_that_go_through_the_log_bring_no_further_reads(tmp_path):
     with searching(RIGHT["aio6c.forward"].plant(tmp_path), tmp_path / "spare") as search:
         plan = search.plan(Seed(1))

@@ -6,9 +6,7 @@ import pytest
 
 from tests.simulation.planted import edited, planted, read_cases, with_asyncio
 from tests.simulation.stepped import renamed
-from tests.support.marks import some_in_ci
 
-pytestmark = pytest.mark.slow
 MOST_TRIES = 8
 RIGHT_CASES = read_cases("right_cases.json")
 EMPTY_ENTRY = "        self.log.append(pb.Entry(term=self.current_term))\n"
@@ -111,7 +109,7 @@ def test_without_an_empty_entry_the_write_is_lost_but_was_not_committed(step, tm
     assert not run.text("findings")
 
 
-@pytest.mark.parametrize("design", some_in_ci(DESIGNS, "it retries at once"))
+@pytest.mark.parametrize("design", DESIGNS)
 def test_a_server_that_breaks_r4_loses_a_committed_write(step, tmp_path, design):
     run = step(edited(tmp_path, "6b", *DESIGNS[design], NO_EMPTY_ENTRY, COMMITS_ANY_TERM))
     assert play_figure_8(run) == "2"

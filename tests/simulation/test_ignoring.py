@@ -14,7 +14,6 @@ from labtools.simulation.judging.ignoring import Ignoring
 from labtools.testing import Cluster
 from tests.simulation.bugs import OWN_VOTE_IS_ENOUGH, SECOND_VOTE, with_bugs
 from tests.simulation.planted import options_in, simulate, story
-from tests.support.marks import next_stage, one_row_in_ci
 
 EARLY_TRUE = "returns True before the commit"
 EARLY_COMMIT = "commits without a majority"
@@ -100,7 +99,7 @@ def test_an_early_true_for_an_entry_of_an_older_term_is_no_wrong_commit(rpc, fol
     assert Ignoring(["returned True"], "6b").passes_over(counted) == follows
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_rule_that_the_lab_lacks_is_remarked():
     done = simulate("--runs", 1, "--ignore", "keeps its vote")
     assert "names no rule of lab 6." in done.stderr
@@ -133,7 +132,7 @@ def test_an_unknown_rule_is_an_error_that_lists_them_all(name, capsys):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "lab, bugs, ignored, found",
-    one_row_in_ci(
+    [
         (6, [SECOND_VOTE, OWN_VOTE_IS_ENOUGH], Requirement.MAJORITY, Requirement.ONE_VOTE),
         (6, [SECOND_VOTE, OWN_VOTE_IS_ENOUGH], Requirement.ONE_VOTE, Requirement.MAJORITY),
         (
@@ -142,7 +141,7 @@ def test_an_unknown_rule_is_an_error_that_lists_them_all(name, capsys):
             Requirement.COMMIT_BEFORE_TRUE,
             Requirement.COMMIT_BY_MAJORITY,
         ),
-    ),
+    ],
 )
 def test_a_search_finds_the_other_bug_and_its_command_repeats_it(
     tmp_path, lab, bugs, ignored, found

@@ -13,8 +13,8 @@ from labtools.simulation.judging.findings import Finding, Health
 from labtools.simulation.world.chance import Seed
 from tests.designs.catalog import HELD_OUT, program_named, right_programs
 from tests.simulation.planted import edited, keeps_its_screen, planted, read_cases, searching
-from tests.support.marks import next_stage
 
+pytestmark = pytest.mark.slow
 CAUSE = "The likely cause: "
 MOST_RUNS = 600
 RIGHT = {str(program): program for program in right_programs() if program.design not in HELD_OUT}
@@ -90,7 +90,6 @@ def text_of(result):
     return " ".join(" ".join(result.rows).split())
 
 
-@next_stage
 def test_a_commit_index_that_falls_is_named_with_its_function(tmp_path):
     folder = program_named("timer6b.commit-goes-back").plant(tmp_path)
     screen = text_of(first_result(folder, tmp_path / "spare"))
@@ -100,7 +99,6 @@ def test_a_commit_index_that_falls_is_named_with_its_function(tmp_path):
     assert "GetValReply" not in screen  # That line has only shown the harm.
 
 
-@pytest.mark.slow
 def test_a_match_index_is_found_in_objects_and_under_any_names(tmp_path):
     folder = program_named("pipeline6c.reply-confirms-whole-window").plant(tmp_path)
     result = first_result(folder, tmp_path / "spare")
@@ -110,7 +108,6 @@ def test_a_match_index_is_found_in_objects_and_under_any_names(tmp_path):
     assert keeps_its_screen(result, folder, tmp_path / "second", "pipeline6c")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "cause", "line"),
     [
@@ -131,11 +128,10 @@ def test_a_match_index_is_found_in_objects_and_under_any_names(tmp_path):
             r" is '(follower|candidate)'. The request was sent in replicate\(\)",
             "(in replicate)",
         ),
-        pytest.param(
+        (
             "timer6b.deposed-without-timer",
             r"is a follower without a leader, but has not stood for election .* in new_term\(\)",
             'if was == "candidate": # no',
-            marks=pytest.mark.ci,
         ),
         (
             "modules6c.stale-handle",
@@ -155,7 +151,6 @@ def test_a_broken_invariant_opens_the_screen(tmp_path, name, cause, line):
     assert line in screen, screen
 
 
-@next_stage
 def test_state_that_was_never_saved_is_told_from_state_that_was_not_loaded(tmp_path):
     screen = text_of(first_result(edited(tmp_path, "6c", UNSAVED_VOTE), tmp_path / "spare"))
     assert re.search(r"it was set in .*RequestVote\(\).* No file was written between", screen), (
@@ -163,7 +158,6 @@ def test_state_that_was_never_saved_is_told_from_state_that_was_not_loaded(tmp_p
     )
 
 
-@pytest.mark.slow
 def test_a_field_that_a_restart_loses_is_named(tmp_path):
     screen = text_of(first_result(edited(tmp_path, "6c", UNSAVED_SEQUENCE), tmp_path / "spare"))
     loss = r"entry \d+ with sequence = \d+, but after its restart that entry of log has no sequence"
@@ -171,7 +165,6 @@ def test_a_field_that_a_restart_loses_is_named(tmp_path):
     assert "'sequence': 0" in screen
 
 
-@pytest.mark.slow
 def test_a_standstill_names_the_server_that_never_stands_and_not_its_refusals(tmp_path):
     folder = program_named("paper6b.no-timer-after-step-down").plant(tmp_path)
     result = first_result(folder, tmp_path / "spare")
@@ -180,7 +173,6 @@ def test_a_standstill_names_the_server_that_never_stands_and_not_its_refusals(tm
     assert "isNewerThan" not in screen
 
 
-@next_stage
 def test_without_a_broken_invariant_the_lines_are_called_candidates(tmp_path):
     folder = program_named("paper6b.old-term-committed-by-count").plant(tmp_path)
     screen = text_of(first_result(folder, tmp_path / "spare"))
@@ -188,19 +180,16 @@ def test_without_a_broken_invariant_the_lines_are_called_candidates(tmp_path):
     assert "Candidates for the bug: some lines" in screen
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", RIGHT)
 def test_a_right_server_breaks_no_invariant(tmp_path, name):
     assert not breaches_in(RIGHT[name].plant(tmp_path), tmp_path / "spare", runs=20)
 
 
-@pytest.mark.slow
 def test_a_match_index_that_a_reply_names_is_backed_by_it(tmp_path):
     folder = planted(tmp_path, read_cases("right_cases.json")["l6b-follower-reports-match"])
     assert not breaches_in(folder, tmp_path / "spare", runs=10)
 
 
-@pytest.mark.slow
 def test_a_broken_invariant_alone_is_no_finding(tmp_path):
     folder = RIGHT["timer6b"].plant(tmp_path, HARMLESS_FALL)
     sentences = breaches_in(folder, tmp_path / "spare", runs=40)
@@ -208,7 +197,6 @@ def test_a_broken_invariant_alone_is_no_finding(tmp_path):
     assert all("has lowered commit_index" in sentence for sentence in sentences)
 
 
-@pytest.mark.slow
 def test_a_save_that_comes_before_its_change_is_not_called_missing(tmp_path):
     edits = [
         {
@@ -224,7 +212,6 @@ def test_a_save_that_comes_before_its_change_is_not_called_missing(tmp_path):
     assert "No file was written" not in screen
 
 
-@pytest.mark.slow
 def test_a_timer_that_runs_out_to_no_effect_is_shown_with_its_condition(tmp_path):
     only_followers = (
         "server.py",
@@ -236,7 +223,6 @@ def test_a_timer_that_runs_out_to_no_effect_is_shown_with_its_condition(tmp_path
     assert re.search(r'and self.state == "follower": (\(in tick\) )?# no', screen), screen
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("design", "file", "old", "new", "cause"),
     [

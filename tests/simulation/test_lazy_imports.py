@@ -97,6 +97,7 @@ def write(folder, files):
         (folder / name).write_text(textwrap.dedent(source))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_modules_are_loaded_as_python_loads_them(script, name):
     main, folder = script(PROGRAMS[name])
@@ -143,6 +144,7 @@ def test_a_process_takes_no_name_from_another_one(script):
     assert terminal.lines == ["[1]", "[1]"]
 
 
+@pytest.mark.slow
 def test_a_lazy_import_of_real_code_gives_a_program_no_real_submodule(script):
     main, folder = script("""
         import multiprocessing

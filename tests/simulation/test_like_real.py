@@ -11,6 +11,7 @@ from tests.simulation.simulated import simulate
 PROGRAMS = sorted(Path(__file__).with_name("programs").glob("*.py"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda path: path.stem)
 def test_a_program_prints_the_same_when_it_is_simulated(program, tmp_path):
     command = [sys.executable, program]

@@ -10,7 +10,6 @@ from labtools.simulation.judging import old_state
 from labtools.simulation.search import fixed_search
 from labtools.simulation.search.search import CannotSimulate
 from tests.simulation.planted import edited, searching
-from tests.support.marks import next_stage
 
 START = "    server.start()\n"
 
@@ -43,14 +42,13 @@ def test_a_folder_of_tests_is_not_taken_for_the_program(tmp_path):
     assert found.folder / found.scripts["server"] == folder.resolve() / "server.py"
 
 
-@next_stage
 def test_a_missing_rpc_is_shown_with_its_fields_beside_those_that_are_there(tmp_path):
     folder = edited(tmp_path, 6, ("raft.proto", "rpc AppendEntries", "rpc Ship"))
     with pytest.raises(NotRunnable, match=r"(?s)RequestVote, Ship,.*AppendEntries\(int64 term"):
         prepare(folder, tmp_path)
 
 
-@next_stage
+@pytest.mark.slow
 def test_the_error_is_that_of_the_command_line_that_the_program_takes(tmp_path):
     second_argument = "server.py", "sys.argv[1]", "sys.argv[2]"
     folder = edited(tmp_path, 6, second_argument, ("server.py", START, "    1 / 0\n"))
@@ -59,7 +57,7 @@ def test_the_error_is_that_of_the_command_line_that_the_program_takes(tmp_path):
         pass
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_server_that_tests_its_own_port_claims_no_term(tmp_path):
     own_stub = "rpc.RaftStub(grpc.insecure_channel(addresses[raft.id]))"
     test = f"    {own_stub}.AppendEntries(pb.AppendEntriesRequest())\n"
@@ -68,7 +66,7 @@ def test_a_server_that_tests_its_own_port_claims_no_term(tmp_path):
         assert fixed_search.find(search, 1, 6) is None
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_reply_in_words_is_no_failed_write(tmp_path):
     folder = edited(
         tmp_path,
@@ -92,14 +90,14 @@ def test_a_log_whose_requests_cannot_be_read_is_neither_accused_nor_cleared(tmp_
         assert scope.remark_on_rpcs(search).startswith("No commit was judged")
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_high_first_term_is_pointed_out(tmp_path):
     folder = edited(tmp_path, 6, ("server.py", "current_term = 0", "current_term = 40"))
     with searching(folder, tmp_path / "spare") as search:
         assert "term 41" in old_state.remark(search.habits)
 
 
-@next_stage
+@pytest.mark.slow
 def test_indexes_that_mean_something_else_suggest_no_loss_in_any_run(tmp_path):
     previous = "request.prev_log_index"
     ask = "self.ask(self.peers[peer].AppendEntries, "

@@ -5,7 +5,6 @@ import pytest
 from labtools.simulation.commands.preparing import prepare
 from tests.simulation.planted import edited, options_in, simulate, story
 from tests.simulation.stepped import function_in
-from tests.support.marks import next_stage, one_row_now, some_in_ci
 
 MESSAGES = """
 message Key { string key = 1; }
@@ -40,13 +39,13 @@ def renamed(parent, *edits, **names):
 
 @pytest.mark.parametrize(
     ("rpcs", "write", "read"),
-    one_row_now(
+    [
         (["Put Pair Done", "Lookup Key Value", "Delete Key Value"], "Put", "Lookup"),
         (["SetVal Pair Done", "Put Pair Done", "Read Key Value"], "SetVal", "Read"),
         (["Write Pair Done", "ForwardWrite Pair Done", "Exists Key Done"], "Write", ""),
         (["Put Pair Done", "Store Pair Done", "Read Key Value"], "", ""),
         (["Join Member Done", "Execute Operation Done", "Put Pair Redirect"], "", ""),
-    ),
+    ],
 )
 def test_an_rpc_is_taken_by_its_fields_only_without_doubt(tmp_path, rpcs, write, read):
     folder = edited(tmp_path, 6)
@@ -57,7 +56,6 @@ def test_an_rpc_is_taken_by_its_fields_only_without_doubt(tmp_path, rpcs, write,
     assert (lab.own_name("SetVal"), lab.own_name("GetVal")) == (write, read)
 
 
-@next_stage
 def test_a_bug_of_a_log_behind_put_is_found_and_repeats_also_in_a_test(step, tmp_path):
     folder = renamed(tmp_path, ANY_LOG, SetVal="Put", GetVal="Lookup")
     found = simulate(folder, "--runs", 200)
@@ -72,7 +70,7 @@ def test_a_bug_of_a_log_behind_put_is_found_and_repeats_also_in_a_test(step, tmp
         function_in(source)()
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_log_that_nothing_has_written_to_gets_no_all_clear(tmp_path):
     done = simulate(renamed(tmp_path, ANY_LOG, SetVal="Apply"), "--runs", 20)
     printed = " ".join(done.stdout.split())
@@ -82,7 +80,7 @@ def test_a_log_that_nothing_has_written_to_gets_no_all_clear(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", some_in_ci(RIGHT_READS, "only at the leader"))
+@pytest.mark.parametrize("name", RIGHT_READS)
 def test_a_read_of_another_course_need_not_answer_as_getval_does(tmp_path, name):
     folder = renamed(tmp_path, ("server.py", *RIGHT_READS[name]), GetVal="Get")
     done = simulate(folder, "--runs", 30)

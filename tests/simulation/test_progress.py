@@ -8,7 +8,6 @@ from labtools.catalog import ROOT
 
 
 @pytest.mark.linux
-@pytest.mark.further
 def test_a_terminal_that_does_not_tell_its_size_sees_each_stage(spawn):
     command = sys.executable, "-m", "labtools", "simulate", "--lab", 6, "--runs", 2
     search = spawn(*command, interpreter=(), cwd=ROOT, tty=True, env={"COLUMNS": "", "LINES": ""})

@@ -9,7 +9,6 @@ from labtools.simulation.explaining.peer_indexes import PeerVariable, _keys_by_p
 from labtools.simulation.judging.findings import Part
 from tests.designs.catalog import Program
 from tests.simulation.planted import edited, searching
-from tests.support.marks import next_stage
 from tests.support.renaming import NAMES, rename_variables
 
 OF_THE_STARTER = {
@@ -26,6 +25,7 @@ def found_in(folder, spare):
         return search._workers.do(methodcaller("raft_variables", search.plan_without_faults()))
 
 
+@pytest.mark.slow
 def test_they_are_found_under_meaningless_names(tmp_path):
     folder = edited(tmp_path, "6b")
     new_names = rename_variables(folder, NAMES["6b"])
@@ -36,7 +36,7 @@ def test_they_are_found_under_meaningless_names(tmp_path):
     assert found.match_index == PeerVariable(new_names["match_index"])
 
 
-@next_stage
+@pytest.mark.slow
 def test_names_that_are_swapped_do_not_mislead(tmp_path):
     folder = edited(tmp_path, 6)
     path = folder / "server.py"
@@ -46,7 +46,7 @@ def test_names_that_are_swapped_do_not_mislead(tmp_path):
     assert found_in(folder, tmp_path / "spare").names[Part.VOTE] == "leader_id"
 
 
-@next_stage
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("design", "part", "name"),
     [
@@ -62,7 +62,7 @@ def test_they_are_found_in_other_designs(tmp_path, design, part, name):
     assert sorted(found.roles.values()) == ["candidate", "follower", "leader"]
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_log_that_is_only_in_a_database_is_no_variable(tmp_path):
     found = found_in(Program("aio6c").plant(tmp_path), tmp_path / "spare")
     assert found.names.keys() == OF_THE_STARTER.keys() - {Part.LOG}
@@ -73,7 +73,7 @@ def with_edits(design, parent, *edits):
     return Program(design).plant(parent, further)
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_list_of_offsets_in_a_file_is_not_taken_for_the_log(tmp_path):
     first = (
         "storage.py",
@@ -86,7 +86,7 @@ def test_a_list_of_offsets_in_a_file_is_not_taken_for_the_log(tmp_path):
     assert found_in(folder, tmp_path / "spare").names[Part.LOG] == "node.log.records"
 
 
-@next_stage
+@pytest.mark.slow
 def test_variables_in_inherited_slots_are_found(tmp_path):
     slots = 'class Ballot:\n    __slots__ = "term", "vote"\n'
     slots += 'class Meta(Ballot):\n    __slots__ = ("path",)\n'

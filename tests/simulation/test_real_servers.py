@@ -9,7 +9,6 @@ from labtools.simulation.cluster.lab import Habits
 from labtools.simulation.real_servers import trial
 from labtools.simulation.real_servers.cluster import Failure, Goal
 from tests.simulation.planted import edited, simulate
-from tests.support.marks import NEXT_STAGE
 
 START = "    server.start()\n"
 STATE_FILE = '        self.file = folder / "state.json"\n'
@@ -22,6 +21,7 @@ SESSION = "        entry.client_id, entry.sequence = "
 KEEP_SERVER = "server.py", START, f"{START}    raft.server = server\n"
 
 
+@pytest.mark.slow
 def test_a_program_that_exits_only_in_reality_is_not_cleared(tmp_path):
     # Only the real gRPC refuses a host with a blank.
     edit = "server.py", "port(addresses[raft.id])", "port(' ' + addresses[raft.id])"
@@ -36,11 +36,10 @@ def test_a_program_that_exits_only_in_reality_is_not_cleared(tmp_path):
 @pytest.mark.parametrize(
     ("lab", "edits", "shown"),
     [
-        pytest.param(
+        (
             "6c",
             [OPEN_DATABASE, ("server.py", SESSION, f"        self.db.commit()\n{SESSION}")],
             r"commit a write.*sqlite3.ProgrammingError.*server.py:\d+:  self.db.commit\(\)",
-            marks=NEXT_STAGE,
         ),
         (
             6,

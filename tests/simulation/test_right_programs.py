@@ -73,9 +73,9 @@ def accusations(results):
     "copy, lab",
     [
         (edited, "6"),
-        pytest.param(edited, "6b", marks=pytest.mark.ci),
+        (edited, "6b"),
         (edited, "6c"),
-        pytest.param(with_asyncio, "6", marks=pytest.mark.ci),
+        (with_asyncio, "6"),
         (with_asyncio, "6b"),
         (with_asyncio, "6c"),
     ],

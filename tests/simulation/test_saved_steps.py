@@ -10,7 +10,7 @@ from tests.simulation.stepped_page import SteppedPage
 from tests.support import chromium
 from tests.support.live_page import HOSTILE
 
-pytestmark = [pytest.mark.slow, pytest.mark.ci, chromium.needs_browser()]
+pytestmark = chromium.needs_browser()
 
 
 @pytest.mark.parametrize("has_ended", [False, True])

@@ -11,7 +11,7 @@ from tests.simulation.stepped import FIGURE_8, function_in
 from tests.support.edits import change
 
 # A fix may keep the faults of a saved test from coming up.
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:These faults have not come up")]
+pytestmark = pytest.mark.filterwarnings("ignore:These faults have not come up")
 
 
 def play(source):
@@ -56,7 +56,7 @@ def test_figure_8_is_saved_up_to_its_finding(step, tmp_path):
 @pytest.mark.parametrize(
     ("name", "needs_seed"),
     [
-        pytest.param("l6-late-vote", False, marks=pytest.mark.ci),
+        ("l6-late-vote", False),
         ("l6-no-lock", True),
         ("l6b-figure-8", False),
         ("l6b-reply-of-an-earlier-term", False),
@@ -76,7 +76,6 @@ def test_the_finding_of_a_search_becomes_a_test(step, tmp_path, name, needs_seed
     play(source)
 
 
-@pytest.mark.ci
 def test_each_action_of_the_page_is_saved_and_does_the_same_in_the_test(step):
     run = step(plain_folder("6c"), "-n", 4)
     run.perform([("time out", 0)] * 3)

@@ -12,12 +12,10 @@ from tests.designs.catalog import right_programs
 from tests.simulation.bugs import all_bugs
 from tests.simulation.planted import edited, planted, with_asyncio
 from tests.simulation.test_right_programs import HABITS, RIGHT_CASES
-from tests.support.marks import named_rows_in_ci, next_stage, one_row_in_ci
 from tests.tools.commands import python
 
-slow = pytest.mark.slow
+pytestmark = pytest.mark.slow
 MODULES = {"6": [lab6], "6b": [lab6, lab6b], "6c": [lab6, lab6b, lab6c]}
-IN_CI = "actor6c.prevote"  # As a lab 6c, it gets every scenario.
 COUNTS_COPIES = "entries of earlier terms commit by counting"
 NAMES_ITS_COMMAND = (
     (
@@ -67,7 +65,6 @@ def scenarios_of(lab):
     return [scenario for name, scenario in members if name.startswith("test_")]
 
 
-@next_stage
 def test_the_command_lists_no_folder_above_the_scenarios():
     """A user may be allowed to enter a folder, such as /home, but not to list it."""
     result = python("-m", "labtools", "scenarios", plain_folder(6), "--collect-only")
@@ -76,23 +73,22 @@ def test_the_command_lists_no_folder_above_the_scenarios():
     assert folders == ["scenarios"]
 
 
-@slow
 def test_the_command_names_a_folder_without_a_raft():
     result = python("-m", "labtools", "scenarios", plain_folder(1))
     assert result.returncode == 2
     assert result.stderr.startswith("labs scenarios: cannot simulate this program")
 
 
-@slow
-@pytest.mark.parametrize(("lab", "plant"), named_rows_in_ci(right_servers(), IN_CI))
+@pytest.mark.parametrize(
+    ("lab", "plant"), [pytest.param(lab, plant, id=name) for name, lab, plant in right_servers()]
+)
 def test_a_right_server_passes_all_scenarios_of_its_lab(tmp_path, lab, plant):
     folder = plant(tmp_path)
     for scenario in scenarios_of(lab):
         scenario(folder)
 
 
-@slow
-@pytest.mark.parametrize(("scenario", "title"), one_row_in_ci(*BUGS))
+@pytest.mark.parametrize(("scenario", "title"), BUGS)
 def test_a_scenario_fails_on_its_bug_and_passes_without_it(tmp_path_factory, scenario, title):
     bug = next(bug for bug in all_bugs() if bug.title.startswith(title))
     scenario(bug.plant_original(tmp_path_factory.mktemp("right")))
@@ -100,7 +96,6 @@ def test_a_scenario_fails_on_its_bug_and_passes_without_it(tmp_path_factory, sce
         scenario(bug.plant(tmp_path_factory.mktemp("wrong")))
 
 
-@slow
 @pytest.mark.parametrize("scenario", scenarios_of("6b"))
 def test_a_scenario_says_what_it_has_expected(tmp_path, scenario):
     folder = edited(tmp_path, "6b", ("election.py", "if is_granted and", "if False and"))
@@ -108,8 +103,6 @@ def test_a_scenario_says_what_it_has_expected(tmp_path, scenario):
         scenario(folder)
 
 
-@slow
-@pytest.mark.ci
 def test_a_leader_that_never_steps_down_fails_the_scenario_of_the_deposed_leader(tmp_path):
     keeps_leading = 'if term > self.current_term and self.state != "leader":'
     folder = edited(tmp_path, 6, ("server.py", "if term > self.current_term:", keeps_leading))

@@ -27,7 +27,6 @@ from tests.simulation.planted import (
     story,
 )
 from tests.simulation.test_search import BUGS, finding_in
-from tests.support.marks import next_stage
 
 CAUSES = read_cases("cause_cases.json")
 RACE = "Two threads of"
@@ -84,6 +83,7 @@ def first_screen_with(text, search):
     return next(screen for screen in screens if text in screen)
 
 
+@pytest.mark.slow
 def test_a_leader_that_stays_is_shown_the_call_and_the_line_that_gave_it_its_term(tmp_path):
     screen = screen_of(tmp_path, 6, STAYS_LEADER)
     guilty, term = re.search(r"Seen: (server \d) has led .* seen term (\d+)", screen).groups()
@@ -116,7 +116,7 @@ def test_a_candidate_that_wins_in_a_term_of_another_is_shown_where_it_took_it(tm
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("edit", [pytest.param(CLEARED_VOTE, marks=pytest.mark.ci), LATE_VOTE])
+@pytest.mark.parametrize("edit", [CLEARED_VOTE, LATE_VOTE])
 def test_a_bug_under_the_lock_is_no_race_though_a_pause_brings_it_about(tmp_path, edit):
     with searching(edited(tmp_path, 6, edit), tmp_path / "spare") as search:
         plans = (search.plan(Seed(number)) for number in range(1, 2000))
@@ -251,7 +251,7 @@ def test_a_write_that_a_follower_has_passed_on_is_marked_at_the_leader(tmp_path)
     assert re.search(r"> \S+ s (server \d) answers SetVal of server.* that \1 ran", screen)
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_handler_that_always_raises_needs_one_request(tmp_path):
     edit = "server.py", 'print("Command from client: getleader")', "self.leader"
     with searching(edited(tmp_path, "6", edit), tmp_path / "spare") as search:
@@ -272,7 +272,7 @@ def test_shrinking_that_gives_up_says_so_and_lists_all_faults(tmp_path, monkeypa
     assert story(simulate(folder, *options_in(screen)).stdout) == story(screen)
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_gap_in_a_handler_is_named_by_its_line(tmp_path):
     folder = edited(tmp_path, "6b", ("server.py", FORWARDING, "raise NotImplementedError"))
     with searching(folder, tmp_path / "spare") as search:
@@ -304,7 +304,7 @@ def first_race_in(folder, spare):
         return next(result for result in results if RACE in "".join(result.rows))
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_race_lists_the_other_lines_without_the_lock_and_ignores_names(tmp_path):
     folder = edited(tmp_path, 6, UNLOCKED_VOTE, UNLOCKED_GET_LEADER)
     shown = first_race_in(folder, tmp_path / "spare")

@@ -64,7 +64,6 @@ def test_a_bug_of_the_table_is_found(tmp_path, title, shown):
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_lock_that_is_held_across_a_call_stops_a_cluster_with_a_silent_server(tmp_path):
     screen = finding_in(edited(tmp_path, 6, LOCKED_CALL), tmp_path / "spare")
     lock = r"keeps a lock while its \w+ has no reply: server.py:\d+ in call: reply = method"

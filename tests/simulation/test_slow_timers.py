@@ -15,7 +15,6 @@ from tests.designs import catalog
 from tests.simulation.planted import edited, options_in, searching, simulate, story
 from tests.simulation.slowed import slow_down
 from tests.simulation.stepped import function_in
-from tests.support.marks import next_stage, one_row_now, some_in_ci
 from tests.tools.commands import python
 
 START = "    raft.draw_timeout()\n"
@@ -30,8 +29,9 @@ def slow_6b(parent, *edits, factor=20):
     return slow_down(edited(parent, "6b", POLLS_RARELY, *edits), factor, factor)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("factor", "edits"), one_row_now((20, []), (1, [STARTS_LATE]), (20, [STANDS_AT_ONCE]), (1, []))
+    ("factor", "edits"), [(20, []), (1, [STARTS_LATE]), (20, [STANDS_AT_ONCE]), (1, [])]
 )
 def test_the_election_timeout_is_measured_whenever_the_first_election_is(tmp_path, factor, edits):
     folder = slow_down(edited(tmp_path, 6, *edits), factor, factor)
@@ -40,7 +40,7 @@ def test_the_election_timeout_is_measured_whenever_the_first_election_is(tmp_pat
         assert search.seed(7).is_fitted == (factor > 1)
 
 
-@next_stage
+@pytest.mark.slow
 @pytest.mark.parametrize("factor", [1, 20])
 def test_a_cluster_without_a_leader_is_slow_only_if_its_elections_are(tmp_path, factor):
     folder = slow_down(edited(tmp_path, 6, NEVER_WINS), factor, factor)
@@ -68,14 +68,13 @@ def test_a_fitted_seed_makes_the_choices_of_its_number_and_passes_its_stretch_on
     assert variant.chance.number("any") == Seed("14.3").chance.number("any")
 
 
-@next_stage
+@pytest.mark.slow
 def test_a_search_says_when_cost_has_kept_its_faults_short(tmp_path):
     folder = slow_down(edited(tmp_path, 6), timeouts=30, heartbeats=1)
     with searching(folder, tmp_path / "spare") as search:
         assert "between 150 and 300 ms" in scope.remark_on_timers(search)
 
 
-@next_stage
 def test_a_slow_bug_is_shown_in_its_own_seconds_and_repeats_on_the_page_and_in_a_test(
     step, tmp_path
 ):
@@ -100,7 +99,7 @@ def test_a_slow_bug_keeps_its_likely_cause(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", some_in_ci(map(str, catalog.right_programs()), "single6b"))
+@pytest.mark.parametrize("name", [str(program) for program in catalog.right_programs()])
 def test_a_right_design_with_slow_timers_and_short_deadlines_is_not_accused(tmp_path, name):
     folder = slow_down(catalog.program_named(name).plant(tmp_path), timeouts=20, heartbeats=10)
     with searching(folder, tmp_path / "spare") as search:
@@ -115,7 +114,7 @@ def test_a_first_election_after_more_than_30_s_is_no_standstill(tmp_path):
         assert search.tally.coverage.commits
 
 
-@next_stage
+@pytest.mark.slow
 def test_the_grader_keeps_to_the_times_of_the_task_and_says_so(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     program = "labtools.simulation.commands.for_grader"

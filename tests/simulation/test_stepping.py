@@ -20,9 +20,7 @@ from tests.simulation.planted import (
 from tests.simulation.stepped import FIGURE_8, INDEXES
 from tests.support.edits import change
 from tests.support.live_page import do
-from tests.support.marks import some_in_ci
 
-slow = pytest.mark.slow
 RESTING = ["follower 0"] * 3
 
 
@@ -57,7 +55,6 @@ def test_a_vote_is_split_and_going_back_begins_a_future_with_a_leader(step):
     assert run.script.wait() == 0
 
 
-@slow
 def test_next_shows_each_heartbeat_and_a_skip_only_what_is_new(step):
     run = step(plain_folder(6))
     run.elect(0)
@@ -79,7 +76,6 @@ def test_next_shows_each_heartbeat_and_a_skip_only_what_is_new(step):
     assert run.text("story") == "No calls to or from server 0."
 
 
-@slow
 @pytest.mark.parametrize("lab", ["6b", "6c"])
 def test_a_right_leader_keeps_the_write_of_figure_8(step, lab):
     run = step(plain_folder(lab))
@@ -90,7 +86,6 @@ def test_a_right_leader_keeps_the_write_of_figure_8(step, lab):
     assert not run.text("findings")
 
 
-@slow
 def test_a_write_that_no_leader_has_committed_may_be_lost(step, tmp_path):
     no_empty_entry = "server.py", "        self.log.append(pb.Entry(term=self.current_term))\n", ""
     run = step(edited(tmp_path, "6b", no_empty_entry))
@@ -100,8 +95,6 @@ def test_a_write_that_no_leader_has_committed_may_be_lost(step, tmp_path):
     assert not run.text("findings")
 
 
-@slow
-@pytest.mark.ci
 def test_a_restart_keeps_the_disk_and_runs_the_edit_also_in_a_replay(step, tmp_path):
     folder = edited(tmp_path, "6c")
     run = step(folder)
@@ -133,8 +126,7 @@ def test_a_restart_keeps_the_disk_and_runs_the_edit_also_in_a_replay(step, tmp_p
     assert "Server 2 raises SyntaxError" in run.text("findings")
 
 
-@slow
-@pytest.mark.parametrize("name", some_in_ci(CASES, "l6-late-vote"))
+@pytest.mark.parametrize("name", CASES)
 def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, tmp_path, name):
     folder = planted(tmp_path, CASES[name])
     screen = simulate(folder, *UNTIL_FOUND).stdout
@@ -156,7 +148,6 @@ def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, 
     assert run.snapshot() == opened
 
 
-@slow
 def test_a_finding_opens_at_its_first_call_and_not_at_an_earlier_write(step, tmp_path):
     folder = planted(tmp_path, CASES["l6b-steps-back-twice"])
     screen = simulate(folder, *REPEATABLY).stdout
@@ -169,7 +160,6 @@ def test_a_finding_opens_at_its_first_call_and_not_at_an_earlier_write(step, tmp
     assert "sends AppendEntries" in run.text("story")
 
 
-@slow
 @pytest.mark.parametrize("lab", ["6", "6b", "6c"])
 def test_no_action_makes_a_right_cluster_break_a_rule_and_each_replays_alike(step, lab):
     run = step(plain_folder(lab))
@@ -208,7 +198,6 @@ def test_no_action_makes_a_right_cluster_break_a_rule_and_each_replays_alike(ste
     assert not run.text("findings")
 
 
-@slow
 def test_an_action_in_the_past_comes_at_the_time_to_which_the_run_was_played(step):
     run = step(plain_folder(6))
     run.do("go", seconds=0.1)
@@ -224,7 +213,6 @@ def test_an_action_in_the_past_comes_at_the_time_to_which_the_run_was_played(ste
     assert (run.text("clock"), run.roles()[:2]) == (earlier, ["follower 0", "candidate 1"])
 
 
-@slow
 def test_a_loop_that_keeps_the_lock_is_named_and_no_skip_passes_it(step, tmp_path):
     loops = "server.py", 'print("Votes received")', "while self.id == 0: pass"
     run = step(edited(tmp_path, 6, loops))
@@ -235,7 +223,6 @@ def test_a_loop_that_keeps_the_lock_is_named_and_no_skip_passes_it(step, tmp_pat
     assert re.search(r"Server 0 is blocked.*in lead: while self.id == 0", run.text("verdict"))
 
 
-@slow
 def test_a_server_whose_calls_wait_during_its_suspension_is_not_called_blocked(step, tmp_path):
     suspends = "self.suspended_until = time.monotonic() + request.period"
     run = step(edited(tmp_path, 6, ("server.py", suspends, "time.sleep(request.period)")))
@@ -245,7 +232,6 @@ def test_a_server_whose_calls_wait_during_its_suspension_is_not_called_blocked(s
     assert not run.text("verdict")
 
 
-@slow
 def test_a_split_vote_is_named_until_a_winner_and_also_when_the_terms_have_begun_again(step):
     run = step(plain_folder(6))
     split = [("time out", 0), ("time out", 1), ("time out", 2), ("deliver all",)]
@@ -260,7 +246,6 @@ def test_a_split_vote_is_named_until_a_winner_and_also_when_the_terms_have_begun
     assert "Split vote in term 1" in run.text("verdict")
 
 
-@slow
 def test_a_program_that_hangs_ends_the_simulation_but_keeps_the_steps(step, tmp_path):
     sleeps = 'print(f"Sleeping for {request.period} seconds")'
     hangs = "server.py", sleeps, "sum(range(10**15 if request.period == 7 else 0))"
@@ -273,7 +258,6 @@ def test_a_program_that_hangs_ends_the_simulation_but_keeps_the_steps(step, tmp_
     assert "RequestVote" in run.do("save")["html"]
 
 
-@slow
 @pytest.mark.parametrize(
     ("action", "request_", "error"),
     [
@@ -295,7 +279,6 @@ def test_a_bad_request_is_refused_and_loses_no_step(step, action, request_, erro
     assert run.roles()[0] == "leader 1"
 
 
-@slow
 def test_heal_says_which_fault_ends(step):
     run = step(plain_folder(6))
     run.isolate(2)
@@ -312,7 +295,6 @@ def test_heal_says_which_fault_ends(step):
     )
 
 
-@slow
 def test_heal_also_ends_a_cut_of_a_seed(step):
     for seed in range(1, 20):
         run = step(plain_folder(6), "--seed", seed)
@@ -326,7 +308,6 @@ def test_heal_also_ends_a_cut_of_a_seed(step):
     pytest.fail("none of these seeds has a cut")
 
 
-@slow
 def test_without_a_folder_five_servers_of_our_6b_need_three_votes(step):
     run = step("-n", 5)
     assert "our plain solution of lab 6b" in run.script.transcript()
@@ -350,7 +331,6 @@ def test_a_search_and_its_seeds_keep_their_lab_and_their_sizes(options, capsys):
     assert "-n is for --watch without --seed" in capsys.readouterr().err
 
 
-@slow
 def test_five_servers_are_offered_only_if_they_read_their_addresses(step, tmp_path):
     assert "--watch -n 5" in step(plain_folder(6)).script.transcript()
     reads = 'Path("config.conf").read_text("utf-8-sig", "replace").splitlines()'

@@ -9,8 +9,6 @@ from tests.designs.catalog import program_named
 from tests.simulation.planted import edited, planted, read_cases
 from tests.simulation.stepped import INDEXES
 
-slow = pytest.mark.slow
-
 
 def indexes(run):
     """Return the next and the match index of each peer, as in "3 2"."""
@@ -23,7 +21,6 @@ def inferred(run):
     return [" ".join(pair) for pair in pairs]
 
 
-@slow
 def test_the_indexes_are_those_of_the_newest_leader_that_runs(step):
     run = step(plain_folder("6b"))
     run.elect(0)
@@ -40,7 +37,6 @@ def test_the_indexes_are_those_of_the_newest_leader_that_runs(step):
     assert "▲" not in run.text("logs")
 
 
-@slow
 @pytest.mark.parametrize("form", ["other names", "from zero"])
 def test_the_indexes_are_read_in_any_form_and_counted_from_1(step, tmp_path, form):
     if form == "from zero":
@@ -58,8 +54,6 @@ def test_the_indexes_are_read_in_any_form_and_counted_from_1(step, tmp_path, for
     assert indexes(run) == ["2 1", "1 0"]
 
 
-@slow
-@pytest.mark.ci
 def test_a_match_index_that_no_reply_backs_is_shown_as_the_server_has_it(step, tmp_path):
     run = step(program_named("timer6b.missing-global").plant(tmp_path))
     run.elect(0)
@@ -73,7 +67,6 @@ def test_a_match_index_that_no_reply_backs_is_shown_as_the_server_has_it(step, t
     assert indexes(run)[1] == "2 1"  # Server 2 has confirmed nothing in this term.
 
 
-@slow
 def test_indexes_that_are_not_found_are_inferred_and_not_called_the_leader_s(step, tmp_path):
     folder = edited(tmp_path, "6b")
     script = folder / "server.py"

@@ -11,7 +11,7 @@ from tests.simulation.stepped import FIGURE_8
 from tests.simulation.stepped_page import SteppedPage
 from tests.support import chromium
 
-pytestmark = [pytest.mark.slow, chromium.needs_browser()]
+pytestmark = chromium.needs_browser()
 MOST_ACTIONS = 20
 SPLIT_VOTE = [("time out", 0), ("time out", 1), ("time out", 2), ("deliver all",)]
 
@@ -23,7 +23,6 @@ def keys():
     return Keys
 
 
-@pytest.mark.ci
 def test_four_actions_split_a_vote_in_the_same_way_every_time(browser, step):
     texts = []
     for _ in range(2):
@@ -67,7 +66,6 @@ def test_five_logs_fit_and_have_marks_at_the_leader_s_indexes(browser, step):
     assert page.value(f"[...document.querySelectorAll('.match')].map({column})") == list("1222")
 
 
-@pytest.mark.ci
 def test_the_newest_entries_of_wide_logs_are_in_view_after_each_step(browser, step):
     page = SteppedPage(browser, step(plain_folder("6b")))
     chromium.look(browser, 1280, 800)
@@ -79,7 +77,6 @@ def test_the_newest_entries_of_wide_logs_are_in_view_after_each_step(browser, st
     assert page.is_in_view("#logs th[scope]") and page.is_in_view("#logs .indexes:not(:empty)")
 
 
-@pytest.mark.ci
 def test_the_exercise_of_lab_6_is_played_in_the_picture(browser, step):
     page = SteppedPage(browser, step(plain_folder(6)))
     page.perform(SPLIT_VOTE[:2])
@@ -136,7 +133,6 @@ def test_the_page_opens_with_the_picture_and_a_tab_opens_and_closes(browser, ste
     assert "addresses" not in shown.text
 
 
-@pytest.mark.ci
 def test_a_finding_opens_its_tab_until_the_run_goes_back_and_is_saved_as_a_test(
     browser, step, tmp_path
 ):

@@ -13,7 +13,6 @@ from tests.simulation.planted import (
 )
 from tests.simulation.stepped import FIGURE_8, renamed
 
-slow = pytest.mark.slow
 ROLE_IN_TWO_FLAGS = """    @property
     def state(self):
         return "leader" if self.leads else "candidate" if self.stands else "follower"
@@ -26,8 +25,6 @@ ROLE_IN_TWO_FLAGS = """    @property
 """
 
 
-@slow
-@pytest.mark.ci
 def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(step, tmp_path):
     run = step(renamed(planted(tmp_path, CASES["l6b-figure-8"])))
     assert run.text("state").startswith("from your variables")
@@ -39,8 +36,6 @@ def test_a_program_with_other_names_has_its_state_read_and_its_variables_listed(
     assert "journal [(term=0), (term=2 key='x' value='2')]" in run.text("variables")
 
 
-@slow
-@pytest.mark.ci
 def test_an_empty_reply_a_long_entry_and_a_delete_are_shown_as_what_they_are(step):
     run = step(plain_folder("6c"))
     assert run.call(0, "GetLeader").endswith("at server 0: (no address: no leader is known)")
@@ -56,10 +51,7 @@ def test_an_empty_reply_a_long_entry_and_a_delete_are_shown_as_what_they_are(ste
     assert 'title="account_alice 1000000000"' in run.html("logs")
 
 
-@slow
-@pytest.mark.parametrize(
-    "design", [pytest.param("paper6b", marks=pytest.mark.ci), "aio6c", "actor6c", "polling6b"]
-)
+@pytest.mark.parametrize("design", ["paper6b", "aio6c", "actor6c", "polling6b"])
 def test_the_timer_of_any_design_runs_out_when_the_page_says(step, tmp_path, design):
     run = step(Program(design).plant(tmp_path))
     first = min(map(float, re.findall(r"--due:([\d.]+)", run.html("circle"))))
@@ -68,7 +60,6 @@ def test_the_timer_of_any_design_runs_out_when_the_page_says(step, tmp_path, des
     assert run.do("view")["time"] == pytest.approx(first, abs=0.03)
 
 
-@slow
 def test_a_role_that_no_single_variable_holds_is_inferred_from_the_calls(step, tmp_path):
     constructor = "    def __init__(self, my_id"
     run = step(edited(tmp_path, 6, ("server.py", constructor, ROLE_IN_TWO_FLAGS + constructor)))

@@ -17,7 +17,7 @@ from labtools.simulation.world.watchdog import HANG
 from tests.simulation.planted import edited, options_in, simulate
 from tests.tools.commands import python
 
-pytestmark = pytest.mark.linux
+pytestmark = [pytest.mark.slow, pytest.mark.linux]
 OPENING_LINE = re.compile(r"^Lab 6: .*\n")
 OBSERVE = "        if term > self.current_term:\n"
 
@@ -46,7 +46,7 @@ def children_with(process, word):
 
 @pytest.mark.parametrize(
     "child",
-    ["workers.serve", pytest.param("server.py", marks=pytest.mark.slow)],
+    ["workers.serve", "server.py"],
     ids=["worker", "real"],
 )
 def test_ctrl_c_while_a_child_starts_ends_all_without_a_stack_trace(child):
@@ -59,7 +59,6 @@ def test_ctrl_c_while_a_child_starts_ends_all_without_a_stack_trace(child):
     assert not any(child.is_running() for child in children)
 
 
-@pytest.mark.slow
 def test_a_search_goes_on_after_ctrl_z():
     with job(plain_folder(6), "--seconds", 6) as process:
         wait_until(lambda: children_with(process, "server.py"), "a real server")
@@ -71,7 +70,6 @@ def test_a_search_goes_on_after_ctrl_z():
     assert output.startswith("Nothing found") and "Remark" not in output
 
 
-@pytest.mark.slow
 def test_a_pager_may_wait(tmp_path):
     folder = edited(tmp_path, 6, ("server.py", OBSERVE, f"        print('x' * 9999)\n{OBSERVE}"))
     with job(folder, "--seed", 1, "--faults", "none", "--verbose") as process:
@@ -95,12 +93,10 @@ for _ in range(45):
 """
 
 
-@pytest.mark.slow
 def test_a_worker_that_gets_little_of_a_processor_does_not_hang():
     assert python("-c", STARVED).returncode == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "hang",
     ["sum(iter(int, 1))", "sys.modules['time'].sleep(99)"],

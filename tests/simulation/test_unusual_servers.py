@@ -7,8 +7,8 @@ from labtools.simulation.judging import old_state
 from labtools.simulation.search import fixed_search
 from labtools.testing import Cluster
 from tests.simulation.planted import edited, searching, simulate
-from tests.support.marks import next_stage, some_in_ci
 
+pytestmark = pytest.mark.slow
 EMPTY_LOG = "self.commit_index = 0"
 # With this, a leader also sends the first entry, which the rules then took for a new one.
 STEPS_BACK_AT_EACH_REFUSAL = [
@@ -51,8 +51,7 @@ def words_of(text):
     return " ".join(text.split())
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("term", some_in_ci([1, 7], 1))
+@pytest.mark.parametrize("term", [1, 7])
 def test_the_files_with_old_entries_are_named_and_no_commit_is_accused(tmp_path, term):
     folder = with_old_entry(tmp_path, *STEPS_BACK_AT_EACH_REFUSAL, term=term)
     done = simulate(folder, "--runs", 10)
@@ -62,19 +61,16 @@ def test_the_files_with_old_entries_are_named_and_no_commit_is_accused(tmp_path,
     assert "state.txt" in simulate(folder, "--seed", 1).stdout
 
 
-@pytest.mark.slow
 def test_a_bug_of_elections_is_found_in_spite_of_old_entries(tmp_path):
     with searching(with_old_entry(tmp_path, ANY_VOTE), tmp_path / "spare") as search:
         assert "votes once" in fixed_search.find(search, 1, 50).rule
 
 
-@pytest.mark.slow
 def test_a_scenario_is_warned_that_old_entries_keep_its_log_from_being_judged(tmp_path):
     with pytest.warns(match="state.txt"), Cluster(with_old_entry(tmp_path)) as cluster:
         cluster.run(1)
 
 
-@next_stage
 def test_a_server_that_reads_a_file_but_begins_empty_is_judged_in_full(tmp_path):
     folder = edited(tmp_path, "6b", at_the_start("open('timeouts.json').read()"), EARLY_TRUE)
     (folder / "timeouts.json").write_text("[150, 300]")
@@ -83,7 +79,6 @@ def test_a_server_that_reads_a_file_but_begins_empty_is_judged_in_full(tmp_path)
         assert "R2 of lab 6b" in fixed_search.find(search, 1, 20).rule
 
 
-@pytest.mark.slow
 def test_an_old_term_names_the_database_that_is_read_and_not_the_log_that_is_written(tmp_path):
     loading = at_the_start(
         "import sqlite3",
@@ -100,9 +95,8 @@ def test_an_old_term_names_the_database_that_is_read_and_not_the_log_that_is_wri
         assert not search.habits.has_old_entries
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
-    "service", some_in_ci(["", "rpc.add_RaftServicer_to_server(rpc.RaftServicer(), second)"], "")
+    "service", ["", "rpc.add_RaftServicer_to_server(rpc.RaftServicer(), second)"]
 )
 def test_a_client_calls_the_port_that_serves_its_rpc(tmp_path, service):
     second_server = "election.py", START, START + SECOND_SERVER.format(service=service)
@@ -112,7 +106,6 @@ def test_a_client_calls_the_port_that_serves_its_rpc(tmp_path, service):
         assert "R2 of lab 6b" in fixed_search.find(search, 1, 20).rule
 
 
-@next_stage
 def test_a_lab_6_with_a_field_for_entries_is_asked_for_no_log(tmp_path):
     with_entries = "raft.proto", "leader_id = 2;", "leader_id = 2; repeated string entries = 3;"
     folder = edited(tmp_path, 6, with_entries)
@@ -121,7 +114,6 @@ def test_a_lab_6_with_a_field_for_entries_is_asked_for_no_log(tmp_path):
     assert "SetVal" not in done.stdout and "6b" not in done.stdout
 
 
-@pytest.mark.slow
 def test_a_search_that_is_told_to_take_lab_6_asks_for_no_write(tmp_path):
     other_rpc = "rpc Do(SuspendRequest) returns (SuspendReply);"
     folder = edited(tmp_path, 6, ("raft.proto", "rpc Suspend", f"{other_rpc} rpc Suspend"))
@@ -129,7 +121,6 @@ def test_a_search_that_is_told_to_take_lab_6_asks_for_no_write(tmp_path):
     assert "SetVal" not in simulate(folder, "--runs", 6, "--lab", 6).stdout
 
 
-@next_stage
 def test_the_full_solution_is_refused_with_the_folders_of_the_plain_ones():
     done = simulate(ROOT / "lab06_raft")
     assert done.returncode == 2

@@ -95,7 +95,6 @@ def write_test(folder, source):
     (folder / "test_own.py").write_text(source.format(**labs))
 
 
-@pytest.mark.ci
 def test_the_process_of_pytest_stays_as_it_was(tmp_path, monkeypatch):
     (tmp_path / "t").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "t"))
@@ -128,7 +127,6 @@ def test_a_failure_shows_the_servers_of_a_fixture(tmp_path, monkeypatch, scope, 
     assert "The cluster at" not in passed
 
 
-@pytest.mark.ci
 def test_the_worker_ends_when_its_test_is_killed(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     monkeypatch.setenv("TMPDIR", str(tmp_path))
@@ -147,7 +145,6 @@ def test_the_worker_ends_when_its_test_is_killed(tmp_path, monkeypatch):
             worker.kill()
 
 
-@pytest.mark.ci
 def test_a_kit_runs_the_scenarios_and_the_test_of_its_readme(tmp_path):
     folder = tmp_path / "kit"
     kit.main([str(folder), "--labs", "6"])
@@ -159,7 +156,6 @@ def test_a_kit_runs_the_scenarios_and_the_test_of_its_readme(tmp_path):
     assert "1 passed" in run("pytest", cwd=folder).stdout
 
 
-@pytest.mark.ci
 def test_the_example_of_the_manual_passes(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     edited(tmp_path, "6b").rename(tmp_path / "lab6b")

@@ -8,7 +8,6 @@ from labtools.catalog import plain_folder
 from labtools.lab_folder import NotRunnable
 from labtools.simulation.commands.preparing import prepare
 from tests.simulation.planted import UNTIL_FOUND, edited, options_in, searching, simulate
-from tests.support.marks import next_stage, one_row_now
 
 OPTION = (
     '    parser.add_argument("--data-dir", type=Path, metavar="DIR", help="default: data/ID")\n'
@@ -26,9 +25,10 @@ def with_proto(parent, lab, proto_lab, *edits):
     return folder
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lab", "proto_lab", "edits", "remark"),
-    one_row_now(
+    [
         ("6c", "6c", BY_POSITION, ""),
         (
             "6b",
@@ -39,7 +39,7 @@ def with_proto(parent, lab, proto_lab, *edits):
         ("6", "6c", [], "has no method SetVal"),
         ("6", "6b", [], "has no method SetVal"),
         ("6b", "6b", [], ""),
-    ),
+    ],
 )
 def test_the_first_run_tells_the_lab(tmp_path, lab, proto_lab, edits, remark):
     folder = with_proto(tmp_path, lab, proto_lab, *edits)
@@ -58,7 +58,6 @@ def test_a_named_lab_counts_and_is_in_the_command_that_repeats(tmp_path):
     assert simulate(folder, "--lab", "6c", *options_in(found.stdout)).returncode == 1
 
 
-@next_stage
 @pytest.mark.parametrize(("name", "why"), [("6b", "the RPC SetVal"), ("6c", "is not of lab 6c")])
 def test_a_named_lab_needs_its_rpcs(tmp_path, name, why):
     with pytest.raises(NotRunnable, match=why):

@@ -51,7 +51,6 @@ def test_a_win_by_the_votes_of_a_finished_election_is_named_in_any_design(tmp_pa
     assert new in screen, screen
 
 
-@pytest.mark.ci
 def test_a_deposed_candidate_is_shown_where_it_has_stepped_down(tmp_path):
     edits = (
         ("election.py", "reply if request.term == self.current_term else None", "reply"),

@@ -135,7 +135,6 @@ def test_neither_a_habit_nor_a_bug_is_called_a_wrong_start(tmp_path, name):
         assert not search.habits.obstacle
 
 
-@pytest.mark.ci
 def test_only_a_search_is_refused_and_a_seed_still_runs(tmp_path):
     folder = lab_with(tmp_path, [built_in("range(4)")])
     assert simulate(folder).returncode == 2

@@ -1,5 +1,6 @@
 """The packages of requirements.txt that the labs do not need, and the skip for lack of one."""
 
+import sys
 from importlib.util import find_spec
 
 import pytest
@@ -21,3 +22,14 @@ def need(*names: str) -> None:
         # The same place and reason for all, so that pytest's summary has one line for them.
         reason = "these tests, files and folders need `pip install -r requirements.txt`"
         pytest.skip(reason, allow_module_level=True)
+
+
+def require_packages_of_labs() -> None:
+    """End pytest with one line, in place of an error for each file, if a lab lacks a package."""
+    lacking = sorted(package for module, package in OF_LABS.items() if module in MISSING)
+    if lacking:
+        pytest.exit(
+            f"{sys.executable} lacks {', '.join(lacking)}: activate .venv, "
+            "or run `python -m pip install -r requirements.txt` in a virtual environment",
+            pytest.ExitCode.USAGE_ERROR,
+        )

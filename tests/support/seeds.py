@@ -1,8 +1,15 @@
-"""The command line of a simulation: run some seeds, and print each failure and their number."""
+"""The seeds of a simulation: as the cases of a test, and from a command line."""
 
 import argparse
 import time
 from collections.abc import Callable
+
+import pytest
+
+
+def seeds(count: int) -> list:
+    """Return the seeds from 0 to count - 1. All but the first are slow cases."""
+    return [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, count))]
 
 
 def parser(prog: str, description: str) -> argparse.ArgumentParser:

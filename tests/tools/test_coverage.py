@@ -6,7 +6,6 @@ from labtools.records.batch import CLIENT
 from labtools.rules.task import task_of
 from tests.tools.judged import Cluster, methods_with
 
-pytestmark = pytest.mark.in_a_row
 SERVICE = "service Raft {"
 
 

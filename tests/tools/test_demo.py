@@ -14,9 +14,9 @@ from labtools.catalog import ROOT
 from labtools.common.processes import MARK, spawning
 from labtools.common.system import STOP_SIGNALS
 from labtools.common.waiting import wait_until
-from tests.support.marks import one_now
 from tests.support.processes import leftovers
 
+pytestmark = pytest.mark.slow
 DEMO = sys.executable, "-m", "labtools", "demo"
 
 
@@ -24,7 +24,6 @@ def start_demo(spawn, *labs, **options):
     return spawn(*DEMO, *labs, interpreter=(), cwd=ROOT, **options)
 
 
-@pytest.mark.slow
 def test_the_demo_ends_with_a_line_for_each_lab_as_the_docs_show(spawn):
     demo = start_demo(spawn)
     assert demo.wait(120) == 0, demo.transcript()
@@ -36,7 +35,6 @@ def test_the_demo_ends_with_a_line_for_each_lab_as_the_docs_show(spawn):
     assert documented and set(documented) <= set(printed)
 
 
-@pytest.mark.slow
 def test_the_demo_can_run_some_labs_only(spawn):
     demo = start_demo(spawn, 4, 2)
     assert demo.wait(60) == 0
@@ -50,7 +48,7 @@ def test_an_unknown_lab_is_one_line_and_exit_2(spawn):
     assert demo.err.count("\n") == 1
 
 
-@pytest.mark.parametrize("signum", one_now(*sorted(STOP_SIGNALS)))
+@pytest.mark.parametrize("signum", [*sorted(STOP_SIGNALS)])
 def test_a_signal_ends_the_demo_and_all_its_processes(spawn, signum):
     before = set(leftovers())
     demo = start_demo(spawn, 1)
@@ -90,7 +88,6 @@ def test_the_demo_ends_when_the_reader_of_its_output_has_gone():
     assert not leftovers()
 
 
-@pytest.mark.slow
 def test_a_script_that_cannot_start_fails_its_lab_at_once(spawn, patched):
     environment = patched("import sys; sys.modules['grpc'] = None")
     begun = time.monotonic()

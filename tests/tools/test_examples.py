@@ -111,6 +111,7 @@ def doctest(path):
     return done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab", LABS)
 def test_a_plain_solution_passes_its_examples_and_leaves_no_file(tmp_path, lab):
     folder = compiled(lab, tmp_path)
@@ -120,6 +121,7 @@ def test_a_plain_solution_passes_its_examples_and_leaves_no_file(tmp_path, lab):
     assert set(folder.glob("*.*")) == files
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab, file, old, new", ALLOWED.values(), ids=ALLOWED)
 def test_the_examples_accept_what_the_task_allows(tmp_path, lab, file, old, new):
     path = compiled(lab, tmp_path) / file
@@ -127,6 +129,7 @@ def test_the_examples_accept_what_the_task_allows(tmp_path, lab, file, old, new)
     assert doctest(path) == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab, file, function, old, new", MISTAKES)
 def test_a_mistake_fails_an_example_of_its_function(tmp_path, lab, file, function, old, new):
     path = compiled(lab, tmp_path) / file

@@ -12,7 +12,7 @@ from tests.support.edits import change
 from tests.tools.commands import python, score
 from tests.tools.twice import solved, write_lab
 
-pytestmark = pytest.mark.linux
+pytestmark = [pytest.mark.slow, pytest.mark.linux]
 WITHOUT_SANDBOX = """
 import sys
 from labtools.__main__ import main
@@ -36,7 +36,6 @@ def check(tmp_path, port):
     return lambda: python("-c", WITHOUT_SANDBOX, "check", lab, submission)
 
 
-@pytest.mark.slow
 def test_the_checks_of_three_graders_take_turns(check):
     with ThreadPoolExecutor() as executor:
         runs = [executor.submit(check) for _ in range(3)]
@@ -45,7 +44,6 @@ def test_the_checks_of_three_graders_take_turns(check):
         assert score(done) == (100, 100) and "first try" not in done.stdout, done.stdout
 
 
-@pytest.mark.slow
 def test_a_port_that_another_program_has_is_not_judged(check, port):
     with socket.create_server(("127.0.0.1", port)):
         done = check()

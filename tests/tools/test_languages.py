@@ -21,7 +21,7 @@ from labtools.grading.runner import building, judge
 from labtools.grading.submissions import find, pack
 from tests.grading.scripted import scores
 from tests.support.edits import change
-from tests.support.marks import some_in_ci
+from tests.support.similarity import needs_copydetect
 from tests.tools.commands import labs, python, score
 from tests.tools.twice import LABS, C, solved, write_lab
 
@@ -44,7 +44,7 @@ def said(done):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("tool", some_in_ci(LABS, "cc"))
+@pytest.mark.parametrize("tool", LABS)
 def test_the_lab_is_sound_and_its_starter_shows_an_open_gap(tool, tmp_path):
     lab = write_lab(tmp_path, tool)
     done = labs("author", "check", lab)
@@ -131,6 +131,7 @@ def test_the_chroot_that_has_only_python_leaves_it_not_judged(lab, submission):
     assert done.returncode == 2 and "needs more than Python" in said(done)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "makefile, status, seen",
     [
@@ -211,11 +212,8 @@ def test_work_is_preferred_to_an_untouched_starter(lab, tmp_path):
     assert find(tmp_path / "ann")["twice"].folder.name == "final"
 
 
-@pytest.mark.slow
+@needs_copydetect
 def test_similarity_sees_through_new_names_and_comments_in_c():
-    pytest.importorskip(
-        "copydetect", reason="needs copydetect: pip install -r requirements-dev.txt"
-    )
     copy = C.replace("listener", "fd").replace("double it", "mine")
     from labtools.semester.similarity.fingerprints import Reducer, runs_in
 

@@ -12,9 +12,6 @@ import pytest
 from labtools import author
 from labtools.catalog import PACKAGE, ROOT
 from labtools.harness.network import Network
-from tests.support.marks import next_stage
-
-pytestmark = pytest.mark.in_a_row
 
 
 def statements(node):
@@ -68,7 +65,6 @@ def test_the_docs_show_the_layers_of_a_contract_in_their_order(contract, place):
     assert shown == [re.findall(r"\w+", layer) for layer in layers]
 
 
-@next_stage
 def test_no_modules_import_each_other():
     graph = {module: names - {module} for module, names in imports().items()}
     graphlib.TopologicalSorter(graph).prepare()

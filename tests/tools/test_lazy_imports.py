@@ -9,6 +9,7 @@ import pytest
 from labtools.__main__ import main
 from labtools.catalog import ROOT, plain_folder
 
+pytestmark = pytest.mark.slow
 HEAVY = {"asyncio", "google.protobuf", "grpc", "jinja2", "psutil", "tqdm", "yaml", "zmq"}
 LIST_MODULES_AT_EXIT = """
 import atexit, sys

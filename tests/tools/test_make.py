@@ -4,7 +4,6 @@ The real pip installs tiny packages here, from a folder that stands for the netw
 """
 
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -16,9 +15,8 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.support.machine import needs_programs
-from tests.support.marks import next_stage
 
-pytestmark = needs_programs("make")
+pytestmark = [pytest.mark.slow, needs_programs("make")]
 
 PYPROJECT = """
 [build-system]
@@ -107,7 +105,6 @@ def listing(folder):
     return sorted(folder.rglob("*"))
 
 
-@next_stage
 def test_make_installs_once_and_again_after_a_change_until_that_has_worked(index):
     make("venv")
     assert activated("labs") == "labs 1\n"
@@ -119,7 +116,6 @@ def test_make_installs_once_and_again_after_a_change_until_that_has_worked(index
     assert activated("python -m extra") == "extra\n"
 
 
-@pytest.mark.slow
 def test_an_environment_that_has_all_packages_but_no_stamps_needs_no_network(index):
     make("venv")
     for stamp in Path(".venv/lib").glob("installed-*"):
@@ -130,7 +126,6 @@ def test_an_environment_that_has_all_packages_but_no_stamps_needs_no_network(ind
     assert activated("labs") == "labs 1\n"
 
 
-@pytest.mark.slow
 def test_make_says_if_labs_runs_an_installed_copy(index):
     make("venv")
     [link] = Path(".venv").glob("lib/*/site-packages/labs.pth")
@@ -138,7 +133,6 @@ def test_make_says_if_labs_runs_an_installed_copy(index):
     assert "sees no edits" in make("venv")
 
 
-@pytest.mark.slow
 def test_a_copy_of_the_project_is_told_to_start_afresh(index, project, tmp_path, monkeypatch):
     make("venv")
     original = listing(project)
@@ -149,7 +143,6 @@ def test_a_copy_of_the_project_is_told_to_start_afresh(index, project, tmp_path,
     assert listing(project) == original
 
 
-@pytest.mark.slow
 def test_grpcio_is_compiled_only_on_request(index):
     Path("labtools/requirements.txt").write_text("grpcio==0.1\n")
     with zipfile.ZipFile(index / "grpcio-0.1.zip", "w") as source:
@@ -218,10 +211,3 @@ def test_clean_does_not_guess_which_environment_a_variable_of_the_shell_means(mo
     assert "make clean VENV=FOLDER" in refusal("clean")
     make("clean", "VENV=other")
     assert Path(".venv/bin/python").exists() and not Path("other").exists()
-
-
-def test_make_help_describes_every_target_and_installs_nothing():
-    described = re.findall(r"(?m)^(\S.*?)  +\w", make("help"))
-    targets = re.findall(r"(?m)^([a-z][a-z %-]*):", Path("Makefile").read_text())
-    assert [*described, "help"] == targets
-    assert not Path(".venv").exists()

@@ -6,8 +6,6 @@ from labtools.records.batch import CLIENT
 from labtools.rules.violations import Requirement
 from tests.tools.judged import Cluster
 
-pytestmark = pytest.mark.in_a_row
-
 
 def led():
     """Return a cluster in which server 0 has committed x=1 with server 1."""

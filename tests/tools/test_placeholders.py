@@ -6,7 +6,6 @@ from labtools.records.batch import CLIENT
 from labtools.rules.violations import Requirement
 from tests.tools.judged import Cluster
 
-pytestmark = pytest.mark.in_a_row
 SIGNED = [
     (f"uint64 {field}", f"int64 {field}")
     for field in ("prev_log_index", "last_log_index", "leader_commit", "term = 1;\n  string key")

@@ -17,7 +17,6 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.support.harness import load
 from tests.support.plain import compiled
 
-pytestmark = pytest.mark.slow
 TIMEOUT = 20  # s
 
 
@@ -120,7 +119,6 @@ def test_saves_are_kept_while_nodes_leave_as_others_join(ring):
     ring.check(first, ring.saved)
 
 
-@pytest.mark.ci
 def test_all_nodes_can_leave_at_once(ring):
     ring.leave(ring.join(4))
 

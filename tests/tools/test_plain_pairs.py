@@ -94,7 +94,6 @@ def test_lab_2_tells_the_primes(pair):
     assert composite == [15492810, 15522343, 1550784]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("workers_go_with", ["server", "client"])
 def test_lab_3_answers_both_commands(pair, workers_go_with):
     server, client = pair("3")
@@ -116,7 +115,6 @@ def test_lab_3_answers_both_commands(pair, workers_go_with):
         wait_until(functools.partial(is_answered, line, answer), answer)
 
 
-@pytest.mark.slow
 def test_lab_4_reverses_splits_and_streams(pair):
     server, client = pair("4")
     port = free_port()
@@ -127,7 +125,6 @@ def test_lab_4_reverses_splits_and_streams(pair):
     ask(asking, "isprime 3 10", "3 is prime\n10 is not prime")
 
 
-@pytest.mark.slow
 def test_lab_5_saves_gets_and_removes(pair):
     server, client = pair("5")
     port = free_port()
@@ -147,7 +144,6 @@ def test_lab_5_saves_gets_and_removes(pair):
     ask(asking, "find Kazan", "False, Kazan does not exist in node 24")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("lab", ["6", "6b"])
 def test_lab_6_names_its_leader_stores_and_sleeps(pair, tmp_path, lab):
     server, client = pair(lab)
@@ -192,7 +188,6 @@ def answers(client, port, line, wanted):
     wait_until(is_given)
 
 
-@pytest.mark.slow
 def test_lab_6b_shows_a_write_whose_leader_has_gone_to_sleep_at_once(three):
     _, ports, start = three
     client = start("client.py")
@@ -205,7 +200,6 @@ def test_lab_6b_shows_a_write_whose_leader_has_gone_to_sleep_at_once(three):
         answers(client, port, "getval river", "Volga")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("three", ["6c"], indirect=True)
 def test_two_clients_of_lab_6c_count_exactly_while_each_server_is_killed(three):
     servers, _, start = three
@@ -221,7 +215,6 @@ def test_two_clients_of_lab_6c_count_exactly_while_each_server_is_killed(three):
     ask(clients[0], "getval total", "30")
 
 
-@pytest.mark.slow
 def test_lab_6b_refills_a_follower_with_more_than_one_message_can_carry(three):
     servers, ports, start = three
     client = start("client.py")
@@ -233,7 +226,6 @@ def test_lab_6b_refills_a_follower_with_more_than_one_message_can_carry(three):
     answers(client, ports[2], "getval river", "Volga")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "lab, script, lines",
     [

@@ -6,8 +6,6 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.support.plain import compiled
 
-pytestmark = [pytest.mark.slow, pytest.mark.ci]
-
 
 @pytest.fixture
 def start(spawn, tmp_path, monkeypatch, lab):

@@ -12,7 +12,6 @@ from labtools.lab_folder import server_ports
 from tests.support.patches import EDITOR_S_CONSOLE
 from tests.support.plain import compiled
 
-pytestmark = pytest.mark.slow
 SERVERS = {
     "1": "server.py {0}",
     "2": "server.py {0}",
@@ -76,13 +75,11 @@ def test_a_config_may_have_comments_blank_lines_and_a_byte_order_mark(start):
     assert server.running and server_ports(config) == {0: start.port}
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("name, upto", [(name, 9) for name in SERVERS if name not in SILENT])
 def test_a_server_starts_in_the_console_of_an_editor(start, patched):
     start(env=patched(EDITOR_S_CONSOLE)).expect("Listening|assigned|The server starts")
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6"])
 def test_a_script_without_its_arguments_prints_its_usage(spawn, tmp_path, lab):
     for path in compiled(lab, tmp_path).glob("*.py"):
@@ -92,7 +89,6 @@ def test_a_script_without_its_arguments_prints_its_usage(spawn, tmp_path, lab):
             assert script.wait() == 1 and script.err == f"Usage: {command}\n"
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("name, upto", [("4", 9)])
 def test_the_client_of_lab_4_finds_a_server_that_was_down_for_long(spawn, start):
     client = spawn(start.folder / "client.py", f"127.0.0.1:{start.port}")

@@ -48,7 +48,6 @@ def test_a_server_leaves_its_port_free_on_other_addresses(spawn, tmp_path, lab, 
         other.bind(("127.0.0.2", port))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["фото.jpg", "photos/a.jpg"])
 def test_the_client_of_lab_1_tells_which_names_a_server_may_refuse(spawn, tmp_path, name):
     (tmp_path / "file").write_text("data")

@@ -2,10 +2,13 @@
 
 import socket
 
+import pytest
+
 from labtools.common.ports import free_port
 from tests.tools.commands import python
 
 
+@pytest.mark.slow
 def test_free_port_gives_each_port_once_and_to_one_process_only():
     ports = [free_port() for _ in range(500)]
     assert len(set(ports)) == 500

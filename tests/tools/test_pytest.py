@@ -12,7 +12,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time
 from tests.tools.commands import python
 
-pytestmark = [pytest.mark.slow, pytest.mark.ci]
+pytestmark = pytest.mark.slow
 # For each command line, print what conftest.py has made of it, and end before the collection.
 DECIDE = """
 import os, shlex, sys, pytest

@@ -1,12 +1,10 @@
 """The file that "Save page" writes of a real ring or cluster, in a browser."""
 
-import pytest
-
 from labtools.common.waiting import pass_time
 from tests.support import chromium
 from tests.support.live_page import HOSTILE
 
-pytestmark = [pytest.mark.slow, chromium.needs_browser()]
+pytestmark = chromium.needs_browser()
 
 
 def test_the_saved_file_needs_nothing_and_a_program_s_text_stays_text(open_page, tmp_path):
@@ -26,7 +24,6 @@ def test_the_saved_file_needs_nothing_and_a_program_s_text_stays_text(open_page,
         assert not page.value("document.querySelector('img, script, link, button')")
 
 
-@pytest.mark.ci
 def test_a_ring_is_saved_after_its_end_whatever_its_rpcs_and_fields_are_called(open_page, tmp_path):
     request = "message KeyRequest {"
     fields = "optional string remove = 8; optional string onsubmit = 9;"
@@ -42,7 +39,6 @@ def test_a_ring_is_saved_after_its_end_whatever_its_rpcs_and_fields_are_called(o
     assert not page.value("document.querySelector('form, script')")
 
 
-@pytest.mark.ci
 def test_a_long_paused_run_gives_the_same_file_before_and_after_its_end(open_page, tmp_path):
     page = open_page("lab5", count=2)
     page.shows("#rows", "assigned node_id=26")
@@ -68,7 +64,6 @@ def test_a_long_paused_run_gives_the_same_file_before_and_after_its_end(open_pag
     assert "assigned node_id=2," in page.text("#rows")
 
 
-@pytest.mark.ci
 def test_a_saved_ring_shows_its_faults_and_its_killed_and_paused_nodes(open_page, tmp_path):
     page = open_page("lab5", count=3)
     page.shows("#state .node", "^2 24 26$")

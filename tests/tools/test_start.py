@@ -22,7 +22,6 @@ from labtools.launcher import cli
 from labtools.sandbox.plain import kill_all
 from tests.lab05.example import EXAMPLE
 from tests.support.machine import needs_programs
-from tests.support.marks import one_row_now
 from tests.support.plain import compiled
 from tests.support.processes import leftovers
 
@@ -53,7 +52,6 @@ def children() -> set[str]:
     return {command for command in leftovers() if "lab0" in command}
 
 
-@pytest.mark.slow
 @pytest.mark.linux
 def test_a_ring_shows_each_line_with_its_name_and_ctrl_c_leaves_nothing_behind(start):
     before = children()
@@ -68,7 +66,6 @@ def test_a_ring_shows_each_line_with_its_name_and_ctrl_c_leaves_nothing_behind(s
     assert "no registry answers" not in ring.out and "exit status" not in ring.out
 
 
-@pytest.mark.slow
 def test_a_cluster_elects_a_leader_that_a_client_finds(spawn, start):
     cluster = start("cluster", 3)
     cluster.expect(r"^ *server \d \| I am a leader\. Term: \d")
@@ -87,7 +84,6 @@ def test_a_cluster_elects_a_leader_that_a_client_finds(spawn, start):
     assert not listens(start.port)
 
 
-@pytest.mark.slow
 @pytest.mark.linux
 def test_a_ring_a_cluster_and_their_pages_start_and_end_together(start):
     before = children()
@@ -105,7 +101,6 @@ def test_a_ring_a_cluster_and_their_pages_start_and_end_together(start):
     assert not children() - before
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("what, signum", [("ring", signal.SIGTERM), ("cluster", signal.SIGHUP)])
 @pytest.mark.linux
 def test_a_signal_at_any_moment_of_the_start_ends_everything(start, what, signum):
@@ -121,7 +116,6 @@ def test_a_signal_at_any_moment_of_the_start_ends_everything(start, what, signum
         assert process.err == "" and not children() - before
 
 
-@pytest.mark.slow
 def test_a_child_that_ends_by_itself_is_named_and_the_others_go_on(start):
     cluster = start("cluster", 3)
     pid = int(cluster.expect(r"server 1 \| process (\d+)")[1])
@@ -133,7 +127,6 @@ def test_a_child_that_ends_by_itself_is_named_and_the_others_go_on(start):
     assert cluster.wait() == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "what, stopped, ready",
     [("ring", "registry", "assigned node_id=26"), ("cluster", "server 0", "I am a leader")],
@@ -147,7 +140,6 @@ def test_ctrl_c_also_ends_a_child_that_was_stopped(start, what, stopped, ready):
     assert process.wait() == 0, process.transcript()
 
 
-@pytest.mark.slow
 @pytest.mark.linux
 @pytest.mark.parametrize(
     "command, ready, signum",
@@ -193,7 +185,6 @@ def test_only_a_later_ctrl_c_is_a_further_request(monkeypatch):
     assert counts == [1, 1, 1, 1, 2]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("what, taken, name", [("ring", 0, "registry"), ("cluster", 1, "server 1")])
 def test_a_taken_port_ends_everything_with_exit_1(spawn, what, taken, name):
     before = children()
@@ -217,7 +208,7 @@ def test_a_closed_terminal_ends_everything(start):
 
 @pytest.mark.parametrize(
     "arguments, reason",
-    one_row_now(
+    [
         (["rings"], "no command 'rings'"),
         (["watch", "lab5"], "need the full solutions"),
         (["ring", "-n", "0"], "-n"),
@@ -225,7 +216,7 @@ def test_a_closed_terminal_ends_everything(start):
         (["ring", "-m", "33"], "from 1 to 32"),
         (["cluster", "--port", "65535"], "--port"),
         (["watch", "--port", "65525"], "from 1 to 65524"),
-    ),
+    ],
 )
 def test_a_wrong_command_line_is_one_line_and_exit_2(spawn, arguments, reason):
     process = spawn_labs(spawn, *arguments)

@@ -13,7 +13,6 @@ from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.launcher import cli, rehearsal
 from tests.support.machine import needs_ipv6, needs_second_loopback
-from tests.support.marks import next_stage, one_now
 from tests.tools.watched import plain
 
 pytestmark = needs_second_loopback
@@ -55,6 +54,7 @@ def refusal(tmp_path, capsys, monkeypatch):
     return refusal
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--watch"]])
 @pytest.mark.parametrize(
     "hosts", ["127.0.0.1 127.0.0.1", "localhost 127.0.0.1", "0.0.0.0 127.0.0.2", "127.0.0.2 [::]"]
@@ -65,18 +65,21 @@ def test_two_servers_cannot_have_one_address(refusal, hosts, options):
     assert f"config.conf: servers 0 and 1 would share port {port}" in said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name, options", [("config.conf", ["--watch"]), ("Config.conf", [])])
 def test_servers_that_are_moved_to_one_host_need_a_port_each(refusal, name, options):
     said = refusal(config(free_port(), "127.0.0.2", "127.0.0.3"), *options, name=name)
     assert "all run on 127.0.0.1" in said
 
 
+@pytest.mark.slow
 def test_a_port_that_is_taken_on_the_server_s_host_is_refused(refusal):
     port = free_port()
     with socket.create_server(("127.0.0.2", port)):
         assert f"port {port} is taken" in refusal(config(port, "127.0.0.2"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("host", ["127.0.0.2", "no..name"])
 def test_a_host_that_this_machine_does_not_have_is_refused(refusal, monkeypatch, host):
     text = config(free_port(), host)
@@ -85,7 +88,6 @@ def test_a_host_that_this_machine_does_not_have_is_refused(refusal, monkeypatch,
     assert f"'{host}' is not an address of this machine" in refusal(text)
 
 
-@next_stage
 @pytest.mark.parametrize("host", ["127.0.0.2", pytest.param("[::1]", marks=needs_ipv6)])
 def test_one_port_serves_on_two_hosts(start, host):
     cluster = start(f"{SERVER}time.sleep(60)", config(free_port(), host, "127.0.0.3"))
@@ -93,7 +95,6 @@ def test_one_port_serves_on_two_hosts(start, host):
     assert "does not listen" not in cluster.out
 
 
-@next_stage
 def test_a_port_that_is_taken_on_another_host_does_not_matter(start):
     port = free_port()
     with socket.create_server(("127.0.0.1", port)):
@@ -118,7 +119,7 @@ sys.exit({status})
 """
 
 
-@pytest.mark.parametrize("status", one_now(0, 3))
+@pytest.mark.parametrize("status", [0, 3])
 def test_the_end_of_a_script_is_reported_and_frees_the_port_of_its_child(start, status):
     port = free_port()
     cluster = start(leaves_a_child(port, status), config(port, "127.0.0.1"))
@@ -127,7 +128,6 @@ def test_the_end_of_a_script_is_reported_and_frees_the_port_of_its_child(start, 
     wait_until(lambda: not listens(port), "the child to end")
 
 
-@next_stage
 def test_a_crash_is_reported_although_the_child_has_left_the_process_group(start):
     port = free_port()
     server = leaves_a_child(port, 3, "os.setpgid(child, child)")
@@ -140,12 +140,12 @@ def test_a_crash_is_reported_although_the_child_has_left_the_process_group(start
         child.kill()
 
 
-@pytest.mark.slow
 def test_the_page_shows_the_exit_status_of_a_script_that_leaves_a_child(watch, tmp_path):
     crash = "server.py", "    server.start()", "    os.system('sleep 60 &'); os._exit(3)"
     watch("cluster", plain(tmp_path, "lab6", crash), 1).shows("rows", "ended with status 3")
 
 
+@pytest.mark.slow
 def test_a_port_that_the_system_has_reserved_is_refused_with_a_way_out(refusal, monkeypatch):
     port = free_port()
     bind = socket.socket.bind

@@ -14,8 +14,9 @@ from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.launcher import cli
-from tests.support.marks import one_now
 from tests.support.releases import plain_of
+
+pytestmark = pytest.mark.slow
 
 # In place of a registry, a node or a server. It never flushes, and prints no line of the task.
 LISTENS = """
@@ -31,7 +32,7 @@ except KeyboardInterrupt:
 """
 
 
-@pytest.mark.parametrize("case", one_now(str, str.lower))
+@pytest.mark.parametrize("case", [str, str.lower])
 def test_a_ring_starts_in_order_and_ends_in_the_reverse(start, tmp_path, case):
     write_missing({case("Registry.py"): LISTENS, case("Node.py"): LISTENS}, tmp_path)
     port = free_port(count=3)
@@ -45,7 +46,7 @@ def test_a_ring_starts_in_order_and_ends_in_the_reverse(start, tmp_path, case):
     assert ended[-2:] == [f"node {port + 1}", "registry"]
 
 
-@pytest.mark.parametrize("is_sized", one_now(False, True))
+@pytest.mark.parametrize("is_sized", [False, True])
 def test_a_cluster_has_the_folder_s_configuration_unless_options_ask(start, tmp_path, is_sized):
     config_port = free_port()
     option_port = free_port()
@@ -57,7 +58,6 @@ def test_a_cluster_has_the_folder_s_configuration_unless_options_ask(start, tmp_
     assert (tmp_path / "config.conf").read_text() == f"7 127.0.0.1 {config_port}\n"
 
 
-@pytest.mark.slow
 def test_a_crash_at_the_start_is_shown_and_ends_all(start, tmp_path):
     write_missing({"Registry.py": LISTENS, "Node.py": "1 / 0"}, tmp_path)
     port = free_port(count=7)
@@ -67,7 +67,7 @@ def test_a_crash_at_the_start_is_shown_and_ends_all(start, tmp_path):
     assert f"node {port + 1} ended during its start; stopping all programs" in ring.out
 
 
-@pytest.mark.parametrize("again", [True, pytest.param(False, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("again", [True, False])
 def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_path, again):
     stubborn = "import os, signal\nfor n in 2, 15: signal.signal(n, signal.SIG_IGN)\n"
     write_missing({"server.py": f"{stubborn}os.system('sleep 60 &'){LISTENS}"}, tmp_path)
@@ -149,7 +149,6 @@ RINGS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("habit", RINGS)
 def test_a_ring_starts_with_the_habits_that_the_grader_knows(start, tmp_path, monkeypatch, habit):
     monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{free_port()}")
@@ -178,7 +177,6 @@ SERVERS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_sized", [False, True])
 @pytest.mark.parametrize("habit", SERVERS)
 def test_a_cluster_starts_with_the_habits_that_the_grader_knows(start, tmp_path, habit, is_sized):
@@ -194,7 +192,6 @@ def test_a_cluster_starts_with_the_habits_that_the_grader_knows(start, tmp_path,
     assert (tmp_path / "config.conf").read_text() == config
 
 
-@pytest.mark.slow
 def test_servers_that_ignore_the_configuration_keep_their_ports(start, tmp_path):
     port = free_port(count=2)
     write_missing({"server.py": serving(f"{port} + int(sys.argv[1])")}, tmp_path)
@@ -213,7 +210,6 @@ def test_a_signal_during_the_trial_leaves_no_script_running(start, tmp_path):
     assert cluster.wait() == 0 and not psutil.pid_exists(int(told.read_text()))
 
 
-@pytest.mark.slow
 def test_only_stubs_that_are_imported_and_missing_or_old_are_compiled(tmp_path):
     empty = 'syntax = "proto3";'
     write_missing({"a.proto": empty, "b.proto": empty, "server.py": "import a_pb2"}, tmp_path)
@@ -226,7 +222,6 @@ def test_only_stubs_that_are_imported_and_missing_or_old_are_compiled(tmp_path):
         lab_folder.compile_protos(tmp_path)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("release", ["", "fd99408"])
 @pytest.mark.parametrize("what, lab, count", [("ring", 5, 3), ("cluster", 6, 2)])
 def test_a_kit_runs_a_solved_starter(start, tmp_path, release, what, lab, count):

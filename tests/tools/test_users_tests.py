@@ -10,9 +10,9 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.support.edits import change, copy_to_edit
-from tests.support.marks import next_stage, one_row_now
 from tests.tools.commands import python
 
+pytestmark = pytest.mark.slow
 LAB = "lab02_tcp_threads"
 # Each line of the test would fail under one of our settings.
 USERS_TEST = """
@@ -72,7 +72,7 @@ def passed(done):
 
 @pytest.mark.parametrize(
     "home, cwd, arguments, expected",
-    one_row_now(
+    [
         ("grading", ".", "grading", "mine"),
         ("grading", ".", "tests/lab02 grading", "mine ours"),
         (".", ".", ".", "mine ours"),
@@ -80,7 +80,7 @@ def passed(done):
         ("tests/grading_scripts", ".", "tests/grading_scripts", "mine"),
         (LAB, LAB, "", "mine ours"),
         (f"{LAB}/checks", LAB, "checks", "mine"),
-    ),
+    ],
 )
 def test_a_user_s_test_has_none_of_our_settings(checkout, home, cwd, arguments, expected):
     write(checkout / home / "test_mine.py", USERS_TEST)
@@ -90,14 +90,12 @@ def test_a_user_s_test_has_none_of_our_settings(checkout, home, cwd, arguments, 
     assert ("pytest's usual settings" in done.stdout) == ("ours" in expected)
 
 
-@next_stage
 def test_a_user_s_test_in_a_lab_s_folder_can_import_the_lab(checkout):
     source = "import primes\ndef test_mine():\n    assert primes.is_prime(7)\n"
     write(checkout / LAB / "test_mine.py", source)
     assert passed(run_pytest(checkout, f"{LAB}/test_mine.py")) == ["mine"]
 
 
-@next_stage
 @pytest.mark.parametrize("home", ["grading", LAB])
 def test_a_user_s_package_may_be_named_tests(checkout, home):
     write(checkout / home / "tests/__init__.py", "PORT = 5555")
@@ -108,7 +106,6 @@ def test_a_user_s_package_may_be_named_tests(checkout, home):
     assert ("The project's tests are left out" in done.stdout) == (home == LAB)
 
 
-@next_stage
 @pytest.mark.parametrize("home, arguments", [("grading", "grading tests/lab02"), (LAB, LAB)])
 def test_such_a_package_runs_beside_ours(checkout, home, arguments):
     write(checkout / home / "tests/__init__.py")
@@ -116,7 +113,6 @@ def test_such_a_package_runs_beside_ours(checkout, home, arguments):
     assert passed(run_pytest(checkout, *arguments.split())) == ["mine", "ours"]
 
 
-@next_stage
 def test_the_tests_in_an_environment_within_a_lab_s_folder_are_not_the_user_s(checkout):
     write(checkout / LAB / "any_name/pyvenv.cfg")
     write(checkout / LAB / "any_name/lib/site-packages/test_package.py", "1 / 0")
@@ -124,7 +120,6 @@ def test_the_tests_in_an_environment_within_a_lab_s_folder_are_not_the_user_s(ch
     assert passed(done) == ["ours"] and "timeout: 600" in done.stdout
 
 
-@next_stage
 @pytest.mark.parametrize(
     "statement, options, complaint",
     [
@@ -141,7 +136,6 @@ def test_our_own_tests_are_judged_strictly(checkout, statement, options, complai
     assert done.returncode == 1 and complaint in done.stdout
 
 
-@next_stage
 def test_on_windows_our_tests_for_unix_are_skipped_but_not_the_user_s(checkout):
     change(checkout / "tests/conftest.py", 'if sys.platform == "win32" and', "if")
     write(checkout / "tests/mine/test_mine.py", "def test_mine(): pass")
@@ -159,8 +153,6 @@ def test_no_test_of_the_project_is_taken_for_a_user_s():
     assert [file for file in files if not is_ours(ROOT / file)] == []
 
 
-@pytest.mark.slow
-@pytest.mark.ci
 @pytest.mark.parametrize("path, count", [(".", 1), ("tests", 1), (LAB, 2)])
 def test_a_link_to_the_project_selects_the_same_tests(checkout, tmp_path_factory, path, count):
     slow_test = "import pytest\n@pytest.mark.slow\ndef test_slow(): pass"

@@ -9,7 +9,6 @@ from labtools.catalog import DURABILITY, plain_folder
 from labtools.datatypes.files import Unusable
 from labtools.grading.loader import known
 from tests.support.edits import change
-from tests.support.marks import next_stage
 from tests.tools.commands import labs, score
 
 
@@ -66,7 +65,7 @@ def test_a_mistake_is_named(vary, variation, complaint):
         known.load(vary(variation))
 
 
-@next_stage
+@pytest.mark.slow
 def test_our_checks_start_the_teacher_s_file_with_the_teacher_s_command_line(vary, tmp_path):
     lab = vary("Variation(1, {'file_is_saved': 10})", '{"server": "receiver.py --at PORT"}')
     source = (plain_folder(1) / "server.py").read_text().replace("argv[1]", "argv[2]")

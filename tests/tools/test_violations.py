@@ -6,8 +6,6 @@ from labtools.records.batch import CLIENT
 from labtools.rules.violations import Requirement
 from tests.tools.judged import Cluster
 
-pytestmark = pytest.mark.in_a_row
-
 
 @pytest.fixture
 def cluster():

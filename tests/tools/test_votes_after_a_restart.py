@@ -5,8 +5,6 @@ import pytest
 from labtools.rules.violations import Requirement
 from tests.tools.judged import Cluster
 
-pytestmark = pytest.mark.in_a_row
-
 
 def with_an_entry_of_term_2():
     cluster = Cluster()

@@ -13,8 +13,6 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.support.live_page import do
 from tests.tools.watched import KEEPS_ITS_LEADER, VOTES_TWICE, plain
 
-pytestmark = pytest.mark.slow
-
 
 def test_in_a_kit_the_client_uses_the_usual_ports_and_ctrl_c_ends_everything(watch, tmp_path):
     main(["kit", str(tmp_path / "kit"), "--labs", "6"])
@@ -174,7 +172,6 @@ def test_a_confirmed_read_of_a_deposed_leader_breaks_lab_6c(watch, tmp_path):
     run.shows("findings", f"of lab 6c is broken: .* GetVal.* at {old}.* must be .* left by")
 
 
-@pytest.mark.ci
 def test_a_candidate_that_forgets_its_own_vote_breaks_r4(watch, tmp_path):
     forgets = "server.py", "self.vote_for(self.id)", "self.voted_for = None; self.reset_timer()"
     # A leader would end the elections, perhaps before two candidates have shared a term.
@@ -284,8 +281,6 @@ def test_the_threads_of_delayed_calls_end_with_them(watch, tmp_path):
     wait_until(lambda: threads() < before + 30)
 
 
-@pytest.mark.ci
-@pytest.mark.alone
 def test_the_library_works_with_a_watched_cluster(watch):
     run = watch("cluster", None)
     run.shows("state", "follows.*follows")

@@ -22,8 +22,6 @@ from labtools.rules.raft_store import Store
 from labtools.rules.requests import sent
 from labtools.watching.ballots import Ballots
 
-pytestmark = pytest.mark.in_a_row
-
 
 @pytest.fixture(scope="module")
 def call(tmp_path_factory):

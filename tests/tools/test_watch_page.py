@@ -2,13 +2,11 @@
 
 import re
 
-import pytest
-
 from labtools.common.waiting import pass_time, wait_until
 from tests.support import chromium
 from tests.tools.watched import KEEPS_ITS_LEADER, PASSES_THE_ID, VOTES_TWICE
 
-pytestmark = [pytest.mark.slow, chromium.needs_browser()]
+pytestmark = chromium.needs_browser()
 
 
 def rejoins(page, lane, above):
@@ -137,7 +135,6 @@ def offered(page):
     return page.value(f"{buttons}.filter((b) => b.checkVisibility()).map((b) => b.textContent)")
 
 
-@pytest.mark.ci
 def test_a_click_on_a_node_of_the_large_ring_shows_its_actions(open_page):
     page = open_page("lab5", count=2)
     chromium.look(page.browser, 1280, 800)
@@ -202,7 +199,6 @@ def test_the_page_pauses_scrolls_back_zooms_and_shows_the_fields_of_a_call(open_
     assert page.value(height) == before
 
 
-@pytest.mark.ci
 def test_the_old_id_of_a_restarted_node_owns_its_keys_while_the_registry_lists_it(open_page):
     stays = "Node.py", "retry(self.fetch_arc)", "pass"  # Else it gives up its join, and leaves.
     page = open_page("lab5", stays, count=2)
@@ -218,7 +214,6 @@ def test_the_old_id_of_a_restarted_node_owns_its_keys_while_the_registry_lists_i
     assert "The registry still lists node 24" in page.text("#verdict")
 
 
-@pytest.mark.ci
 def test_after_a_kill_the_page_names_the_crash_as_the_reason_not_to_judge_a_key(open_page):
     page = open_page("lab5", count=2)
     page.shows("#verdict", "Nothing found")
@@ -234,7 +229,6 @@ def test_after_a_kill_the_page_names_the_crash_as_the_reason_not_to_judge_a_key(
     assert not re.search("settled|quotes", page.text("#verdict"))
 
 
-@pytest.mark.ci
 def test_a_restarted_registry_has_only_the_nodes_that_register_again(open_page):
     page = open_page("lab5", count=2)
     page.shows("#state .node", "^24 26$")
@@ -251,7 +245,6 @@ def test_a_restarted_registry_has_only_the_nodes_that_register_again(open_page):
     page.shows("#verdict", "drawn without former node 24, node 26")
 
 
-@pytest.mark.ci
 def test_the_newest_entries_of_wide_logs_are_in_view(open_page):
     page = open_page("lab6b", KEEPS_ITS_LEADER, count=2)
     chromium.look(page.browser, 1280, 800)
@@ -261,7 +254,6 @@ def test_the_newest_entries_of_wide_logs_are_in_view(open_page):
     assert page.is_in_view("#state [title='account_alice 1007']")
 
 
-@pytest.mark.ci
 def test_a_cut_text_is_marked_and_whole_under_the_mouse_and_a_delete_is_named(open_page):
     prints = "election.py", "server.start()", "server.start(); print('long ' * 80 + 'line')"
     page = open_page("lab6c", KEEPS_ITS_LEADER, prints)
@@ -305,7 +297,6 @@ def test_some_finds_lead_to_a_finger_that_passes_the_id(open_page):
     page.shows("#pause", "Follow the run")
 
 
-@pytest.mark.ci
 def test_a_request_shows_the_line_of_an_exception_and_a_restart_runs_the_fix(open_page):
     right = "self.values.get(request.key)"
     wrong = "self.values[request.key]"

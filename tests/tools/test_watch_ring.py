@@ -8,8 +8,6 @@ import pytest
 from labtools.common.waiting import pass_time, wait_until
 from tests.tools.watched import PASSES_THE_ID, plain
 
-pytestmark = pytest.mark.slow
-
 
 def test_a_quoted_key_does_not_end_the_judging_of_other_keys(watch, tmp_path):
     forgets = "Node.py", "self.texts[key] = request.text", "pass"
@@ -29,7 +27,6 @@ def test_a_registry_that_leaves_out_a_finger_breaks_r6(watch, tmp_path):
     run.shows("findings", r"R6 is broken: the registry's reply to node \d+ lacks its finger")
 
 
-@pytest.mark.ci
 def test_a_node_that_saves_every_key_itself_breaks_r9(watch, tmp_path):
     greedy = "Node.py", "if between(k, self.predecessor.id, self.me.id):", "if True:"
     run = watch("ring", plain(tmp_path, "lab5", greedy), count=2)
@@ -166,7 +163,6 @@ def test_a_dropped_node_owns_no_key_until_it_is_back(watch, fault):
     assert not run.text("findings")
 
 
-@pytest.mark.ci
 def test_the_old_id_of_a_restarted_node_leaves_the_ring_when_the_registry_drops_it(watch, tmp_path):
     adds = "self.nodes[node_id] = pb.Node(id=node_id, address="
     others = "(i, n) for i, n in self.nodes.items() if not n.address.endswith(f':{request.port}')"

@@ -91,14 +91,12 @@ def test_a_long_run_keeps_its_last_rows_and_a_page_gets_only_the_changed_ones():
     assert (first, [row.text for row in changed]) == (MAX_ROWS + 100, ["news"])
 
 
-@pytest.mark.slow
 def test_a_row_of_the_full_solution_has_the_task_s_fields_and_a_click_has_all(watch):
     run = watch("cluster", None)
     run.shows("rows", r"leader_commit=\d+ AppendEntries: server \d calls.*? directories: '")
     run.shows("rows", r"AppendEntries reply term=\d+ success=True AppendEntries: .*? delay: \d")
 
 
-@pytest.mark.slow
 def test_a_row_keeps_a_field_that_a_student_has_added_to_the_starter(watch, tmp_path):
     reply = "message AppendEntriesReply {"
     added = "raft.proto", reply, reply + " uint64 conflict_index = 3;"  # as in the full solution

@@ -6,7 +6,6 @@ from labtools.records.batch import CLIENT
 from labtools.rules.violations import Requirement
 from tests.tools.judged import Cluster
 
-pytestmark = pytest.mark.in_a_row
 X = {"term": 1, "key": "x", "value": "1"}
 NAMES_AN_INDEX = "message AppendEntriesReply {", "message AppendEntriesReply { uint64 last = 9;"
 PRE_VOTE = "message RequestVoteRequest {", "message RequestVoteRequest { bool pre_vote = 9;"

@@ -14,7 +14,6 @@ from tests.grading.scripted import write_rubric
 from tests.support import chromium
 from tests.support.edits import copy_to_edit
 from tests.support.links import broken_links
-from tests.support.marks import NEXT_STAGE
 from tests.tutorial.reader import Reader, as_in_a_clone
 
 BROWSER = chromium.needs_browser()
@@ -33,9 +32,9 @@ def chapters_of(kit):
     "lab",
     [
         1,
-        pytest.param(5, marks=[BROWSER, *NEXT_STAGE]),
-        pytest.param(6, marks=[BROWSER, *NEXT_STAGE, pytest.mark.alone]),  # It runs all checks.
-        pytest.param(REPLICATION, marks=[BROWSER, *NEXT_STAGE]),
+        pytest.param(5, marks=BROWSER),
+        pytest.param(6, marks=BROWSER),  # It runs all checks.
+        pytest.param(REPLICATION, marks=BROWSER),
     ],
     ids=slug,
 )
@@ -45,11 +44,10 @@ def test_a_chapter_runs_in_a_clone(request, spawn, tmp_path, lab):
     Reader(tmp_path, spawn, browser_for(request, chapter), variables).follow(chapter)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "lab",
     [
-        pytest.param(1, marks=pytest.mark.ci),
+        1,
         pytest.param(5, marks=BROWSER),
         pytest.param(6, marks=BROWSER),
         pytest.param(REPLICATION, marks=BROWSER),

@@ -4,9 +4,8 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
-from tests.support.marks import some_in_ci
 
-pytestmark = [pytest.mark.slow, pytest.mark.linux]
+pytestmark = pytest.mark.linux
 
 DROPPED = "asyncio.new_event_loop().run_until_complete"
 
@@ -38,7 +37,7 @@ def test_the_time_for_which_a_program_holds_up_its_event_loop_causes_no_timeout(
     """) == ["x"]
 
 
-@pytest.mark.parametrize("call", some_in_ci(["by_hand", DROPPED, "asyncio.run"], "by_hand"))
+@pytest.mark.parametrize("call", ["by_hand", DROPPED, "asyncio.run"])
 def test_a_loop_for_each_call_leaks_no_file(run, call):
     assert run(f"""
         import gc, os
@@ -50,7 +49,6 @@ def test_a_loop_for_each_call_leaks_no_file(run, call):
     """) == ["x True"]
 
 
-@pytest.mark.ci
 def test_a_client_recovers_from_an_outage_in_a_loop_that_was_closed_by_hand(run):
     assert run(
         """
@@ -69,7 +67,6 @@ def test_a_client_recovers_from_an_outage_in_a_loop_that_was_closed_by_hand(run)
     ) == ["after"]
 
 
-@pytest.mark.ci
 def test_the_loops_of_several_threads_share_a_client(run):
     assert run("""
         from concurrent.futures import ThreadPoolExecutor

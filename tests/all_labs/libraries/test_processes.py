@@ -5,11 +5,10 @@ from importlib.util import find_spec
 
 import pytest
 
-from tests.support.marks import some_in_ci
 from tests.support.namespaces import with_file
 from tests.support.packages import need
 
-pytestmark = [pytest.mark.slow, pytest.mark.linux]
+pytestmark = pytest.mark.linux
 
 
 def test_each_fork_of_an_unused_client_is_a_client_of_its_own(run, service):
@@ -48,7 +47,6 @@ def test_a_fork_beside_a_client_in_use_is_told_the_remedy_and_the_remedy_works(r
     assert parent == child == "x"
 
 
-@pytest.mark.ci
 def test_a_fork_waits_for_no_thread_while_a_client_or_another_channel_is_open(run):
     assert run("""
         import os
@@ -97,7 +95,6 @@ def test_a_fork_waits_for_the_threads_that_end_after_the_last_client(run):
     )
 
 
-@pytest.mark.ci
 def test_threads_make_their_first_clients_at_once(run):
     assert run("""
         from concurrent.futures import ThreadPoolExecutor
@@ -168,7 +165,7 @@ EACH_WAY_TO_CALL = """
 PATCHES = {"gevent.monkey": "patch_all", "eventlet": "monkey_patch"}
 
 
-@pytest.mark.parametrize("module", some_in_ci(PATCHES, "eventlet"))
+@pytest.mark.parametrize("module", PATCHES)
 def test_with_green_threads_an_operation_raises_and_does_not_hang(run, module):
     lines = run(EACH_WAY_TO_CALL, first_line=patching(module))
     assert ["use Client and AsyncClient in a process" in line for line in lines] == [True] * 3

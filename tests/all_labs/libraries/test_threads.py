@@ -63,6 +63,7 @@ def test_a_signal_handler_that_interrupts_a_wake_up_makes_one_of_its_own(inbox, 
     inbox.put(print)
 
 
+@pytest.mark.slow
 def test_work_that_is_cancelled_before_it_has_begun_does_nothing(background):
     async def work():
         raise AssertionError("it has begun")
@@ -75,6 +76,7 @@ def test_work_that_is_cancelled_before_it_has_begun_does_nothing(background):
         call.result()
 
 
+@pytest.mark.slow
 def test_the_error_of_work_whose_caller_has_gone_is_not_logged(background, caplog):
     async def work():
         raise LookupError("its caller has left by sys.exit")
@@ -85,6 +87,7 @@ def test_the_error_of_work_whose_caller_has_gone_is_not_logged(background, caplo
     assert "LookupError" not in caplog.text
 
 
+@pytest.mark.slow
 def test_each_thread_gets_its_own_results_and_errors_in_its_own_context(background):
     caller = contextvars.ContextVar("caller")
 
@@ -103,6 +106,7 @@ def test_each_thread_gets_its_own_results_and_errors_in_its_own_context(backgrou
     in_threads(call_often, range(8))
 
 
+@pytest.mark.slow
 def test_work_that_is_cancelled_raises_an_ordinary_exception(background):
     async def work():
         raise asyncio.CancelledError
@@ -111,6 +115,7 @@ def test_work_that_is_cancelled_raises_an_ordinary_exception(background):
         background.wait_for(work())
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs POSIX signals")
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit, TimeoutError, Exception])
 def test_a_signal_handler_that_raises_cancels_the_work_and_the_thread_goes_on(background, kind):

@@ -62,6 +62,7 @@ async def nothing():
     pass
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_first_call", [True, False])
 @pytest.mark.parametrize("kind", [TimeoutError, RuntimeError, Abort])
 def test_an_exception_at_any_point_of_a_call_arrives_unchanged_and_spares_later_calls(
@@ -84,6 +85,7 @@ def test_an_exception_at_any_point_of_a_call_arrives_unchanged_and_spares_later_
             break
 
 
+@pytest.mark.slow
 def test_an_exception_right_after_the_wake_up_cancels_the_work_in_its_own_thread():
     cancelled_in = []
     has_begun = threading.Event()
@@ -108,6 +110,7 @@ def test_an_exception_right_after_the_wake_up_cancels_the_work_in_its_own_thread
     background.close(nothing)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [TimeoutError, Abort])
 def test_an_exception_at_any_point_of_close_arrives_unchanged_and_a_second_close_works(kind):
     async def last():

@@ -7,7 +7,6 @@ import pytest
 from labtools.common.waiting import PATIENCE, wait_until
 
 pytestmark = pytest.mark.slow
-
 EMPTY_ENTRY = {"term": 1}
 WRITE = {"term": 1, "key": "x", "value": "1"}
 

@@ -4,12 +4,11 @@ import pytest
 
 from tests.designs.pipeline6c.test_harm import edit
 
-pytestmark = pytest.mark.slow
-
 # On a slow machine, no election may begin between two steps of a test.
 HELD_TIMER = edit("node.py", "self.sleep_until) + self.timeout", "self.sleep_until) + 600")
 
 
+@pytest.mark.slow
 def test_a_stale_file_handle_elects_a_leader_without_a_write(does_harm):
     def votes_against_a_committed_write(cluster):
         assert cluster.call("AppendEntries", term=1, leader_id=1, entries=[{"term": 1}]).success

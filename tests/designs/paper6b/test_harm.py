@@ -5,7 +5,6 @@ import threading
 import pytest
 
 pytestmark = pytest.mark.slow
-
 LONG_WAIT = 60  # s, for an event that must come
 
 

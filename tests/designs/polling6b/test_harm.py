@@ -7,7 +7,6 @@ import pytest
 from labtools.common.waiting import wait_until
 
 pytestmark = pytest.mark.slow
-
 PATIENT_CALLS = {"file": "calls.py", "old": "CALL_TIMEOUT = 1.0", "new": "CALL_TIMEOUT = 600"}
 PATIENT_WRITES = {"file": "server.py", "old": "COMMIT_TIMEOUT = 2.5", "new": "COMMIT_TIMEOUT = 600"}
 

@@ -37,7 +37,7 @@ from tests.semester.semesters.semester import (
     Semester,
 )
 from tests.semester.semesters.systems import Canvas, ClassList, Moodle
-from tests.support.marks import seeds
+from tests.support.seeds import seeds
 
 ON_TIME = NAMES[:3]
 
@@ -48,7 +48,7 @@ rosters = st.sampled_from(["new", "new", "same", "remembered"])
 imports = st.booleans()
 
 SETTINGS = settings(
-    max_examples=20,
+    max_examples=10,
     stateful_step_count=12,
     phases=[Phase.generate],  # Shrinking would take many minutes, and a semester is short.
     deadline=None,
@@ -260,6 +260,6 @@ class Steps(RuleBasedStateMachine, Semester):
         assert self.system.grades == {name: self.grade_of(name) for name in NAMES}
 
 
-@pytest.mark.parametrize("number", seeds(100))
-def test_the_rules_hold_in_twenty_semesters(number):
+@pytest.mark.parametrize("number", seeds(200))
+def test_the_rules_hold_in_ten_semesters(number):
     run_state_machine_as_test(seed(number)(lambda: Steps()), settings=SETTINGS)

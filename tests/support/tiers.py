@@ -1,0 +1,127 @@
+"""The two tiers of the suite, as a plugin of pytest. docs/project/testing.md has the rule.
+
+A test that starts a process or opens a socket has the marker `slow`, and this plugin fails one that
+lacks it. Each commit runs the other tests, and the slow ones that tests/real_tests.txt lists.
+"""
+
+import functools
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from labtools.catalog import LABS, ROOT
+
+TESTS = ROOT / "tests"
+# The folders of the suite. Any other test is a user's, and none of our settings apply to it.
+OF_LABS = (*(lab[:5] for lab in LABS), "windows")
+OF_TOOLS = (
+    *("all_labs", "checks", "commands", "designs", "grading", "harness", "sandbox", "semester"),
+    *("simulation", "tools", "tutorial"),
+)
+REAL_TESTS = (TESTS / "real_tests.txt").read_text("utf-8").splitlines()
+STARTING_FIXTURES = {"spawn", "shared", "shared_spawn", "browser"}
+
+
+@functools.cache
+def folder_of(path: Path) -> str | None:
+    """Return the name of the suite's folder that holds a path, or None for a user's path."""
+    real_path = path.resolve()  # pytest resolves no links, but ROOT does.
+    folders = (name for name in OF_LABS + OF_TOOLS if real_path.is_relative_to(TESTS / name))
+    return next(folders, None)
+
+
+def is_ours(node: pytest.Item | pytest.Collector) -> bool:
+    return folder_of(node.path) is not None
+
+
+def is_slow(item: pytest.Item) -> bool:
+    return item.get_closest_marker("slow") is not None
+
+
+def is_listed(item: pytest.Item) -> bool:
+    """Tell whether real_tests.txt has this case, its function, its file or its folder."""
+    function = item.nodeid.partition("[")[0]
+    file = item.nodeid.partition("::")[0]
+    folder = file.rpartition("/")[0]
+    return any(name in REAL_TESTS for name in (item.nodeid, function, file, folder))
+
+
+# Which tests run
+
+
+def has_filter(config: pytest.Config) -> bool:
+    return bool(config.option.keyword or config.option.markexpr or config.getoption("lf", False))
+
+
+def is_plain_run(config: pytest.Config) -> bool:
+    return config.args_source is pytest.Config.ArgsSource.TESTPATHS and not has_filter(config)
+
+
+def pytest_report_header(config: pytest.Config) -> str | None:
+    return "Only the labs; `pytest tests` also tests the tools." if is_plain_run(config) else None
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    if is_plain_run(config) and folder_of(collection_path) in OF_TOOLS:
+        return True
+    return None  # False would overrule pytest's own reasons, such as --ignore.
+
+
+def pytest_itemcollected(item: pytest.Function) -> None:
+    if is_ours(item) and STARTING_FIXTURES.intersection(item.fixturenames):
+        item.add_marker("slow")
+
+
+def pytest_collection_modifyitems(
+    session: pytest.Session, config: pytest.Config, items: list[pytest.Item]
+) -> None:
+    """Leave out the second tier, unless the command line names its file or has a filter."""
+    if has_filter(config):
+        return
+    selected, deselected = [], []
+    for item in items:
+        is_second_tier = is_ours(item) and is_slow(item) and not is_listed(item)
+        if is_second_tier and not session.isinitpath(item.path):
+            deselected.append(item)
+        else:
+            selected.append(item)
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = selected
+
+
+# A quick test stays in its process
+
+
+class OneProcess:
+    """Fails a quick test that starts a process other than protoc, or that opens a socket.
+
+    It does not see the sockets of gRPC and ZeroMQ, which Python does not open.
+    """
+
+    EVENTS = {"subprocess.Popen", "os.fork", "socket.bind", "socket.connect"}
+
+    def __init__(self) -> None:
+        self.is_watching = False
+
+    def audit(self, event: str, arguments: tuple) -> None:
+        if event in self.EVENTS and self.is_watching and "grpc_tools.protoc" not in str(arguments):
+            pytest.fail(f"A test that causes {event} needs @pytest.mark.slow.")
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Iterator[None]:
+        self.is_watching = is_ours(item) and not is_slow(item)
+        try:
+            return (yield)
+        finally:
+            self.is_watching = False
+
+    # Not the teardown, which may end what the slow tests of a file have shared.
+    pytest_runtest_setup = pytest_runtest_call
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    guard = OneProcess()
+    config.pluginmanager.register(guard)
+    sys.addaudithook(guard.audit)
