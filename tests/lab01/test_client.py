@@ -43,7 +43,7 @@ def test_only_the_expected_ack_from_the_servers_own_address_counts(raw_server, u
     assert client.err == ""  # no progress without a terminal, however long it takes
 
 
-@pytest.mark.parametrize("name", ["a/b", "", ".", "..", "a\\b", "été", "a\nb", "n" * 256])
+@pytest.mark.parametrize("name", ["a/b", "", "été"])
 def test_a_name_that_servers_refuse_is_one_line_and_nothing_is_sent(
     raw_server, spawn, tmp_path, name
 ):

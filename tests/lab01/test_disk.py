@@ -53,13 +53,12 @@ def test_uploads_to_a_disk_of_5_mb_per_second_succeed(
     assert all((folder / str(k)).read_bytes() == content for k in range(uploads))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("clients, size", [(1, 106_496), (2, 53_248), (20, 5_324), (500, 1_472)])
 def test_clients_share_the_receive_buffer_four_datagrams_each(clients, size):
-    endpoint = load(ROOT / "lab01_udp/endpoint.py").Endpoint("127.0.0.1", 0, 0.1)
-    with contextlib.closing(endpoint):
-        endpoint._room = 425_984  # what Linux gives by default
-        assert endpoint.fair_buf_size(clients) == size
+    module = load(ROOT / "lab01_udp/endpoint.py")
+    endpoint = object.__new__(module.Endpoint)  # without a socket
+    endpoint._room = 425_984  # what Linux gives by default
+    assert endpoint.fair_buf_size(clients) == size
 
 
 @pytest.mark.linux

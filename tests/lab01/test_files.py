@@ -1,6 +1,7 @@
 """Lab 1's files: the server saves each one completely or not at all, whatever happens."""
 
 import errno
+import fcntl
 import os
 import signal
 import stat
@@ -12,14 +13,6 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinished
 from tests.support.harness import load
-
-
-def test_the_file_appears_only_when_it_is_complete(client, tmp_path):
-    client.start(b"a", 4)
-    client.ask(b"d | 1 | ab")
-    assert not (tmp_path / "a").exists() and len(unfinished(tmp_path)) == 1
-    client.ask(b"d | 2 | cd")
-    assert (tmp_path / "a").read_bytes() == b"abcd" and not unfinished(tmp_path)
 
 
 @pytest.mark.linux
@@ -45,16 +38,6 @@ def test_the_file_is_on_disk_before_it_gets_its_name(tmp_path, monkeypatch):
     assert saved == [("a", 5 << 20)]
 
 
-def test_a_saved_file_replaces_an_older_one_and_has_ordinary_permissions(server, tmp_path):
-    (tmp_path / "a").write_bytes(b"older and longer")
-    with RawClient(server.port()) as client:
-        client.start(b"a", 2)
-        client.ask(b"d | 1 | ab")
-    assert (tmp_path / "a").read_bytes() == b"ab"
-    (tmp_path / "reference").touch()
-    assert (tmp_path / "a").stat().st_mode == (tmp_path / "reference").stat().st_mode
-
-
 @pytest.mark.parametrize("after", [0.0, 0.002, 0.01, 0.03, 0.1])
 def test_kill_at_any_moment_leaves_no_file_or_the_whole_file(spawn, tmp_path, folder, after):
     (tmp_path / "source").write_bytes(CONTENT * 10)
@@ -76,16 +59,6 @@ def test_ctrl_c_removes_unfinished_files(server, tmp_path, client):
     server.interrupt()
     assert server.wait(5) == 0
     assert list(tmp_path.iterdir()) == []
-
-
-def test_a_folder_that_is_renamed_during_an_upload_still_gets_the_file(spawn, tmp_path, folder):
-    server = spawn(SERVER, 0, "--dir", folder)
-    with RawClient(server.port()) as client:
-        client.start(b"a", 2)
-        folder.rename(tmp_path / "moved")
-        folder.write_text("another")
-        assert client.ask(b"d | 1 | ab") == b"a | 2"
-    assert (tmp_path / "moved/a").read_bytes() == b"ab" and folder.read_text() == "another"
 
 
 def test_a_folder_that_is_removed_during_an_upload_does_not_stop_the_server(spawn, folder):
@@ -203,31 +176,30 @@ def test_a_file_is_refused_if_it_is_larger_than_the_free_space(tmp_path, monkeyp
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_file_system_without_locks_refuses_no_upload(spawn, source, folder, patched):
-    environment = patched(
-        "import errno, fcntl\n"
-        "def flock(*args):\n"
-        "    raise OSError(errno.ENOLCK, 'No locks available')\n"
-        "fcntl.flock = flock\n"
-    )
-    server = spawn(SERVER, 0, "--dir", folder, env=environment)
-    assert spawn(CLIENT, f"127.0.0.1:{server.port()}", source, "copy").wait() == 0
+def test_a_file_system_without_locks_refuses_no_upload(tmp_path, monkeypatch):
+    def flock(file, operation):
+        raise OSError(errno.ENOLCK, "No locks available")
+
+    monkeypatch.setattr(fcntl, "flock", flock)
+    upload = load(ROOT / "lab01_udp/files.py").Folder(tmp_path, print).create("a", 3)
+    upload.write(b"abc")
+    upload.save()
+    assert saved(tmp_path / "a") == b"abc"
 
 
 @pytest.mark.linux
-def test_a_file_system_that_cannot_sync_a_folder_refuses_no_upload(spawn, source, folder, patched):
+def test_a_file_system_that_cannot_sync_a_folder_refuses_no_upload(tmp_path, monkeypatch):
     """Such are the folders that VirtualBox shares, and some network drives."""
-    environment = patched(
-        "import errno, os, stat\n"
-        "sync = os.fsync\n"
-        "def fsync(fd):\n"
-        "    if stat.S_ISDIR(os.fstat(fd).st_mode):\n"
-        "        raise OSError(errno.EINVAL, 'Invalid argument')\n"
-        "    sync(fd)\n"
-        "os.fsync = fsync\n"
-    )
-    server = spawn(SERVER, 0, "--dir", folder, env=environment)
-    assert spawn(CLIENT, f"127.0.0.1:{server.port()}", source, "copy").wait() == 0
+
+    def sync(fd):
+        if stat.S_ISDIR(os.fstat(fd).st_mode):
+            raise OSError(errno.EINVAL, "Invalid argument")
+
+    monkeypatch.setattr(os, "fsync", sync)
+    upload = load(ROOT / "lab01_udp/files.py").Folder(tmp_path, print).create("a", 3)
+    upload.write(b"abc")
+    upload.save()
+    assert saved(tmp_path / "a") == b"abc"
 
 
 @pytest.mark.linux

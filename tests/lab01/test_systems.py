@@ -84,7 +84,6 @@ def test_the_server_starts_where_the_system_refuses_its_buffers(monkeypatch):
     assert endpoint.port
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "spec_dst, addr", [("0.0.0.0", "10.0.0.7"), ("10.0.0.7", "10.0.0.255")], ids=["macOS", "Linux"]
 )
@@ -93,6 +92,7 @@ def test_an_answer_comes_from_the_address_of_this_host_that_was_asked(monkeypatc
         return struct.pack("i4s4s", interface, *map(socket.inet_aton, addresses))
 
     control = [(0, 0, in_pktinfo(2, spec_dst, addr))]
+    monkeypatch.setattr(socket.socket, "bind", lambda *_: None)
     monkeypatch.setattr(socket.socket, "recvmsg", lambda *_: (b"", control, 0, ("10.0.0.9", 9)))
     endpoint = load(ROOT / "lab01_udp/endpoint.py").Endpoint("0.0.0.0", 0, 1.0)
     *_, pktinfo = endpoint.receive(100)

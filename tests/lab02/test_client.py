@@ -208,6 +208,11 @@ def test_a_reply_in_utf8_is_printed_as_text_also_if_a_letter_comes_in_two_parts(
     assert printed_for(reply[:3], reply[3:]) == ["7 простое"]
 
 
+def test_control_characters_of_a_reply_are_escaped(printed_for):
+    lines = printed_for(b"\x1b]0;mine\x07\xff\xc2\x9b 7 is prime\r\n")
+    assert lines == [r"\x1b]0;mine\x07\xff\x9b 7 is prime"]
+
+
 def test_other_bytes_and_unicode_controls_are_escaped(printed_for):
     assert printed_for(b"7 \xff is\xe2\x80\xae prime\n") == [r"7 \xff is\u202e prime"]
 

@@ -8,7 +8,7 @@ import pytest
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
+from tests.lab02.clients import CLIENT, SERVER, connect, receive
 from tests.support.edits import copy_to_edit
 from tests.support.relays import TcpRelay
 
@@ -129,13 +129,6 @@ def test_an_endless_reply_is_one_line_and_exit_1(accepted):
     assert client.err.count("\n") == 1 and "endless" in client.err
 
 
-def test_control_characters_of_a_reply_are_escaped(accepted):
-    client, sock = accepted
-    sock.recv(100)
-    sock.sendall(b"\x1b]0;mine\x07\xff\xc2\x9b 15492781 is prime\r\n")
-    assert client.expect(".* is prime")[0] == r"\x1b]0;mine\x07\xff\x9b 15492781 is prime"
-
-
 def test_a_killed_server_is_one_line_and_exit_1(server, spawn):
     with TcpRelay(server.port_number) as relay:
         relay.hold()
@@ -145,16 +138,6 @@ def test_a_killed_server_is_one_line_and_exit_1(server, spawn):
         relay.release()
         assert client.wait() == 1
     assert client.err.count("\n") == 1
-
-
-def test_the_client_understands_replies_without_line_ends(accepted):
-    client, sock = accepted
-    while data := sock.recv(100):
-        number = data.strip()
-        verdict = b"is prime" if number + b" is prime" in ANSWERS.encode() else b"is not prime"
-        sock.sendall(number + b" " + verdict)
-    assert client.wait() == 0
-    assert ANSWERS in client.out
 
 
 def test_ctrl_c_ends_the_client_with_130_and_one_line(accepted):

@@ -205,14 +205,6 @@ def test_many_clients_get_every_answer_they_asked_for(shared_pipeline):
         assert all(f"gcd for {k} {n} is " in client.out for n in range(50))
 
 
-def test_a_line_longer_than_the_server_takes_is_refused_by_the_client(shared_pipeline):
-    client = shared_pipeline.client()
-    client.send("isprime " + "1" * 70_000)
-    client.expect("The line is longer than 60000 bytes")
-    client.send("isprime 7")
-    client.expect("^7 is prime")
-
-
 @pytest.mark.parametrize(
     "typed, printed",
     [

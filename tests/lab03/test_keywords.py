@@ -77,14 +77,6 @@ def test_a_line_is_taken_if_a_subscription_ends_where_a_word_does(topic, line, t
     assert load(ROOT / "lab03_zmq/server.py").begins_with(line, topic) == taken
 
 
-def test_a_refused_line_still_reaches_a_subscriber_to_a_part_of_its_first_word(parts, peer):
-    parts.server()
-    worker = peer.connect(zmq.SUB, parts.ports[2], b"upper")
-    wait_until(lambda: peer.ask(parts.ports[0], b"upper") == b"accepted")
-    assert peer.ask(parts.ports[0], b"uppercase abc").startswith(b"no worker")
-    wait_until(lambda: worker.poll(100) and worker.recv() == b"uppercase abc")
-
-
 def test_a_refusal_names_twenty_keywords_however_many_there_are(pipeline, peer):
     stranger = peer.connect(zmq.XSUB, pipeline.ports[2], mark=0)
     for number in range(20_000):

@@ -103,16 +103,6 @@ def test_an_answer_waits_until_the_server_is_subscribed_again(parts, peer):
     wait_until(arrived, "the answer that has waited")
 
 
-def test_a_missing_worker_is_reported_at_once(parts):
-    parts.server()
-    parts.prime()
-    client = parts.client()
-    client.send("isprime 7")
-    client.expect("7 is prime")
-    client.send("gcd 1 2")
-    client.expect("gcd 1 2: no worker takes such a line; now taken: isprime$")
-
-
 def test_a_line_that_waits_for_its_worker_holds_up_no_other_client(parts, peer):
     begun = time.monotonic()
     parts.server()

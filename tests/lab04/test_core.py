@@ -2,6 +2,7 @@
 
 from collections import deque
 from types import SimpleNamespace
+from unittest import mock
 
 import grpc
 import pytest
@@ -118,13 +119,13 @@ def test_a_call_is_made_three_times_with_a_short_pause(world):
 
 
 @pytest.fixture
-def asking():
+def asking(monkeypatch):
+    monkeypatch.setattr(client.rpc, "open_channel", mock.Mock())
     asking = client.Client("host:1", terminal=False)
     asking.show = lambda text: None
     return asking
 
 
-@pytest.mark.slow
 def test_a_long_text_has_as_much_more_time_as_it_needs_at_100_kb_a_second(asking):
     """In both directions: a text of 1 MB, and a reply as long."""
     timeouts = []
@@ -138,7 +139,6 @@ def test_a_long_text_has_as_much_more_time_as_it_needs_at_100_kb_a_second(asking
     assert timeouts == [5.0, 25.0]
 
 
-@pytest.mark.slow
 def test_a_stream_has_the_time_of_all_its_answers_and_of_its_end(asking):
     timeouts = []
     asking.stub = SimpleNamespace(

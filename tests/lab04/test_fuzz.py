@@ -11,8 +11,6 @@ from labtools.catalog import ROOT
 from tests.support.fuzzing import given, st
 from tests.support.harness import load
 
-pytestmark = pytest.mark.slow
-
 client, server = load(ROOT / "lab04_grpc/client.py"), load(ROOT / "lab04_grpc/server.py")
 messages = client.messages
 # White space, quotes, control characters, a digit that is not ASCII, and an emoji.
@@ -44,6 +42,7 @@ class Stub:
 def run(line):
     """Return what the client prints for a line, and whether it ends."""
     with pytest.MonkeyPatch.context() as patch, contextlib.redirect_stdout(io.StringIO()) as out:
+        patch.setattr(client.rpc, "open_channel", lambda address: None)
         patch.setattr(client.services, "TextToolsStub", Stub)
         ended = client.Client("server", terminal=False).obey(line)
     return out.getvalue(), ended
