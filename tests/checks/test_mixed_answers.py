@@ -120,15 +120,15 @@ def check_with(scene, monkeypatch):
     scene.known(Habits).takes_lines = True
     scene.known(Habits).served = ["isprime"]
     monkeypatch.setattr(peers, "SERVER", SimpleNamespace(listen=lambda scene, port: None))
+    # The fake server needs no port, and looking for a free one opens a socket.
+    monkeypatch.setattr("labtools.harness.scene.free_port", lambda kind: 0)
     return run
 
 
-@pytest.mark.slow
 def test_a_server_that_is_wrong_only_about_lists_mixes_no_answers(check_with):
     check_with(lambda lane, numbers: [sentence(numbers[-1])])
 
 
-@pytest.mark.slow
 def test_a_server_that_mixes_only_open_streams_has_no_excuse(check_with):
     lanes = []
 
@@ -142,7 +142,6 @@ def test_a_server_that_mixes_only_open_streams_has_no_excuse(check_with):
     assert failed.value.notes.set_up_by is None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "words, excuses",
     [(slice(None), ["each_number_has_an_answer_in_order"]), (slice(1, None), None)],

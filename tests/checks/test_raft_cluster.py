@@ -36,9 +36,10 @@ def random_call(scene, services, rng, began):
     return SimpleNamespace(name=name, term=term, sender=sender, began=began, counts=counts)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
-def test_only_the_own_requests_of_this_cluster_s_servers_count(scene, services, seed):
+def test_only_the_own_requests_of_this_cluster_s_servers_count(scene, services, seed, monkeypatch):
+    # No server starts, and looking for a free port opens a socket.
+    monkeypatch.setattr(scene, "port", lambda number, kind: number)
     rng = random.Random(seed)
     for _ in range(5):
         random_call(scene, services, rng, began=0)  # of an earlier cluster

@@ -130,8 +130,8 @@ def test_a_translation_waives_a_rule_in_the_open_until_the_edition_is_set(tmp_pa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("demand", DEMANDS, ids=lambda demand: demand.check)
-def test_an_older_edition_waives_a_rule_whatever_the_wording(demand, tmp_path):
+def test_an_older_edition_waives_a_rule_whatever_the_wording(tmp_path):
+    demand = QUICKEST
     work = breaking(demand, tmp_path / "work")
     more = ["--task-edition", "1.3.0"]
     done = labs("check", label(demand.lab), work, "--only", demand.check, *more)

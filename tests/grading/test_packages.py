@@ -2,16 +2,12 @@
 
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from labtools.grading.commands import cli
 from labtools.grading.submissions import Unusable
-
-FAKE_UV = """#!/bin/sh
-while [ "$1" != --target ]; do before="$before $1"; shift; done
-echo "$before" > "$2/$3"
-"""
 
 
 @pytest.fixture(autouse=True)
@@ -20,13 +16,16 @@ def no_pip(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
 
 
-@pytest.mark.slow
-def test_uv_installs_for_this_python(tmp_path):
-    (tmp_path / "uv").write_text(FAKE_UV)
-    (tmp_path / "uv").chmod(0o755)
+def test_uv_installs_for_this_python(tmp_path, monkeypatch):
+    (tmp_path / "uv").touch(0o755)
+    run = Mock(return_value=Mock(returncode=0))
+    monkeypatch.setattr(cli.subprocess, "run", run)
     with cli.installed(["sympy"]) as site:
-        called = Path(site, "sympy").read_text()
-    assert called.startswith(" pip install ") and f" --python {sys.executable} " in called
+        program, *options, target, package = run.call_args.args[0]
+    assert Path(program).name == "uv"
+    assert options[:2] == ["pip", "install"]
+    assert options[options.index("--python") + 1] == sys.executable
+    assert (options[-1], Path(target).resolve(), package) == ("--target", Path(site), "sympy")
 
 
 def test_without_uv_the_error_names_the_way_out():

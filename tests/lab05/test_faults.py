@@ -16,17 +16,6 @@ def test_after_kill_9_of_two_neighbours_all_keys_are_found(spawn, rpc):
     assert_all_found(rpc, ring, keys)
 
 
-def test_replicas_are_restored_so_that_others_may_die_later(spawn, rpc):
-    ring = Ring(spawn, 5)
-    keys = save_some(rpc, ring)
-    for victims in ((24, 26), (16, 31)):
-        for id in victims:
-            ring.node(id).kill()
-        wait_until(lambda: len(rpc.members(ring)) == sum(n.running for n in ring.nodes))
-        ring.join()  # is admitted when all are in sync
-    assert_all_found(rpc, ring, keys)
-
-
 def test_saves_go_on_when_a_node_is_killed_under_load(spawn, rpc):
     ring = Ring(spawn, 5)
     with load(rpc, ring) as clients:

@@ -15,7 +15,6 @@ from tests.support.balancers import Balancer
 from tests.support.readers import read_across
 from tests.support.relays import TcpRelay
 
-pytestmark = pytest.mark.slow
 KEYS = [f"key {number}" for number in range(40)]
 
 
@@ -45,7 +44,7 @@ def test_wrong_arguments_are_refused_before_anything_is_sent():
             chord_client.Client(address)
     with pytest.raises(ValueError, match="timeout"):
         chord_client.Client("[::1]:5000", timeout=0)
-    with chord_client.Client(f"127.0.0.1:{free_port()}") as ring:
+    with chord_client.Client("registry.invalid:5000") as ring:
         for key in ("", "\udcff"):
             with pytest.raises(ValueError):
                 ring.save(key, "text")
@@ -53,6 +52,7 @@ def test_wrong_arguments_are_refused_before_anything_is_sent():
             ring.save("key", b"text")
 
 
+@pytest.mark.slow
 def test_without_a_registry_a_save_has_certainly_not_happened():
     ring = chord_client.Client(f"127.0.0.1:{free_port()}", timeout=1)
     with ring, pytest.raises(ConnectionError, match="no registry answers at 127.0.0.1"):

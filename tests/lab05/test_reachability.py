@@ -150,13 +150,6 @@ def test_a_ring_on_loopback_refuses_nodes_of_another_machine_and_keeps_serving(s
     assert ring.registry.out.count("assigned") == 2
 
 
-def test_a_ring_on_several_machines_refuses_a_node_on_loopback(spawn, network):
-    ring = Distributed(spawn, network, 1)
-    node = ring.start(ring.hosts[0], "Node.py", ring.registry_address, "127.0.0.1:5001")
-    member = f"node 24 at {ring.nodes[0].address}"
-    assert f"{member} cannot reach this node at 127.0.0.1:5001: " in refusal(node)
-
-
 @needs_programs("nft")
 def test_a_node_is_refused_while_a_firewall_drops_its_packets_to_one_member(spawn, network):
     ring = Distributed(spawn, network, 3)

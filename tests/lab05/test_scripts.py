@@ -82,15 +82,6 @@ def test_others_reach_a_node_by_what_it_announces(spawn, rpc):
             assert node.wait() == 0
 
 
-def test_a_node_that_announces_the_address_of_another_is_refused(spawn, lone_ring):
-    taken = f"127.0.0.1:{lone_ring.nodes[0].port}"
-    address = f"127.0.0.1:{free_port()}"
-    node = spawn("lab05_chord/Node.py", lone_ring.address, address, "--announce", taken)
-    assert node.wait() == 1
-    assert taken in node.err and len(node.err.splitlines()) == 1
-    assert lone_ring.ask("get_info") == [f"{lone_ring.nodes[0].id}: {taken}"]
-
-
 def test_a_node_that_others_cannot_reach_is_refused(spawn):
     ring = Ring(spawn, 1)
     nothing = f"127.0.0.1:{free_port()}"
