@@ -14,7 +14,7 @@ INSTALLED := $(VENV)/lib/installed
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: venv demo ring cluster watch browser wine test test-ci test-release test-slow test-install test-all test-bare test-lossy test-mac test-mac-all test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers zoo pictures clean help
+.PHONY: venv demo ring cluster watch browser wine test test-quick test-real test-changed test-slow test-release test-install test-all test-bare test-lossy test-mac test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers zoo pictures clean help
 
 # In a terminal, `. .venv/bin/activate` then gives the packages and `labs`.
 ## Install all packages into .venv; plain `make` does this
@@ -35,29 +35,34 @@ demo: $(INSTALLED)-demo
 ring cluster watch: venv
 	@$(RUN) -m labtools $@$(if $(N), -n $(N))$(if $(M), -m $(M))
 
-## The labs and one run of each command, as plain `pytest`
+## Each lab's assignment on its real scripts, as plain `pytest`
 test: venv
 	$(RUN) -m pytest
 
-# Many of these tests only wait, so more run at once than in test-slow. But that load starves the
-# timers of Raft, and the grader then takes several times as long for all checks of a lab. So these
-# run first, one by one. That also compiles the test files once, and not in each worker.
-## The tests that .ci/run adds to `make test` for every commit
-test-ci: venv $(INSTALLED)-for-semester
-	$(RUN) -m pytest -m "slow and ci and alone" -n 0
-	$(RUN) -m pytest -m "((further and not slow) or (slow and ci)) and not alone" -n 6
+# One for each processor. More would starve the labs' timers.
+WORKERS := -n logical --maxprocesses 8 --dist worksteal
+## All tests that start no process
+test-quick: venv $(INSTALLED)-for-semester
+	$(RUN) -m pytest tests -m "not slow" $(WORKERS)
+
+## One real run of each command, sandbox, page and stored format
+test-real: venv
+	$(RUN) -m pytest @tests/real_tests.txt
+
+SINCE := HEAD
+## The slow tests of the folders that have changed: SINCE=main
+test-changed: venv $(INSTALLED)-for-semester
+	$(RUN) -m tests.changed $(SINCE) $(WORKERS)
+
+FOLDERS := tests
+## All slow tests, or those in FOLDERS=tests/lab05
+test-slow: venv $(INSTALLED)-for-semester
+	$(RUN) -m pytest $(FOLDERS) -m slow $(WORKERS)
 
 PARTS :=
 ## All that .ci/run leaves out, or PARTS="labs grading"
 test-release:
 	@bash .ci/run release $(PARTS)
-
-# Many of these tests compute, so six at once would starve the labs' timers.
-MARKS := slow
-FOLDERS :=
-## All slow tests, or those in FOLDERS=tests/lab05
-test-slow: venv $(INSTALLED)-for-semester
-	$(RUN) -m pytest -m "$(MARKS)" -n 3 $(FOLDERS)
 
 FROM ?= wheel
 ## Build the package and try it: FROM="wheel sdist git"
@@ -66,47 +71,32 @@ test-install: venv
 
 ## The whole suite
 test-all: venv $(INSTALLED)-for-semester
-	$(RUN) -m pytest -m "slow or not slow" -n 3
-
-CORES := tests/lab0*/test_core.py \
-	$(addprefix tests/lab01/test_,messages.py fuzz.py sessions.py) \
-	$(addprefix tests/lab05/test_,registry.py registry_restarts.py place.py rules.py node.py) \
-	$(addprefix tests/lab06/test_,replication.py storage.py) \
-	tests/all_labs/test_folders.py::test_a_copy_of_the_folder_elsewhere_runs_from_anywhere
+	$(RUN) -m pytest tests -m "slow or not slow" $(WORKERS)
 
 # A new environment each time, with pytest and the labs' packages. The whole suite must load there.
 # The constraints are not requirements.txt, because pip would install all that its `-r` line names.
-BARE ?= $(CORES)
 LAB_PACKAGES := pyzmq grpcio grpcio-tools protobuf
-## The cores, or BARE=tests, with only five packages
+## The tests of a commit that need only pytest and the labs' packages
 test-bare:
 	$(PYTHON) -m venv --clear .venv-bare
 	.venv-bare/bin/python -m pip install --quiet --disable-pip-version-check --no-compile \
 		$(WHEELS_ONLY) --constraint labtools/requirements.txt $(LAB_PACKAGES) pytest
-	.venv-bare/bin/python -m pytest -qq --collect-only -m "slow or not slow" -W error::pytest.PytestWarning
-	.venv-bare/bin/python -m pytest -q $(BARE)
+	.venv-bare/bin/python -m pytest -q tests -W error::pytest.PytestWarning
 
 LOSS ?= 2
 LOSSY ?= tests/lab01 tests/lab05 tests/lab06
 OWN_NETWORK := unshare --net $(if $(filter-out 0,$(shell id -u)),--map-root-user)
 ## Labs 1, 5 and 6 with LOSS=2 % of packets lost (Linux)
 test-lossy: venv
-	$(OWN_NETWORK) $(RUN) -m tests.support.namespaces $(LOSS) $(RUN) -m pytest $(LOSSY)
+	$(OWN_NETWORK) $(RUN) -m tests.support.namespaces $(LOSS) $(RUN) -m pytest $(LOSSY) -m slow $(WORKERS)
 
-# One run of each command, and tests that need addresses, /proc or stubs.
-MAC_TESTS ?= tests/commands tests/harness/test_scene.py \
-	tests/all_labs/test_addresses.py tests/all_labs/test_stubs.py
-MAC_LABS ?= 2
+MAC_LABS ?= 1 2 3 4 5 6 6b 6c
 ON_A_MAC := $(RUN) -m tests.mac
 PRINT_PLAIN_FOLDER := $(RUN) -c 'import sys, labtools.catalog; print(labtools.catalog.plain_folder(sys.argv[1]))'
-## A short suite and lab 2's checks on an imitated Mac (Linux)
+## The tests of a commit, and each lab's checks, on an imitated Mac (Linux)
 test-mac: venv
-	$(ON_A_MAC) -m pytest -q -m "not slow" -p no:cacheprovider $(MAC_TESTS)
+	$(ON_A_MAC) -m pytest -q -p no:cacheprovider tests
 	for lab in $(MAC_LABS); do $(ON_A_MAC) -m labtools check $$lab "$$($(PRINT_PLAIN_FOLDER) $$lab)" || exit; done
-
-## The same with all but the slow tests, and every lab's checks
-test-mac-all:
-	@$(MAKE) --no-print-directory test-mac MAC_TESTS=tests MAC_LABS="1 2 3 4 5 6 6b 6c"
 
 SEEDS ?= 10000
 SERVER_SEEDS ?= 1000
@@ -199,7 +189,7 @@ lint: venv
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
 	$(VENV)/bin/lint-imports --no-cache --no-logo
-	$(RUN) -m pytest -q -n 0 tests/all_labs/test_imports.py
+	$(RUN) -m pytest -q tests/all_labs/test_imports.py
 	@$(call mypy,$(filter-out lab0% labtools/course/examples/%,$(TYPED)))
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))

@@ -79,16 +79,22 @@ class NeedsUnix(pytest.File):
         )
 
 
-def pytest_collect_directory(path, parent):
-    folder = folder_of(path)
-    if folder not in (None, "lab01", "lab02"):
+def pytest_collectstart(collector):
+    if folder_of(collector.path) not in (None, "lab01", "lab02"):
         require_packages_of_labs()
-    if MISSING & TOOLS and folder in (*OF_TOOLS, "windows") and folder != "all_labs":
+
+
+def pytest_collect_directory(path, parent):
+    needs_tools = folder_of(path) in {*OF_TOOLS, "windows"} - {"all_labs"}
+    if needs_tools and MISSING & TOOLS:
         return NeedsTools.from_parent(parent, path=path)
     return None
 
 
 def pytest_pycollect_makemodule(module_path, parent):
+    if not is_ours(parent):
+        # A user's test can import the files in tests/, as it could without our __init__.py.
+        sys.path.append(str(tiers.TESTS))
     if sys.platform == "win32" and is_ours(parent) and parent.name != "windows":
         return NeedsUnix.from_parent(parent, path=module_path)
     need_tools = "all_labs/test_earlier_work.py", "all_labs/test_interface.py"

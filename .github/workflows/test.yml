@@ -3,7 +3,7 @@ on: [push, pull_request]
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90 # after the limit of a stage in .ci/run
+    timeout-minutes: 50 # after the limit of a stage in .ci/run
     steps:
       - uses: actions/checkout@v7
         with:
@@ -24,7 +24,7 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
-      - run: make test
+      - run: make test test-quick test-real
   windows:
     runs-on: windows-latest
     timeout-minutes: 30

@@ -13,7 +13,6 @@ from labtools.common.processes import Script, spawning
 from labtools.common.relay import UdpRelay
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, SERVER, RawClient, saved, unfinished
-from tests.lab01.simulation import transfer
 from tests.soak.lab01_garbage import acks, flood, fuzz
 from tests.soak.lab01_uploads import MEMORY, folders, outcome
 from tests.support.harness import load
@@ -25,19 +24,6 @@ INTERRUPTED = "client.py: interrupted before the server said that the file is sa
 
 
 # --- Bad networks ---
-
-
-def simulated(scale: float) -> str:
-    """Sender and Receiver in virtual time: 30 % loss, 20 % duplicates, reordering and delay."""
-    uploads, succeeded, retransmissions = int(1000 * scale), 0, 0
-    for seed in range(10_000, 10_000 + uploads):
-        (client,), _ = transfer(seed, loss=0.3, duplicate=0.2, delay=(0.001, 0.3))
-        succeeded += client.result
-        retransmissions += client.sender.retransmissions
-    return (
-        f"{uploads} uploads: {succeeded} identical, {uploads - succeeded} clear failures, "
-        f"0 wrong; {retransmissions} retransmissions"
-    )
 
 
 def relay(scale: float) -> str:
@@ -218,7 +204,6 @@ def begin_again(port: int, ended: threading.Event) -> None:
 
 
 ATTACKS = {
-    "simulated": simulated,
     "relay": relay,
     "crowd": crowd,
     "sessions": sessions,

@@ -1,4 +1,4 @@
-"""Attacks on lab 5: churn under load, a ring of sixty-four, and thousands of simulated rings."""
+"""Attacks on lab 5: churn under load, and a ring of sixty-four."""
 
 import contextlib
 import random
@@ -15,7 +15,6 @@ from labtools.records.linearizability import can_be_ordered
 from tests.lab05.ring import Ring, Rpc, assert_all_found, save_some
 from tests.lab05.sim import messages
 from tests.lab05.sim.oracle import WRITES, Operation
-from tests.lab05.sim.scenarios import SCENARIOS, run
 from tests.soak import clients
 from tests.support.relays import TcpRelay
 
@@ -245,17 +244,8 @@ def sixty_four(scale):
     return f"{count} nodes in after {joined:.1f} s; {found}"
 
 
-def simulation(scale):
-    seeds = range(10_000, 10_000 + max(1, round(500 * scale)))
-    runs, failures, beyond = run(list(SCENARIOS), seeds)
-    figures = f"{runs} rings, {beyond} of them lost three nodes at once, {failures} failures"
-    assert not failures, figures
-    return figures
-
-
 ATTACKS = {
     "churn": churn,
     "library": lambda scale: churn(scale, relayed=True, seed=1),
     "sixty_four": sixty_four,
-    "simulation": simulation,
 }

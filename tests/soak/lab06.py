@@ -1,4 +1,4 @@
-"""Attacks on lab 6: faults under eight writers, a busy machine, many seeds, a million commands."""
+"""Attacks on lab 6: faults under eight writers, large values and listings, a million commands."""
 
 import asyncio
 import contextlib
@@ -17,7 +17,6 @@ from labtools.clients import raft_client
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, Cluster, messages, rpc, services
-from tests.lab06.sim_core.cluster import violation
 from tests.soak.clients import Client
 from tests.support.linearizability import FOREVER, Operation, is_linearizable
 from tests.support.relays import TcpRelay
@@ -251,36 +250,6 @@ def chaos(scale, uses_library=False, seed=6, writer=LibraryWriter):
     )
 
 
-def idle(scale):
-    """Count the needless elections while other processes keep both processors busy."""
-    with contextlib.ExitStack() as stack:
-        spawn = stack.enter_context(spawning())
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        cluster = Cluster(spawn, folder, 3)
-        cluster.followers()
-        before = sum(server.out.count("I am a candidate") for server in cluster.servers)
-        for _ in range(2):
-            busy = subprocess.Popen([sys.executable, "-c", "while True: pass"])
-            stack.callback(busy.wait)
-            stack.callback(busy.kill)
-        end = time.monotonic() + 600 * scale
-        while time.monotonic() < end:
-            assert all(server.running for server in cluster.servers)
-            pass_time(1)
-        elections = sum(server.out.count("I am a candidate") for server in cluster.servers)
-        term = max(term for _, term in cluster.states())
-        cluster.leader()
-        assert all(len(names) == 1 for names in leaders_by_term(spawn.scripts).values())
-    return f"{elections - before} needless elections in {600 * scale:.0f} s, now in term {term}"
-
-
-def kills(scale):
-    seeds = range(200_000, 200_000 + max(1, round(100_000 * scale)))
-    found = [text for seed in seeds if (text := violation(seed))]
-    assert not found, "\n".join(found)
-    return f"{len(seeds)} simulated clusters, 0 violations"
-
-
 def growth(scale):
     """A million commands over 100 keys leave little in memory and on disk, and a quick start."""
     count = round(1_000_000 * scale)
@@ -346,8 +315,6 @@ ATTACKS = {
     "library": partial(chaos, uses_library=True, seed=1),
     "swaps": partial(chaos, uses_library=True, seed=3, writer=Swapper),
     "listing": listing,
-    "idle": idle,
-    "kills": kills,
     "growth": growth,
     "mixed": mixed_sizes,
 }

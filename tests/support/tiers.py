@@ -1,7 +1,7 @@
 """The two tiers of the suite, as a plugin of pytest. docs/project/testing.md has the rule.
 
 A test that starts a process or opens a socket has the marker `slow`, and this plugin fails one that
-lacks it. Each commit runs the other tests, and the slow ones that tests/real_tests.txt lists.
+lacks it. Each commit runs the other tests, each lab's assignment, and those of real_tests.txt.
 """
 
 import functools
@@ -20,7 +20,7 @@ OF_TOOLS = (
     *("all_labs", "checks", "commands", "designs", "grading", "harness", "sandbox", "semester"),
     *("simulation", "tools", "tutorial"),
 )
-REAL_TESTS = (TESTS / "real_tests.txt").read_text("utf-8").splitlines()
+REAL_TESTS = set((TESTS / "real_tests.txt").read_text("utf-8").splitlines())
 STARTING_FIXTURES = {"spawn", "shared", "shared_spawn", "browser"}
 
 
@@ -40,12 +40,17 @@ def is_slow(item: pytest.Item) -> bool:
     return item.get_closest_marker("slow") is not None
 
 
-def is_listed(item: pytest.Item) -> bool:
-    """Tell whether real_tests.txt has this case, its function, its file or its folder."""
+def is_in_plain_run(path: Path) -> bool:
+    """Tell whether plain `pytest` runs this file of ours."""
+    return path.name == "test_assignment.py" or folder_of(path) == "windows"
+
+
+def is_in_second_tier(item: pytest.Item) -> bool:
+    if not is_ours(item) or not is_slow(item) or is_in_plain_run(item.path):
+        return False
     function = item.nodeid.partition("[")[0]
     file = item.nodeid.partition("::")[0]
-    folder = file.rpartition("/")[0]
-    return any(name in REAL_TESTS for name in (item.nodeid, function, file, folder))
+    return REAL_TESTS.isdisjoint([item.nodeid, function, file])
 
 
 # Which tests run
@@ -60,12 +65,17 @@ def is_plain_run(config: pytest.Config) -> bool:
 
 
 def pytest_report_header(config: pytest.Config) -> str | None:
-    return "Only the labs; `pytest tests` also tests the tools." if is_plain_run(config) else None
+    if is_plain_run(config):
+        return "These are the labs' assignments. `pytest tests` runs all tests of a commit."
+    return None
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    if is_plain_run(config) and folder_of(collection_path) in OF_TOOLS:
-        return True
+    folder = folder_of(collection_path)
+    if folder and is_plain_run(config):
+        is_other_file = collection_path.is_file() and not is_in_plain_run(collection_path)
+        if folder in OF_TOOLS or is_other_file:
+            return True
     return None  # False would overrule pytest's own reasons, such as --ignore.
 
 
@@ -82,8 +92,7 @@ def pytest_collection_modifyitems(
         return
     selected, deselected = [], []
     for item in items:
-        is_second_tier = is_ours(item) and is_slow(item) and not is_listed(item)
-        if is_second_tier and not session.isinitpath(item.path):
+        if is_in_second_tier(item) and not session.isinitpath(item.path):
             deselected.append(item)
         else:
             selected.append(item)
