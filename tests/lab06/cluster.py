@@ -1,6 +1,7 @@
 """A Raft cluster of real processes, the lines between them, and methods to control both."""
 
 from collections.abc import Callable, Sequence
+from pathlib import Path
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
@@ -12,6 +13,16 @@ rpc = load(ROOT / "lab06_raft/network/rpc.py")
 messages, services = compile_proto(ROOT / "lab06_raft/raft.proto")
 SERVER, CLIENT = "lab06_raft/server.py", "lab06_raft/client.py"
 TROUBLED = "tests/lab06/troubled.py"  # a server with a slow disk, or with many snapshots
+
+# Election timeouts. The long ones keep a busy machine from causing needless elections. A test whose
+# subject is timing asks for the assignment's, and so does one with a plain solution's servers.
+ASSIGNED = "150 to 300 ms"
+LONG = "1 to 2 s"
+
+
+def command_of(script: str | Path, timeouts: str) -> list:
+    """Return the first arguments of `spawn` that run a script with these election timeouts."""
+    return ["tests/lab06/long_timeouts.py", ROOT / script] if timeouts == LONG else [script]
 
 
 def states_of(servers: list) -> list[tuple[str, int]]:
@@ -41,7 +52,7 @@ def wait_for_followers(servers: list) -> int:
 def settled(servers: list, scene: Callable[[], None]) -> None:
     """Run a scene that needs one leader throughout; repeat it if an election has interrupted it.
 
-    On a busy machine a leader's heartbeats may come too late.
+    On a busy machine a leader's heartbeats may come too late for the ASSIGNED timeouts.
     """
     for _ in range(10):
         wait_for_followers(servers)
@@ -61,6 +72,7 @@ class Cluster:
         spawn: the fixture. folder: for the servers' folders. size: how many servers.
         options: further arguments of each server. script: the program that runs a server.
         relay: makes the relay of a port, which goes between each two servers.
+        timeouts: ASSIGNED or LONG. A single server has no use for long ones, and never gets them.
     """
 
     def __init__(
@@ -71,9 +83,11 @@ class Cluster:
         *options,
         relay: Callable | None = None,
         script: str = SERVER,
+        timeouts: str = ASSIGNED,
     ):
         self.spawn = spawn
         self.script = script
+        self.timeouts = timeouts if size > 1 else ASSIGNED
         self.options = options
         self.ports = [free_port() for _ in range(size)]
         self.folders = [folder / str(n) for n in range(size)]
@@ -95,7 +109,8 @@ class Cluster:
 
     def start(self, n: int):
         """Start server n, for the first time or again."""
-        self.servers[n] = self.spawn(self.script, n, *self.options, cwd=self.folders[n])
+        command = command_of(self.script, self.timeouts)
+        self.servers[n] = self.spawn(*command, n, *self.options, cwd=self.folders[n])
         return self.servers[n]
 
     def states(self) -> list[tuple[str, int]]:

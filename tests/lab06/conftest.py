@@ -3,10 +3,11 @@
 import asyncio
 import contextlib
 import copy
+from functools import partial
 
 import pytest
 
-from tests.lab06.cluster import Cluster
+from tests.lab06.cluster import LONG, Cluster
 from tests.lab06.driven import Driven
 from tests.lab06.page import watch
 from tests.support.relays import TcpRelay
@@ -14,12 +15,13 @@ from tests.support.relays import TcpRelay
 
 @pytest.fixture
 def start(spawn, tmp_path):
-    return lambda size, *options, **more: Cluster(spawn, tmp_path, size, *options, **more)
+    """Start a cluster: `start(3)`, or `start(3, timeouts=ASSIGNED)` to test its timing."""
+    return partial(Cluster, spawn, tmp_path, timeouts=LONG)
 
 
 @pytest.fixture(scope="module")
 def running_three(shared_spawn, tmp_path_factory):
-    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("three"), 3)
+    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("three"), 3, timeouts=LONG)
     cluster.roles()
     return cluster
 
@@ -81,11 +83,11 @@ def play():
 
 
 @pytest.fixture
-def with_page(spawn, tmp_path):
+def with_page(spawn, start):
     """Start a cluster and its watch.py; return both, and the page's port."""
 
-    def start(size=3, **options):
-        cluster = Cluster(spawn, tmp_path, size, **options)
-        return cluster, *watch(spawn, cluster.folders[0])
+    def start_both(size=3, **options):
+        cluster = start(size, **options)
+        return cluster, *watch(spawn, cluster.folders[0], timeouts=cluster.timeouts)
 
-    return start
+    return start_both

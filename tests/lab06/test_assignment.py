@@ -11,7 +11,16 @@ import time
 import pytest
 
 from labtools.common.waiting import pass_time, wait_until
+from tests.lab06.cluster import ASSIGNED, Cluster
 from tests.lab06.fake_peers import Surrounded
+
+
+@pytest.fixture(scope="module")
+def running_three(shared_spawn, tmp_path_factory):
+    """In this file, `three` is the unmodified server.py with the assignment's timeouts."""
+    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("three"), 3, timeouts=ASSIGNED)
+    cluster.roles()
+    return cluster
 
 
 @pytest.fixture(scope="module")
@@ -184,7 +193,7 @@ def test_every_server_names_the_same_leader_to_a_client(three):
 
 
 def test_a_suspended_leader_is_silent_and_is_replaced(start):
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     old, _ = cluster.roles()
     unavailable = f"The server 127.0.0.1:{cluster.ports[old]} is unavailable"
     assert cluster.ask(old, "suspend 600", "getleader") == [unavailable]

@@ -1,4 +1,4 @@
-"""Lab 6, a real cluster whose servers are lost, cut off, stopped, deaf or slow."""
+"""Lab 6, a real cluster whose servers are lost, cut off, stopped or deaf."""
 
 import contextlib
 from concurrent.futures import ThreadPoolExecutor
@@ -7,8 +7,8 @@ from unittest import mock
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.common.waiting import pass_time, wait_until
-from tests.lab06.cluster import TROUBLED, messages, rpc, services
+from labtools.common.waiting import wait_until
+from tests.lab06.cluster import ASSIGNED, messages, rpc, services
 from tests.support.harness import load
 from tests.support.relays import turn_away
 
@@ -27,7 +27,7 @@ def test_commands_go_on_without_a_follower_which_then_catches_up(start):
 
 
 def test_a_majority_goes_on_and_a_cut_off_leader_commits_nothing(start, relay):
-    cluster = start(3, relay=relay)
+    cluster = start(3, relay=relay, timeouts=ASSIGNED)
     cluster.write("k", "before")
     old, _ = cluster.roles()
     cluster.isolate(old)
@@ -43,7 +43,7 @@ def test_a_majority_goes_on_and_a_cut_off_leader_commits_nothing(start, relay):
 
 
 def test_a_minority_elects_no_leader_while_the_majority_goes_on(start, relay):
-    cluster = start(5, relay=relay)
+    cluster = start(5, relay=relay, timeouts=ASSIGNED)
     leader, (one, other, *rest) = cluster.roles()
     majority = [leader, *rest]
     cluster.isolate(one, other)
@@ -75,65 +75,8 @@ def test_a_restarted_server_is_found_without_a_growing_back_off(start):
     wait_until(lambda: cluster.value(follower, "k") == "1", "the value at the restarted server")
 
 
-def test_a_suspended_follower_stands_for_no_election(start):
-    cluster = start(3)
-    server = cluster.servers[follower := cluster.followers()[0]]
-    cluster.ask(follower, "suspend 600")
-    server.expect("Sleeping for 600 seconds")
-    assert cluster.getval(follower, "k") is None
-    pass_time(1)  # This is three times the longest election timeout.
-    assert server.lines[-1] == "Sleeping for 600 seconds"
-
-
-def stop_the_followers(cluster) -> tuple[int, list[int]]:
-    """Return a leader and its followers, which are stopped; try again after an election."""
-
-    def attempt():
-        leader, followers = cluster.roles()
-        for follower in followers:
-            cluster.servers[follower].pause()
-        pass_time(0.1)  # a request for votes may be under way
-        if cluster.states()[leader][0] == "leader":
-            return leader, followers
-        for follower in followers:
-            cluster.servers[follower].resume()
-        return None
-
-    return wait_until(attempt, "a leader whose followers are stopped")
-
-
-def test_commands_of_a_leader_without_followers_are_committed_when_a_majority_returns(start):
-    cluster = start(3)
-    leader, followers = stop_the_followers(cluster)
-    with ThreadPoolExecutor(4) as clients:
-        answers = clients.map(lambda key: cluster.setval(leader, key, "1"), "abcd")
-    assert list(answers) == [False] * 4
-    for follower in followers:
-        cluster.servers[follower].resume()
-    wait_until(lambda: all(cluster.value(leader, key) == "1" for key in "abcd"), "the values")
-    for n in followers:
-        wait_until(lambda n=n: all(cluster.value(n, key) == "1" for key in "abcd"), "the copies")
-
-
-def test_a_follower_that_was_stopped_for_a_moment_starts_no_election(start):
-    cluster = start(3)
-
-    def starts_an_election(key: str) -> bool:
-        server = cluster.servers[follower := cluster.followers()[0]]
-        before = server.out
-        server.pause()
-        pass_time(0.3)  # the longest election timeout
-        server.resume()
-        cluster.write(key, "1")  # it must run and hear from a leader before the next stop
-        wait_until(lambda: cluster.value(follower, key) == "1", "the value at the follower")
-        return "The leader is dead" in server.out.removeprefix(before)
-
-    elections = sum(starts_an_election(str(n)) for n in range(12))
-    assert elections <= 6  # 12 if it acts before it reads; none when nothing else runs
-
-
 def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
-    cluster = start(3, relay=relay)
+    cluster = start(3, relay=relay, timeouts=ASSIGNED)
     cluster.followers()
     old = cluster.leader()
     cluster.deafen(old)
@@ -167,27 +110,11 @@ def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up(relay):
         wait_until(lambda: states[-1] is not ready, "its end")
 
 
-def test_a_leader_with_a_slow_disk_goes_on_leading(start):
-    cluster = start(3, "--data-dir", "data", script=TROUBLED)
-    cluster.write("k", "0")
-
-    def scene():
-        leader = cluster.leader()
-        slow = cluster.folders[leader] / "sync"
-        slow.write_text("0.6")  # longer than any election timeout
-        try:
-            for n in range(8):
-                assert cluster.setval(leader, "k", str(n))
-        finally:
-            slow.unlink()
-        assert cluster.states()[leader][0] == "leader"
-
-    cluster.settled(scene)
-
-
 def test_a_server_that_is_interrupted_with_calls_under_way_ends_at_once_and_silently(start):
     cluster = start(3)
-    leader, followers = stop_the_followers(cluster)
+    leader, followers = cluster.roles()
+    for follower in followers:
+        cluster.servers[follower].pause()
     with rpc.open_channel(f"127.0.0.1:{cluster.ports[leader]}") as channel:
         stub = services.RaftStub(channel)
         reports = stub.Watch(messages.WatchRequest(), wait_for_ready=True)

@@ -14,7 +14,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import messages, rpc, services
+from tests.lab06.cluster import ASSIGNED, messages, rpc, services
 from tests.lab06.core import Entry, SwapEntry, answer, leader, propose, raft, save
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, unsaved
 from tests.lab06.released import unpack
@@ -64,7 +64,7 @@ def test_a_retry_is_too_late_only_after_10_000_other_clients(others, arrived, is
 
 
 def test_a_new_client_after_10_000_others_gets_its_first_write_through_a_failover(start):
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     cluster.roles()
 
     async def crowd():

@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
-from tests.lab06.cluster import CLIENT, messages, rpc
+from tests.lab06.cluster import ASSIGNED, CLIENT, messages, rpc
 from tests.lab06.disks import MEMBERS, Disk
 from tests.lab06.driven import until
 from tests.lab06.sim_servers.network import Context
@@ -147,7 +147,7 @@ def applied(cluster):
 
 @pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
 def test_writes_are_applied_once_and_in_order_although_the_leader_fails(start, fault):
-    cluster = start(3, "--data-dir", "data")
+    cluster = start(3, "--data-dir", "data", timeouts=ASSIGNED)
     keys = [f"key {n}" for n in range(4000)]
 
     async def scene():
@@ -207,11 +207,12 @@ def test_the_client_keeps_its_connection_from_command_to_command(one, relay, cap
 
 
 @pytest.mark.parametrize("timeout, wait", [(2, None), (10, 1)])
-def test_readers_that_give_up_early_leave_a_stopped_leader(three, timeout, wait):
-    three.write("stopped", "x")
-    client = raft_client.AsyncClient(*addresses(three), timeout=timeout)
+def test_readers_that_give_up_early_leave_a_stopped_leader(start, timeout, wait):
+    cluster = start(3, timeouts=ASSIGNED)
+    cluster.write("stopped", "x")
+    client = raft_client.AsyncClient(*addresses(cluster), timeout=timeout)
 
     def stop_leader():
-        three.servers[three.leader()].pause()
+        cluster.servers[cluster.leader()].pause()
 
     assert read_across(stop_leader, client, "stopped", wait) == "x"

@@ -8,7 +8,7 @@ import pytest
 
 from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import Cluster
+from tests.lab06.cluster import ASSIGNED, LONG, Cluster
 from tests.support.balancers import Balancer
 from tests.support.tunnels import Tunnel
 
@@ -21,29 +21,23 @@ ON_THE_SECOND_CHANNEL = {
 
 
 def succeeds(operation, *addresses):
-    """Tell whether a new client carries out an operation; `settled` repeats only assertions."""
-    failures = contextlib.suppress(ConnectionError, raft_client.OutcomeUnknown)
-    with failures, raft_client.Client(*addresses) as client:
+    """Tell whether a new client carries out an operation."""
+    with raft_client.Client(*addresses) as client:
         return operation(client)
-    return False
 
 
 @pytest.mark.parametrize("name", ON_THE_SECOND_CHANNEL)
 def test_large_calls_reach_a_leader_to_which_a_balancer_has_taken_only_the_stream(three, name):
     three.write("large", LARGE)
-
-    def scene():
-        leader, followers = three.roles()
-        with Balancer(three.ports[followers[0]]) as balancer:
-            balancer.divert(three.ports[leader])
-            assert succeeds(ON_THE_SECOND_CHANNEL[name], balancer.address)
-
-    three.settled(scene)
+    leader, followers = three.roles()
+    with Balancer(three.ports[followers[0]]) as balancer:
+        balancer.divert(three.ports[leader])
+        assert succeeds(ON_THE_SECOND_CHANNEL[name], balancer.address)
 
 
 def test_a_balancer_is_enough_where_the_servers_cannot_be_reached(spawn, tmp_path, network):
     host = network.host()
-    far = Cluster(partial(spawn, host=host), tmp_path, 3)
+    far = Cluster(partial(spawn, host=host), tmp_path, 3, timeouts=LONG)
     far.roles()
     with contextlib.ExitStack() as stack:
         tunnels = [stack.enter_context(Tunnel(host, port)) for port in far.ports]
@@ -56,20 +50,13 @@ def test_a_balancer_is_enough_where_the_servers_cannot_be_reached(spawn, tmp_pat
 
 def test_a_leader_without_a_majority_is_neither_gone_around_nor_blamed_on_a_tunnel(start, relay):
     cluster = start(2)
-
-    def scene():
-        leader, (follower,) = cluster.roles()
-        proxy = f"127.0.0.1:{relay(cluster.ports[leader]).port}"
-        cluster.servers[follower].pause()
-        try:
-            client = raft_client.Client(proxy, timeout=3)
-            with client, pytest.raises(ConnectionError) as failure:
-                client.list()
-        finally:
-            cluster.servers[follower].resume()
-        assert str(failure.value) == f"{proxy}: it does not lead a majority"
-
-    cluster.settled(scene)
+    leader, (follower,) = cluster.roles()
+    proxy = f"127.0.0.1:{relay(cluster.ports[leader]).port}"
+    cluster.servers[follower].pause()
+    client = raft_client.Client(proxy, timeout=3)
+    with client, pytest.raises(ConnectionError) as failure:
+        client.list()
+    assert str(failure.value) == f"{proxy}: it does not lead a majority"
 
 
 @pytest.fixture
@@ -79,43 +66,46 @@ def endless_attempts(monkeypatch):
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
-def test_a_client_of_one_follower_does_not_wait_for_a_hung_leader(three, endless_attempts, host):
-    leader, followers = three.roles()
-    with raft_client.Client(f"{host}:{three.ports[followers[0]]}") as client:
-        three.servers[leader].pause()
+def test_a_client_of_one_follower_does_not_wait_for_a_hung_leader(start, endless_attempts, host):
+    cluster = start(3, timeouts=ASSIGNED)
+    leader, followers = cluster.roles()
+    with raft_client.Client(f"{host}:{cluster.ports[followers[0]]}") as client:
+        cluster.servers[leader].pause()
         client.set("hung", "x")
 
 
 def test_a_client_with_all_addresses_does_not_wait_for_a_hung_leader(
-    three, endless_attempts, relay
+    start, endless_attempts, relay
 ):
-    leader, followers = three.roles()
-    proxies = [relay(three.ports[member]) for member in (*followers, leader)]
+    cluster = start(3, timeouts=ASSIGNED)
+    leader, followers = cluster.roles()
+    proxies = [relay(cluster.ports[member]) for member in (*followers, leader)]
     silent = proxies[-1]
     silent.hold()
     addresses = [f"127.0.0.1:{proxy.port}" for proxy in proxies]
     with ThreadPoolExecutor() as pool, raft_client.Client(*addresses) as client:
         write = pool.submit(client.set, "hung", "x")
         wait_until(lambda: silent.connections or write.done(), "the client to seek the leader")
-        three.servers[leader].pause()
+        cluster.servers[leader].pause()
         write.result()
 
 
 def test_a_client_that_comes_during_an_election_does_not_wait_for_the_hung_leader(
-    three, endless_attempts, relay
+    start, endless_attempts, relay
 ):
     """No server can name a leader, so the client tries each address in turn."""
-    leader, (follower, late) = three.roles()
-    three.servers[leader].pause()
-    three.servers[late].pause()
-    wait_until(lambda: three.states()[follower][0] == "candidate", "an election")
-    silent = relay(three.ports[leader])
-    ports = three.ports[follower], silent.port, three.ports[late]
+    cluster = start(3, timeouts=ASSIGNED)
+    leader, (follower, late) = cluster.roles()
+    cluster.servers[leader].pause()
+    cluster.servers[late].pause()
+    wait_until(lambda: cluster.states()[follower][0] == "candidate", "an election")
+    silent = relay(cluster.ports[leader])
+    ports = cluster.ports[follower], silent.port, cluster.ports[late]
     addresses = [f"127.0.0.1:{port}" for port in ports]
     with ThreadPoolExecutor() as pool, raft_client.Client(*addresses) as client:
         write = pool.submit(client.set, "hung", "x")
         wait_until(lambda: silent.connections or write.done(), "the client to try the hung leader")
-        three.servers[late].resume()
+        cluster.servers[late].resume()
         write.result()
 
 
@@ -125,7 +115,7 @@ class Named(Cluster):
     def __init__(self, spawn, folder, stack):
         self.stack = stack
         self.names = []
-        super().__init__(spawn, folder, 3)
+        super().__init__(spawn, folder, 3, timeouts=LONG)
 
     def _config(self, n, relay):
         if not self.names:
@@ -142,20 +132,14 @@ def named(spawn, tmp_path):
 
 
 def test_a_client_connects_anew_where_the_leader_s_name_has_led_to_a_follower(named):
-    def scene():
-        leader, followers = named.roles()
-        addresses = [named.names[member].address for member in (leader, *followers)]
-        named.names[leader].divert(named.ports[followers[0]])
-        assert succeeds(lambda client: client.get("absent") is None, *addresses)
-
-    named.settled(scene)
+    leader, followers = named.roles()
+    addresses = [named.names[member].address for member in (leader, *followers)]
+    named.names[leader].divert(named.ports[followers[0]])
+    assert succeeds(lambda client: client.get("absent") is None, *addresses)
 
 
 def test_status_connects_anew_where_a_name_has_led_to_another_server(named):
-    def scene():
-        first, second = named.followers()
-        named.names[first].divert(named.ports[second])
-        with raft_client.Client(*(name.address for name in named.names)) as client:
-            assert [server.answers for server in client.status()] == [True] * 3
-
-    named.settled(scene)
+    first, second = named.followers()
+    named.names[first].divert(named.ports[second])
+    with raft_client.Client(*(name.address for name in named.names)) as client:
+        assert [server.answers for server in client.status()] == [True] * 3

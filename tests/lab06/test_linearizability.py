@@ -7,7 +7,7 @@ import time
 import pytest
 
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import Cluster
+from tests.lab06.cluster import ASSIGNED
 from tests.support.linearizability import Operation, is_linearizable
 
 CALL_TIMEOUT = 0.4  # s for an answer; the outcome of a write is open then
@@ -85,8 +85,8 @@ class Clients:
 
 
 @pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
-def test_histories_of_real_servers_are_linearizable_when_leaders(fault, spawn, tmp_path):
-    cluster = Cluster(spawn, tmp_path, 3, "--data-dir", "data")
+def test_histories_of_real_servers_are_linearizable_when_leaders(fault, start):
+    cluster = start(3, "--data-dir", "data", timeouts=ASSIGNED)
     cluster.leader()
     clients = Clients(cluster, 5)
     try:

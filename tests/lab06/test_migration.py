@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 import sys
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -79,13 +80,22 @@ def test_a_released_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
         assert (disk.load().snapshot, disk.load().log) == (new, before.log)
 
 
+def values_at(cluster, node_id, keys):
+    """Return what a server has for these keys, however long it takes to answer."""
+    values = {}
+    for key in keys:
+        reply = wait_until(partial(cluster.getval, node_id, key), f"an answer for {key}")
+        values[key] = reply.value if reply.success else None
+    return values
+
+
 def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
     cluster = start(3, "--data-dir", unpack("format1", tmp_path / "data"))
     cluster.write("new", "1")
     for node_id, server in enumerate(cluster.servers):
         wait_until(lambda node_id=node_id: cluster.value(node_id, "new"))
         assert server.lines[1] == f"I am a follower. Term: {printed('format1', node_id)[0]}"
-        assert ({key: cluster.value(node_id, key) for key in VALUES}, server.err) == (VALUES, "")
+        assert (values_at(cluster, node_id, VALUES), server.err) == (VALUES, "")
 
 
 @pytest.mark.parametrize("name", ["format4", "format5", "format6"])
@@ -97,8 +107,8 @@ def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, n
     for node_id, server in enumerate(cluster.servers):
         wait_until(lambda node_id=node_id: cluster.value(node_id, "new"))
         assert server.lines[1] == f"I am a follower. Term: {printed(name, node_id)[0]}"
-        assert {key: cluster.value(node_id, key) for key in LATER_VALUES} == LATER_VALUES
-        assert (cluster.value(node_id, "lock"), server.err) == (None, "")
+        assert values_at(cluster, node_id, LATER_VALUES) == LATER_VALUES
+        assert (values_at(cluster, node_id, ["lock"]), server.err) == ({"lock": None}, "")
     cluster.write("lock", "b")  # Swaps that were applied again would now have other results.
     swap(cluster, client=8)
     swap(cluster, client=9)

@@ -2,12 +2,13 @@
 
 import re
 import threading
+from functools import partial
 
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab06.cluster import CLIENT, Cluster
+from tests.lab06.cluster import ASSIGNED, CLIENT, LONG, Cluster, command_of
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
@@ -17,9 +18,9 @@ PORT = 50000
 class Distributed(Cluster):
     """A cluster with a host for each server."""
 
-    def __init__(self, spawn, folder, network, size=3):
+    def __init__(self, spawn, folder, network, size, timeouts=LONG):
         self.hosts = [network.host() for _ in range(size)]
-        super().__init__(spawn, folder, size)
+        super().__init__(spawn, folder, size, timeouts=timeouts)
 
     def _config(self, n, relay):
         return "".join(f"{i} {host.address} {PORT}\n" for i, host in enumerate(self.hosts))
@@ -31,20 +32,22 @@ class Distributed(Cluster):
         return self.spawn(CLIENT, host=self.hosts[n])
 
     def start(self, n):
-        self.servers[n] = self.spawn(self.script, n, cwd=self.folders[n], host=self.hosts[n])
+        command = command_of(self.script, self.timeouts)
+        self.servers[n] = self.spawn(*command, n, cwd=self.folders[n], host=self.hosts[n])
         return self.servers[n]
 
 
 @pytest.fixture
-def cluster(spawn, tmp_path, network):
-    return Distributed(spawn, tmp_path, network)
+def start_on_hosts(spawn, tmp_path, network):
+    return partial(Distributed, spawn, tmp_path, network)
 
 
 def write(cluster, n, key, value):
     return cluster.ask(n, f"setval {key} {value}") == ["True"]
 
 
-def test_a_large_value_crosses_a_slow_link_once(cluster):
+def test_a_large_value_crosses_a_slow_link_once(start_on_hosts):
+    cluster = start_on_hosts(3, timeouts=ASSIGNED)
     for host in cluster.hosts:
         limit = "tbf rate 16mbit burst 16kb latency 400ms"
         host.run("tc", "qdisc", "add", "dev", "eth0", "root", *limit.split())
@@ -68,7 +71,8 @@ def test_a_large_value_crosses_a_slow_link_once(cluster):
     cluster.settled(scene)
 
 
-def test_a_leader_whose_machine_vanishes_is_replaced_and_follows_when_it_is_back(cluster):
+def test_a_leader_whose_machine_vanishes_is_replaced_and_follows_when_it_is_back(start_on_hosts):
+    cluster = start_on_hosts(3, timeouts=ASSIGNED)
     cluster.followers()
     old = cluster.leader()
     cluster.hosts[old].vanish()
@@ -78,7 +82,8 @@ def test_a_leader_whose_machine_vanishes_is_replaced_and_follows_when_it_is_back
     wait_until(lambda: cluster.ask(old, "getval k") == ["1"], "the value there")
 
 
-def test_connections_that_a_firewall_has_forgotten_are_made_anew(cluster, network):
+def test_connections_that_a_firewall_has_forgotten_are_made_anew(start_on_hosts, network):
+    cluster = start_on_hosts(3)
     cluster.followers()
     wait_until(lambda: write(cluster, cluster.leader(), "k", "1"), "a write before")
     network.forget_connections()

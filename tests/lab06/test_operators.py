@@ -12,7 +12,7 @@ from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import CLIENT, Cluster, messages
+from tests.lab06.cluster import CLIENT, LONG, Cluster, messages
 from tests.lab06.disks import MEMBERS, Disk, StorageError, storage
 from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
@@ -82,18 +82,16 @@ def cluster(start):
 
 def test_status_names_all_servers_to_a_client_that_knows_one(start):
     three = start(3)  # The shared cluster would send heartbeats until the end of this file.
-
-    def scene():
-        lines = [
-            f"{member} 127.0.0.1:{three.ports[member]} {role}, term {term}, 0 behind"
-            for member, (role, term) in enumerate(three.states())
-        ]
-        assert status(three, 1) == (0, lines)
-        with raft_client.Client(f"localhost:{three.ports[2]}") as store:
-            states = [(server.id, server.is_level) for server in store.status()]
-            assert states == [(member, True) for member in range(3)]
-
-    three.settled(scene)
+    three.roles()
+    await_catch_up(three)
+    lines = [
+        f"{member} 127.0.0.1:{three.ports[member]} {role}, term {term}, 0 behind"
+        for member, (role, term) in enumerate(three.states())
+    ]
+    assert status(three, 1) == (0, lines)
+    with raft_client.Client(f"localhost:{three.ports[2]}") as store:
+        states = [(server.id, server.is_level) for server in store.status()]
+        assert states == [(member, True) for member in range(3)]
     store = raft_client.Client(f"127.0.0.1:{free_port()}", timeout=0.3)
     with store, pytest.raises(ConnectionError):
         store.status()
@@ -105,7 +103,7 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
 ):
     (tmp_path / "other").mkdir()
     ours = start(3, *options)
-    other = Cluster(spawn, tmp_path / "other", size, *options)
+    other = Cluster(spawn, tmp_path / "other", size, *options, timeouts=LONG)
     await_catch_up(ours)
     await_catch_up(other)
     stop(ours, 0, 1, 2)
@@ -233,7 +231,7 @@ def test_servers_with_the_files_of_separate_recoveries_say_so(cluster, spawn):
 def test_a_trial_copy_that_names_a_server_of_the_original_does_it_no_harm(cluster, spawn, tmp_path):
     fill(cluster, {"first": "1"})
     (tmp_path / "trial").mkdir()
-    trial = Cluster(spawn, tmp_path / "trial", 3)
+    trial = Cluster(spawn, tmp_path / "trial", 3, timeouts=LONG)
     stop(trial, 0, 1, 2)
     stop(cluster, 0)
     assert spawn(RECOVER, 0, "data", tmp_path / "copy", cwd=cluster.folders[0]).wait() == 0

@@ -1,6 +1,7 @@
 """Lab 6's live page in a browser."""
 
 from labtools.common.waiting import pass_time, wait_until
+from tests.lab06.cluster import ASSIGNED
 from tests.lab06.page import watch
 from tests.support import chromium
 from tests.support.live_page import HOSTILE
@@ -79,14 +80,12 @@ def press(browser, button: str) -> str:
 def test_the_page_shows_a_leaders_end_and_the_next_leader(with_page, browser):
     cluster, _, port = with_page()
     browser.get(f"http://127.0.0.1:{port}/")
-
-    def shown_leader():
-        """Return [the leader] if the page shows it: on a busy machine it may soon be another."""
-        leader = cluster.leader()
-        is_shown = "★ leader" in card(browser, leader)
-        return is_shown and f"Server {leader} leads" in shown(browser, "#summary") and [leader]
-
-    (leader,) = wait_until(shown_leader, "the leader")
+    leader, followers = cluster.roles()
+    wait_until(lambda: "★ leader" in card(browser, leader), "the leader")
+    wait_until(lambda: f"Server {leader} leads" in shown(browser, "#summary"), "the summary")
+    # The page misses the votes of a server that watch.py has not reached yet.
+    wait_until(lambda: all("follower" in card(browser, n) for n in followers), "the followers")
+    wait_until(lambda: count(browser, "#arrows .heartbeat"), "a heartbeat")
     cluster.servers[leader].kill()
     wait_until(lambda: "✕ not running" in card(browser, leader))
 
@@ -115,7 +114,7 @@ def test_the_page_shows_a_leaders_end_and_the_next_leader(with_page, browser):
 
 @chromium.needs_browser()
 def test_suspend_and_a_hostile_key_from_the_page_do_what_they_say(with_page, browser):
-    cluster, _, port = with_page()
+    cluster, _, port = with_page(timeouts=ASSIGNED)
     browser.get(f"http://127.0.0.1:{port}/")
     wait_until(lambda: "leader" in card(browser, cluster.leader()), "the page to show the leader")
     leader = cluster.leader()
@@ -176,7 +175,7 @@ def test_nothing_of_the_page_is_wider_than_a_phone(with_page, browser):
 
 @chromium.needs_browser()
 def test_one_click_shows_the_last_election_also_after_minutes(with_page, browser):
-    cluster, script, port = with_page()
+    cluster, script, port = with_page(timeouts=ASSIGNED)
     browser.get(f"http://127.0.0.1:{port}/")
     wait_until(lambda: "leader" in card(browser, cluster.leader()))
     old, _ = cluster.roles()

@@ -4,7 +4,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import messages, rpc, services
+from tests.lab06.cluster import ASSIGNED, messages, rpc, services
 from tests.lab06.sim_servers.faults import violation
 from tests.lab06.sim_servers.network import server
 from tests.lab06.sim_servers.scenes import followers, led
@@ -194,7 +194,7 @@ def test_a_part_that_makes_no_sense_is_refused(start):
 
 
 def test_a_snapshot_crosses_a_link_of_one_megabit(start, relay):
-    cluster = start(3, relay=relay)
+    cluster = start(3, relay=relay, timeouts=ASSIGNED)
     cluster.servers[2].kill()
     for n in range(48):  # more than the log holds
         cluster.write(f"key{n % 6}", f"{n:0100000}", through=[0, 1])

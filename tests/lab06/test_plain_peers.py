@@ -6,7 +6,7 @@ import pytest
 
 from labtools.clients import raft_client
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab06.cluster import SERVER
+from tests.lab06.cluster import ASSIGNED, SERVER
 from tests.lab06.test_store import client_of
 from tests.support.plain import compiled
 
@@ -16,7 +16,7 @@ IS_PLAIN = "server 2 is a plain solution"
 @pytest.fixture
 def cluster(start):
     """Two full servers of three, with a write. So a server that joins them cannot lead at once."""
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     cluster.servers[2].kill()
     cluster.write("city", "Kazan")
     return cluster
@@ -76,7 +76,7 @@ def test_a_plain_cluster_refuses_the_calls_that_it_lacks_with_the_reason(start, 
 
 
 def test_a_plain_cluster_gets_the_library_s_writes_one_by_one_and_in_order(start, tmp_path):
-    cluster = start(3, script=compiled("6c", tmp_path) / "server.py")
+    cluster = start(3, script=compiled("6c", tmp_path) / "server.py", timeouts=ASSIGNED)
 
     async def scene():
         async with client_of(cluster, raft_client.AsyncClient) as store:

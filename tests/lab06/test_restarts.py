@@ -6,6 +6,7 @@ import pytest
 
 from labtools.clients import raft_client
 from labtools.common.waiting import pass_time, wait_until
+from tests.lab06.cluster import ASSIGNED
 from tests.lab06.sim_servers import restarts
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.network import Line
@@ -25,7 +26,7 @@ def all_have(cluster, key):
 
 
 def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start):
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     leader, (behind, restarted) = cluster.roles()
     cluster.servers[behind].pause()
     pass_time(1.0)  # until the leader's calls no longer wait in its socket
@@ -58,7 +59,7 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
 
 
 def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     cluster.roles()
     cluster.write("city", "Kazan")
     wait_until(lambda: cluster.value(2, "city"))
@@ -75,7 +76,7 @@ def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
 
 
 def test_a_history_without_a_write_gives_way_to_the_server_that_has_the_values(start):
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     cluster.roles()
     cluster.write("city", "Kazan")
     wait_until(lambda: cluster.value(2, "city"))

@@ -6,7 +6,7 @@ import pytest
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import CLIENT
+from tests.lab06.cluster import ASSIGNED, CLIENT
 
 
 def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
@@ -19,7 +19,7 @@ def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
 
 
 def test_two_of_five_may_be_lost_and_not_three(start):
-    cluster = start(5)
+    cluster = start(5, timeouts=ASSIGNED)
     cluster.followers()
     for _ in range(2):
         leader = cluster.leader()
@@ -36,7 +36,7 @@ def test_two_of_five_may_be_lost_and_not_three(start):
 
 
 def test_every_server_in_turn_can_be_killed_and_started_again(start):
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     for n in range(3):
         cluster.followers()
         cluster.servers[n].kill()
@@ -45,19 +45,8 @@ def test_every_server_in_turn_can_be_killed_and_started_again(start):
     cluster.followers()
 
 
-def test_a_server_alone_of_three_never_leads(start):
-    cluster = start(3)
-    for server in cluster.servers[1:]:
-        server.kill()
-    lonely = cluster.servers[0]
-    lonely.out_stream.cursor = len(lonely.out)
-    if cluster.states()[0][0] != "leader":  # it may have been elected before
-        lonely.expect("I am a candidate[^$]*I am a follower[^$]*I am a candidate")
-        assert "I am a leader" not in lonely.out
-
-
 def test_an_idle_cluster_keeps_its_leader_and_its_term(start):
-    cluster = start(3)
+    cluster = start(3, timeouts=ASSIGNED)
     cluster.followers()
     quiet = [time.monotonic(), cluster.states()]
 

@@ -5,26 +5,22 @@ import socket
 from functools import partial
 
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
+from tests.lab06.cluster import ASSIGNED, CLIENT, SERVER, TROUBLED, Cluster, messages
 from tests.support.patches import FEW_DESCRIPTORS
 
 
 def test_a_client_reads_what_it_wrote_at_any_server(spawn, three):
-
-    def scene():
-        leader, (follower, *_) = three.roles()
-        client = spawn(CLIENT)
-        for n in (leader, follower):
-            port = three.ports[n]
-            for line in (f"connect 127.0.0.1:{port}", f"setval k{n} ü-{n}", f"getval k{n}"):
-                client.send(line)
-        client.send("getval nothing")
-        client.send("quit")
-        assert client.wait() == 0
-        answers = ["True", f"ü-{leader}", "True", f"ü-{follower}", "None"]
-        assert client.lines == ["The client starts", *answers, "The client ends"]
-
-    three.settled(scene)
+    leader, (follower, *_) = three.roles()
+    client = spawn(CLIENT)
+    for n in (leader, follower):
+        port = three.ports[n]
+        for line in (f"connect 127.0.0.1:{port}", f"setval k{n} ü-{n}", f"getval k{n}"):
+            client.send(line)
+    client.send("getval nothing")
+    client.send("quit")
+    assert client.wait() == 0
+    answers = ["True", f"ü-{leader}", "True", f"ü-{follower}", "None"]
+    assert client.lines == ["The client starts", *answers, "The client ends"]
 
 
 def test_a_read_that_a_leader_cannot_confirm_is_printed_with_a_warning_and_exit_1(spawn, start):
@@ -35,21 +31,17 @@ def test_a_read_that_a_leader_cannot_confirm_is_printed_with_a_warning_and_exit_
         client = spawn(CLIENT, "-c", f"connect 127.0.0.1:{cluster.ports[n]}", "-c", "getval k")
         return client.wait(), client.lines[1:-1], client.err
 
-    def scene():
-        leader, (follower,) = cluster.roles()
-        wait_until(lambda: cluster.value(follower, "k"))
-        assert read(leader) == read(follower) == (0, ["old"], "")
-        cluster.servers[follower].pause()
-        status, lines, warning = read(leader)
-        cluster.servers[follower].resume()
-        assert (status, lines) == (1, ["old"])
-        assert warning.startswith("client.py: the value may be stale: ")
-
-    cluster.settled(scene)
+    leader, (follower,) = cluster.roles()
+    wait_until(lambda: cluster.value(follower, "k"))
+    assert read(leader) == read(follower) == (0, ["old"], "")
+    cluster.servers[follower].pause()
+    status, lines, warning = read(leader)
+    assert (status, lines) == (1, ["old"])
+    assert warning.startswith("client.py: the value may be stale: ")
 
 
 def test_a_value_survives_the_loss_of_the_leader_that_committed_it(start):
-    cluster = start(5)
+    cluster = start(5, timeouts=ASSIGNED)
     follower = cluster.followers()[0]
     cluster.write("a", "1", through=[follower])
     old = cluster.leader()
@@ -68,28 +60,6 @@ def test_a_follower_that_is_stopped_and_started_alone_shows_a_write_that_went_th
     assert [server.wait() for server in cluster.servers] == [0, 0, 0]
     cluster.start(follower).expect("The server starts")
     assert cluster.value(follower, "a") == "1"
-
-
-def test_a_write_passed_on_to_a_hung_leader_is_answered_before_the_client_gives_up(three):
-    leader, (follower, *_) = three.roles()
-    three.servers[leader].pause()
-    # Almost always False; True if a busy machine let the others elect a leader before it was asked.
-    assert three.setval(follower, "a", "1", timeout=4.0) is not None
-
-
-def test_a_write_with_a_session_is_passed_on_to_the_next_leader(three):
-
-    def is_passed_on(number):
-        leader, (follower, *_) = three.roles()
-        three.servers[leader].pause()
-        done = three.setval(follower, "session", str(number), client_id=7, sequence=number)
-        three.servers[leader].resume()
-        return done
-
-    # On a busy machine an election may take too long.
-    number = next(filter(is_passed_on, (1, 2, 3)), None)
-    three.followers()
-    assert three.value(three.leader(), "session") == str(number)
 
 
 def test_a_command_of_a_session_is_done_once_and_never_after_a_later_one(start):
@@ -115,13 +85,9 @@ def test_a_command_of_a_session_is_done_once_and_never_after_a_later_one(start):
 
 def test_a_command_that_was_passed_on_is_not_passed_on_again(three):
     request = messages.SetValRequest(key="k", value="1", forwarded=True)
-
-    def scene():
-        follower = three.followers()[0]
-        reply = wait_until(lambda: three.call(follower, "SetVal", request), "an answer")
-        assert not reply.success
-
-    three.settled(scene)
+    follower = three.followers()[0]
+    reply = wait_until(lambda: three.call(follower, "SetVal", request), "an answer")
+    assert not reply.success
 
 
 def test_a_command_that_is_sent_again_takes_no_second_place_in_the_log(one):

@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, messages, settled
+from tests.lab06.cluster import ASSIGNED, CLIENT, SERVER, TROUBLED, messages
 from tests.support.harness import load
 from tests.support.releases import LATEST, unpacked
 
@@ -72,13 +72,9 @@ def test_a_new_cluster_takes_every_command_as_soon_as_it_has_a_majority(start):
     cluster.write("k", "0")
     with client_of(cluster) as store:
         assert store.compare_and_set("k", "0", "1")
-
-    def scene():
-        for member in 0, 1:
-            answers = cluster.ask(member, "setval k 1", "cas k 1 2", "list", "delete k")
-            assert answers == ["True", "True", "k 2", "True"]
-
-    settled(cluster.servers[:2], scene)
+    for member in 0, 1:
+        answers = cluster.ask(member, "setval k 1", "cas k 1 2", "list", "delete k")
+        assert answers == ["True", "True", "k 2", "True"]
 
 
 def test_a_client_that_knows_only_a_follower_with_a_hung_disk_writes(start):
@@ -92,7 +88,7 @@ def test_a_client_that_knows_only_a_follower_with_a_hung_disk_writes(start):
 
 
 def test_a_counter_of_eight_threads_reaches_200_while_leaders_are_killed(start):
-    cluster = start(3, "--data-dir", "data")
+    cluster = start(3, "--data-dir", "data", timeouts=ASSIGNED)
 
     def increment(_):
         while True:

@@ -10,7 +10,7 @@ import pytest
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import CLIENT, SERVER, Cluster
+from tests.lab06.cluster import ASSIGNED, CLIENT, LONG, SERVER, Cluster
 from tests.support.plain import compiled
 from tests.support.tunnels import Tunnel
 
@@ -26,10 +26,10 @@ def script(request, tmp_path):
 class Twin(Cluster):
     """Another cluster with the same config.conf."""
 
-    def __init__(self, spawn, folder, original, script):
+    def __init__(self, spawn, folder, original, script, timeouts):
         self.original = original
         folder.mkdir()
-        super().__init__(spawn, folder, len(original.ports), script=script)
+        super().__init__(spawn, folder, len(original.ports), script=script, timeouts=timeouts)
 
     def _config(self, n, relay):
         return self.original._config(n, relay)
@@ -39,10 +39,10 @@ class Twin(Cluster):
 def twins(start, spawn, tmp_path, network):
     """Start a local cluster with a key, and a far one with a tunnel to each of its servers."""
 
-    def begin(far_script=SERVER):
+    def begin(far_script=SERVER, timeouts=LONG):
         host = network.host()
         local = start(3)
-        far = Twin(partial(spawn, host=host), tmp_path / "far", local, far_script)
+        far = Twin(partial(spawn, host=host), tmp_path / "far", local, far_script, timeouts)
         for _ in range(10):  # So the two logs differ in length, whatever elections come.
             local.write("city", "local")
         tunnels = [stack.enter_context(Tunnel(host, port)) for port in local.ports]
@@ -68,7 +68,7 @@ def why_no_write(*addresses):
 
 
 def test_a_client_with_all_tunnels_stays_with_them_also_when_the_leader_dies(twins, script):
-    both = twins(script)
+    both = twins(script, timeouts=ASSIGNED)
     leader, followers = both.far.roles()
     addresses = [both.tunnels[member].address for member in (*followers, leader)]
     with raft_client.Client(*addresses, timeout=30) as client:
@@ -84,13 +84,9 @@ def test_a_client_with_all_tunnels_stays_with_them_also_when_the_leader_dies(twi
 
 def test_without_a_tunnel_to_the_leader_a_write_fails(twins):
     both = twins()
-
-    def scene():
-        first, second = (both.tunnels[member].address for member in both.far.followers())
-        assert FOREIGN in why_no_write(first)
-        assert why_no_write(first, second, f"127.0.0.1:{free_port()}")
-
-    both.far.settled(scene)
+    first, second = (both.tunnels[member].address for member in both.far.followers())
+    assert FOREIGN in why_no_write(first)
+    assert why_no_write(first, second, f"127.0.0.1:{free_port()}")
     assert city_of(both.local) == "local"
 
 
@@ -104,22 +100,19 @@ def test_a_local_cluster_that_lacks_a_server_is_not_taken_for_the_far_one(twins)
 
 def test_the_prompt_neither_changes_nor_shows_the_local_cluster(twins, spawn):
     both = twins()
-
-    def scene():
-        connect = f"connect {both.tunnels[both.far.followers()[0]].address}"
-        piped = spawn(CLIENT, "--pipeline", "-c", connect, "-c", "setval city far")
-        plain = spawn(CLIENT, "-c", connect, "-c", "setval city far", "-c", "list", "-c", "status")
-        assert (plain.wait(), piped.wait()) == (1, 1)
-        written, listed, *servers = plain.lines[1:-1]
-        assert written == "True" and FOREIGN in listed and FOREIGN in piped.out
-        assert sum("another cluster" in line for line in servers) == 2
-
-    both.far.settled(scene)
+    connect = f"connect {both.tunnels[both.far.followers()[0]].address}"
+    piped = spawn(CLIENT, "--pipeline", "-c", connect, "-c", "setval city far")
+    plain = spawn(CLIENT, "-c", connect, "-c", "setval city far", "-c", "list", "-c", "status")
+    assert (plain.wait(), piped.wait()) == (1, 1)
+    written, listed, *servers = plain.lines[1:-1]
+    assert written == "True" and FOREIGN in listed and FOREIGN in piped.out
+    assert sum("another cluster" in line for line in servers) == 2
     assert city_of(both.local) == "local"
 
 
 def test_a_hint_that_holds_is_followed(start, relay, script):
-    cluster = start(3, script=script)
+    timeouts = LONG if script == SERVER else ASSIGNED
+    cluster = start(3, script=script, timeouts=timeouts)
     first, second = (cluster.ports[member] for member in cluster.followers())
     set_ups = {
         "another name": [f"localhost:{first}"],
@@ -137,7 +130,7 @@ def test_a_hint_is_followed_through_a_tunnel_that_has_the_server_s_own_port(
     spawn, tmp_path, network
 ):
     host = network.host()
-    far = Cluster(partial(spawn, host=host), tmp_path, 3)
+    far = Cluster(partial(spawn, host=host), tmp_path, 3, timeouts=LONG)
     given = far.ports[far.followers()[0]]
     with contextlib.ExitStack() as stack:
         for port in set(far.ports) - {given}:
@@ -149,17 +142,13 @@ def test_a_silent_hint_does_not_keep_a_client_from_a_leader_that_it_was_given(
     spawn, tmp_path, network
 ):
     host = network.host()
-    far = Cluster(partial(spawn, host=host), tmp_path, 5)
-
-    def scene():
-        leader, followers = far.roles()
-        assert not why_no_write(*(tunnels[member].address for member in (*followers[1:], leader)))
-
+    far = Cluster(partial(spawn, host=host), tmp_path, 5, timeouts=LONG)
+    leader, followers = far.roles()
     with contextlib.ExitStack() as stack:
         tunnels = [stack.enter_context(Tunnel(host, port)) for port in far.ports]
         for port in far.ports:
             stack.enter_context(socket.create_server(("127.0.0.1", port)))
-        far.settled(scene)
+        assert not why_no_write(*(tunnels[member].address for member in (*followers[1:], leader)))
 
 
 def test_a_client_with_a_proxy_for_each_server_goes_around_none(three, relay):

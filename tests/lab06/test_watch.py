@@ -11,7 +11,7 @@ import pytest
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import Cluster, messages, rpc, services
+from tests.lab06.cluster import ASSIGNED, messages, rpc, services
 from tests.lab06.page import watch
 from tests.support.harness import LOSSY
 from tests.support.live_page import HOSTILE, Events, do
@@ -27,7 +27,7 @@ def listening():
 @pytest.fixture(scope="module")
 def page_of_three(shared_spawn, running_three):
     """Return the port of a watch.py of the shared cluster."""
-    return watch(shared_spawn, running_three.folders[0])[1]
+    return watch(shared_spawn, running_three.folders[0], timeouts=running_three.timeouts)[1]
 
 
 def has_status(server: int, status: str):
@@ -64,7 +64,7 @@ def test_the_events_show_which_server_leads_and_when_its_heartbeats_arrive(
 
 
 def test_the_events_show_votes_and_entries_with_their_replies(with_page, listening):
-    cluster, script, port = with_page()
+    cluster, script, port = with_page(timeouts=ASSIGNED)
     events = listening(port)
     events.until(hears_all)  # else the election may be over before its voters are heard
     seen = {}
@@ -93,7 +93,7 @@ def test_the_events_show_votes_and_entries_with_their_replies(with_page, listeni
 def test_a_server_that_is_killed_stopped_or_suspended_is_shown_so_until_it_is_back(
     with_page, listening, fault, status
 ):
-    cluster, _, port = with_page()
+    cluster, _, port = with_page(timeouts=ASSIGNED)
     events = listening(port)
     leader = cluster.leader()
     events.until(has_status(leader, ""))
@@ -106,9 +106,9 @@ def test_a_server_that_is_killed_stopped_or_suspended_is_shown_so_until_it_is_ba
 
 
 def test_a_server_that_no_longer_reaches_the_others_is_shown_as_cut_off(
-    spawn, tmp_path, listening, relay
+    spawn, start, tmp_path, listening, relay
 ):
-    cluster = Cluster(spawn, tmp_path, 3, relay=relay)
+    cluster = start(3, relay=relay, timeouts=ASSIGNED)
     (tmp_path / "direct").mkdir()
     lines = [f"{n} 127.0.0.1 {port}\n" for n, port in enumerate(cluster.ports)]
     (tmp_path / "direct/config.conf").write_text("".join(lines))
@@ -198,21 +198,16 @@ def test_suspend_and_the_commands_reach_the_server_that_is_named(with_page, list
 
 
 def test_a_command_that_waits_for_its_server_delays_no_other_page(three, page_of_three):
-
-    def scene():
-        leader = three.leader()
-        hung = (leader + 1) % 3
-        with futures.ThreadPoolExecutor() as pages, contextlib.ExitStack() as fault:
-            fault.callback(three.break_down(hung, "stop"))
-            waiting = pages.submit(
-                do, page_of_three, "setval", {"server": hung, "key": "a", "value": "1"}
-            )
-            for _ in range(3):
-                answer = do(page_of_three, "setval", {"server": leader, "key": "b", "value": "2"})
-                assert answer == (200, {"success": True})
-            assert not waiting.done()
-
-    three.settled(scene)
+    leader, (hung, _) = three.roles()
+    with futures.ThreadPoolExecutor() as pages, contextlib.ExitStack() as fault:
+        fault.callback(three.break_down(hung, "stop"))
+        waiting = pages.submit(
+            do, page_of_three, "setval", {"server": hung, "key": "a", "value": "1"}
+        )
+        for _ in range(3):
+            answer = do(page_of_three, "setval", {"server": leader, "key": "b", "value": "2"})
+            assert answer == (200, {"success": True})
+        assert not waiting.done()
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,17 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab06.cluster import CLIENT, SERVER, Cluster, messages, rpc, wait_for_followers
+from tests.lab06.cluster import (
+    ASSIGNED,
+    CLIENT,
+    LONG,
+    SERVER,
+    Cluster,
+    command_of,
+    messages,
+    rpc,
+    wait_for_followers,
+)
 from tests.lab06.fake_peers import FakePeer, Surrounded
 from tests.lab06.test_operators import await_catch_up, fill, has, stop
 from tests.support.namespaces import with_file
@@ -20,8 +30,9 @@ from tests.support.plain import compiled
 class Apart(Cluster):
     """Servers that the test starts, each with a config.conf of its own; `ports` are the usual."""
 
-    def __init__(self, spawn, folder, ports):
+    def __init__(self, spawn, folder, ports, timeouts=LONG):
         self.spawn, self.folder, self.ports = spawn, folder, ports
+        self.timeouts = timeouts
         self.servers = [None] * len(ports)
         folder.mkdir(exist_ok=True)
 
@@ -30,14 +41,20 @@ class Apart(Cluster):
         folder.mkdir(exist_ok=True)
         lines = [f"{member} 127.0.0.1 {port}\n" for member, port in enumerate(ports or self.ports)]
         (folder / "config.conf").write_text("".join(lines))
-        self.servers[n] = self.spawn(script, n, cwd=folder)
+        command = command_of(script, self.timeouts)
+        self.servers[n] = self.spawn(*command, n, cwd=folder)
         self.servers[n].expect("The server starts")
         return self.servers[n]
 
 
 @pytest.fixture
-def apart(spawn, tmp_path):
-    return Apart(spawn, tmp_path, [free_port() for _ in range(3)])
+def ports():
+    return [free_port() for _ in range(3)]
+
+
+@pytest.fixture
+def apart(spawn, tmp_path, ports):
+    return Apart(spawn, tmp_path, ports)
 
 
 def test_a_call_for_another_process_changes_nothing(apart):
@@ -65,17 +82,10 @@ def test_two_of_five_are_no_majority_although_one_gets_the_calls_for_three(start
     cluster = start(5, relay=relay)
     leader, (heir, *others) = cluster.roles()
     stop(cluster, *others)
-    for caller in leader, heir:
-        receiver = heir if caller == leader else leader
-        for other in others:
-            cluster.relays[caller, other].server = cluster.address(receiver)
-
-    def has_warned(caller, receiver):
-        return f"but server {receiver} answers there" in cluster.servers[caller].err
-
-    # Only a leader calls the others, and on a busy machine the heir may have become that by now.
-    wait_until(lambda: has_warned(leader, heir) or has_warned(heir, leader), "a warning")
-    assert not cluster.setval(leader if has_warned(leader, heir) else heir, "key", "value")
+    for other in others:
+        cluster.relays[leader, other].server = cluster.address(heir)
+    cluster.servers[leader].expect_err(f"but server {heir} answers there")
+    assert not cluster.setval(leader, "key", "value")
 
 
 def test_servers_find_each_other_after_two_have_swapped_their_ip_addresses(
@@ -119,7 +129,8 @@ def test_servers_find_each_other_after_two_have_swapped_their_ip_addresses(
     wait_until(is_fine, "a write, and a good status")
 
 
-def test_a_server_that_cannot_be_called_leads_until_the_others_can(apart):
+def test_a_server_that_cannot_be_called_leads_until_the_others_can(spawn, tmp_path, ports):
+    apart = Apart(spawn, tmp_path, ports, timeouts=ASSIGNED)
     expected_port = apart.ports[2]
     own_ports = [*apart.ports[:2], free_port()]
     uncallable = apart.start(2, own_ports)
@@ -190,7 +201,8 @@ def test_a_server_warns_if_its_name_means_the_loopback_and_its_peers_are_elsewhe
     assert ("only on the loopback (here is 127.0.1.1 here)" in server.err) == warns
 
 
-def test_a_plain_peer_counts_although_it_cannot_answer_the_checks(apart, tmp_path):
+def test_a_plain_peer_counts_although_it_cannot_answer_the_checks(spawn, tmp_path, ports):
+    apart = Apart(spawn, tmp_path, ports, timeouts=ASSIGNED)
     script = compiled("6b", tmp_path) / "server.py"
     full = apart.start(0)
     plain = apart.start(1, script=script)
@@ -230,7 +242,7 @@ def test_the_manual_s_steps_move_the_data_to_a_cluster_of_another_size(start, sp
     run(save, three)
     stop(three, 0, 1, 2)
     (tmp_path / "new").mkdir()
-    five = Cluster(spawn, tmp_path / "new", 5, "--data-dir", "data")
+    five = Cluster(spawn, tmp_path / "new", 5, "--data-dir", "data", timeouts=LONG)
     assert run(load, five) == "True\n"
     await_catch_up(five)
     stop(five, 0, 1)

@@ -5,7 +5,7 @@ import textwrap
 import pytest
 
 from tests.lab05.ring import Ring
-from tests.lab06.cluster import Cluster
+from tests.lab06.cluster import LONG, Cluster
 
 PRELUDE = """
 import asyncio, multiprocessing, sys, threading, warnings
@@ -37,7 +37,7 @@ def in_child(work, *arguments):
 def service(request, shared_spawn, tmp_path_factory):
     if request.param == "chord_client":
         return request.param, Ring(shared_spawn, 1).address
-    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("raft"), 2)
+    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("raft"), 2, timeouts=LONG)
     return request.param, f"127.0.0.1:{cluster.ports[cluster.followers()[0]]}"
 
 
