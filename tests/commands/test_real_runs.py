@@ -1,4 +1,4 @@
-"""One real run of each `labs` command, for plain `pytest`. Further cases are in other folders."""
+"""One real run of each `labs` command, for every commit. Further cases are in other folders."""
 
 import json
 import re
@@ -14,17 +14,8 @@ from tests.support.edits import copy_to_edit
 from tests.tools.commands import labs, python, score
 from tests.tools.watched import VOTES_TWICE, plain
 
-# These checks are short. One with a long walk would take many seconds.
-CHECKS = {
-    "6": "server_tells_where_it_starts",
-    "1": "client_sends_start",
-    "2": "client_prints_all_results",
-    "3": "isprime_is_answered",
-    "4": "server_reverses",
-    "5": "command_lines_are_as_assigned",
-    "6b": "values_are_words",
-    "6c": "term_is_saved",
-}
+# A short check over UDP, ZeroMQ and gRPC. All checks of every solution run in `make zoo`.
+CHECKS = {"1": "client_sends_start", "3": "isprime_is_answered", "6c": "term_is_saved"}
 
 
 @pytest.mark.parametrize("command", COMMANDS)
