@@ -6,7 +6,7 @@ from tests.lab01.simulation import Client, Server, transfer
 from tests.support.simnet import Network, Simulation
 
 
-@pytest.mark.parametrize("block", [*range(10)])
+@pytest.mark.parametrize("block", range(10))
 def test_an_upload_is_complete_or_fails_clearly_on_a_very_bad_network(block):
     succeeded = 0
     for seed in range(100 * block, 100 * block + 100):

@@ -17,8 +17,7 @@ ORDERS = [
 ]
 
 
-# `make test` has the hardest order, in which the client is first and the server is last.
-@pytest.mark.parametrize("order", [*(order for order in ORDERS[:-1]), ORDERS[-1]])
+@pytest.mark.parametrize("order", ORDERS)
 def test_the_first_commands_are_answered_whatever_the_order_of_starting(spawn, parts, order):
     started = {}
     for name in order:

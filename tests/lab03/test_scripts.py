@@ -63,7 +63,7 @@ def test_all_parts_meet_over_ipv6(spawn):
     client.expect("^7 is prime$")
 
 
-@pytest.mark.parametrize("taken", [*range(4)])
+@pytest.mark.parametrize("taken", range(4))
 def test_each_taken_port_is_one_line_naming_it_and_exit_1(parts, taken, peer):
     _, parts.ports[taken] = peer.bind(zmq.PULL)
     server = parts.spawn(SERVER, *parts.ports)

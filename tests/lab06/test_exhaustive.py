@@ -14,6 +14,13 @@ def test_no_order_of_events_gives_one_term_two_leaders_or_one_server_two_votes()
     assert len(explore(table, Reduction(table))) > 9_000
 
 
+@pytest.mark.slow
+def test_the_reduced_exploration_reaches_what_the_full_one_does_and_nothing_else():
+    table = TransitionTable(raft.Raft, last_term=2)
+    reduction = Reduction(table)
+    assert {reduction(world) for world in explore(table)} == explore(table, reduction)
+
+
 @pytest.mark.parametrize("mutant", broken.ELECTIONS)
 def test_the_exploration_finds_the_order_in_which_a_broken_election_rule_shows(mutant):
     table = TransitionTable(mutant, last_term=2)

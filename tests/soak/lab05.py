@@ -19,6 +19,7 @@ from tests.soak import clients
 from tests.support.relays import TcpRelay
 
 HEALING = 60.0  # s for a ring to be whole again, on a busy machine
+WAITS_TO_REJOIN = "so it rejoins by itself"  # A dropped node says this while the registry is away.
 KEYS = 12  # in use at a time
 KEY_LIFE = 3.0  # s until others are used; then old ones are only read now and then
 
@@ -200,7 +201,8 @@ def churn(scale, relayed=False, seed=5):
             assert eight[0].ask(churn.running()[0], messages.Kind.GET, key), f"{key} is lost"
             by_key[key].append(eight[0].history[-1])
         for node in churn.running():
-            assert node.err == "", node.transcript()
+            complaints = [line for line in node.err.splitlines() if WAITS_TO_REJOIN not in line]
+            assert complaints == [], node.transcript()
     check(by_key)
     total = sum(map(len, by_key.values()))
     silent = sum(o.success is None for operations in by_key.values() for o in operations)

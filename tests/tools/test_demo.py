@@ -48,7 +48,7 @@ def test_an_unknown_lab_is_one_line_and_exit_2(spawn):
     assert demo.err.count("\n") == 1
 
 
-@pytest.mark.parametrize("signum", [*sorted(STOP_SIGNALS)])
+@pytest.mark.parametrize("signum", sorted(STOP_SIGNALS))
 def test_a_signal_ends_the_demo_and_all_its_processes(spawn, signum):
     before = set(leftovers())
     demo = start_demo(spawn, 1)
