@@ -4,6 +4,7 @@ import sys
 import termios
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -45,17 +46,12 @@ def test_every_line_gets_exactly_one_line(shared_pipeline):
     assert client.out.splitlines() == [answer for _, answer in ANSWERS]
 
 
-@pytest.mark.parametrize(
-    "line, reason",
-    [(f"isprime {10**1000}", "at most 1000 digits"), ("x" * 50_000, "no worker takes")],
-    ids=["number", "keyword"],
-)
-def test_the_refusal_of_a_long_line_is_short_and_has_its_reason(shared_pipeline, line, reason):
+def test_the_refusal_of_a_long_line_is_short_and_has_its_reason(shared_pipeline):
     client = shared_pipeline.client()
-    client.send(line)
+    client.send("x" * 50_000)
     client.close_stdin()
     assert client.wait() == 0
-    assert reason in client.out and len(client.out) < 500
+    assert "no worker takes" in client.out and len(client.out) < 500
     assert client.err == ""
 
 
@@ -222,3 +218,17 @@ def test_input_of_any_kind_from_a_pipe_is_answered(shared_pipeline, typed, print
     client.close_stdin()
     assert client.wait() == 0
     assert (client.out, client.err) == (printed, "")
+
+
+def test_only_the_refusal_of_the_own_line_is_shortened(monkeypatch):
+    client = load(ROOT / CLIENT)
+    monkeypatch.setattr(client.sockets, "Connection", Mock())
+    shown = []
+    answers = client.Answers(Mock(), "127.0.0.1:1", shown.append)
+    line = f"isprime {10**1000}"
+    answers.expect(line)
+    answers.receive(f"{line} : too many digits")
+    answers.receive(f"{10**999} is not prime")
+    refusal, other_answer = shown
+    assert len(refusal) < 500 and refusal.endswith("too many digits")
+    assert other_answer == f"{10**999} is not prime"

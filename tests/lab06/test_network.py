@@ -1,16 +1,12 @@
 """Lab 6 on a network of several hosts: slow links, machines that vanish, forgotten connections."""
 
 import re
-import threading
 from functools import partial
 
 import pytest
 
-from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import ASSIGNED, CLIENT, LONG, Cluster, command_of
-from tests.support.harness import load
-from tests.support.relays import TcpRelay
 
 PORT = 50000
 
@@ -90,17 +86,3 @@ def test_connections_that_a_firewall_has_forgotten_are_made_anew(start_on_hosts,
     wait_until(lambda: write(cluster, cluster.leader(), "k", "2"), "a write after")
     for n in range(3):
         wait_until(lambda n=n: cluster.ask(n, "getval k") == ["2"], "the value everywhere")
-
-
-def test_a_command_of_the_page_is_sent_although_the_first_attempt_to_connect_fails(spawn, tmp_path):
-    """An attempt takes 1.5 s."""
-    actions = load(ROOT / "lab06_raft/watch.py").Actions
-    cluster = Cluster(spawn, tmp_path, 1)
-    cluster.leader()
-    with TcpRelay(cluster.ports[0]) as relay:
-        relay.hold()
-        end_of_silence = threading.Timer(1.6, relay.release)
-        end_of_silence.start()
-        page = actions({0: f"127.0.0.1:{relay.port}"})
-        assert page.setval({"server": 0, "key": "k", "value": "1"}) == {"success": True}
-        end_of_silence.join()

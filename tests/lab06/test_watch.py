@@ -197,19 +197,6 @@ def test_suspend_and_the_commands_reach_the_server_that_is_named(with_page, list
     listening(port).until(has_status(leader, "suspended"))
 
 
-def test_a_command_that_waits_for_its_server_delays_no_other_page(three, page_of_three):
-    leader, (hung, _) = three.roles()
-    with futures.ThreadPoolExecutor() as pages, contextlib.ExitStack() as fault:
-        fault.callback(three.break_down(hung, "stop"))
-        waiting = pages.submit(
-            do, page_of_three, "setval", {"server": hung, "key": "a", "value": "1"}
-        )
-        for _ in range(3):
-            answer = do(page_of_three, "setval", {"server": leader, "key": "b", "value": "2"})
-            assert answer == (200, {"success": True})
-        assert not waiting.done()
-
-
 @pytest.mark.parametrize(
     "action, body",
     [

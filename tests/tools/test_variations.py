@@ -1,11 +1,13 @@
 """A teacher's lab that varies one of ours: what it takes, and how a mistake in it is named."""
 
 import re
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
 from labtools.__main__ import main
 from labtools.catalog import DURABILITY, plain_folder
+from labtools.checks.habits import check_command_lines
 from labtools.datatypes.files import Unusable
 from labtools.grading.loader import known
 from tests.support.edits import change
@@ -133,3 +135,15 @@ def test_a_teacher_s_folder_that_is_called_6c_comes_before_our_lab(vary, monkeyp
     assert known.parse_lab("6c") == DURABILITY
     folder = folder.rename(folder.with_name("6c"))
     assert known.get(known.parse_lab("6c")).folder == folder
+
+
+@pytest.mark.parametrize("demanded", [["server"], ["server", "client"]])
+def test_only_a_broken_program_that_the_lab_demands_is_excused(demanded):
+    scene = MagicMock(command_lines=demanded, _is_excused=False)
+    trials = {}
+    for name in "server", "client":
+        role = Mock(**{"works.return_value": name == "server"})
+        role.name = name
+        trials[role] = Mock()
+    check_command_lines(scene, trials)
+    assert scene._is_excused == ("client" in demanded)
