@@ -3,6 +3,7 @@
 import re
 import time
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -205,3 +206,12 @@ def test_the_values_are_those_of_the_number_with_the_wrong_verdict(unhurried, tm
     first_wrong = re.search(r"another answer for \[(\d+)", out)[1]
     assert f"calls is_prime():  # with n={first_wrong}\n" in out
     assert not re.search(r"if not data:  # no\n +\d+ +return", out)
+
+
+@pytest.mark.parametrize("was_told_to_end, blamed", [(True, "node 2"), (False, "")])
+def test_a_program_that_has_left_can_be_blamed_but_not_one_that_was_killed(was_told_to_end, blamed):
+    node = SimpleNamespace(lane="node 2", stopped=True, interrupted=was_told_to_end)
+    scene = Mock(programs=[node], tried=["node 2 leaves"])
+    scene.trace.name = str
+    scene.steps.spans.return_value = {}
+    assert blame.named_program(scene, Failed("its keys at the successor", "none")) == blamed

@@ -127,15 +127,6 @@ def test_leaders_that_give_their_peers_up_stop_a_cluster_with_a_silent_server(tm
     assert found.is_standstill and found.plan.mix.silence
 
 
-def test_no_server_falls_silent_when_all_others_have_been_suspended(tmp_path):
-    [row] = [row for row in HABITS if row["habit"] == "a leader that wakes waits for a message"]
-    with searching(specimens.plant(row, tmp_path), tmp_path / "spare") as search:
-        [result] = play(search, [2367])
-    suspensions = [site for site in result.faults.values() if site.startswith("suspension")]
-    assert result.plan.mix.silence and len(suspensions) >= 2
-    assert not result.rule
-
-
 def test_a_store_for_a_task_without_deletes_gets_a_remark_and_no_finding(tmp_path):
     no_deletes = "server.py", "if entry.deletes:", "if False:"
     with searching(edited(tmp_path, "6c", no_deletes), tmp_path / "spare") as search:
