@@ -29,7 +29,6 @@ def pytest_configure(config: pytest.Config) -> None:
         if has_own_package and (folder / "tests/conftest.py").exists():
             continue  # pytest has imported it by now, so our `tests` can no longer be imported.
         if has_own_package:
-            config.option.importmode = (
-                "importlib"  # In no other mode can two packages share a name.
-            )
+            # In no other mode can two packages have the same name.
+            config.option.importmode = "importlib"
         config.args[:0] = tests_of(folder)

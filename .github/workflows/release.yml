@@ -11,7 +11,7 @@ jobs:
         # The parts of .ci/run, except `windows`. That one needs Wine, and test.yml has a real Windows.
         part: [installs, labs, all_labs, grading, simulation, tools, soak, mac, zoo]
     runs-on: ubuntu-24.04
-    timeout-minutes: 150 # after the limit of a stage in .ci/run, which names the tests that hang
+    timeout-minutes: 150 # after the limit of a stage in .ci/run
     steps:
       - uses: actions/checkout@v7
         with:
