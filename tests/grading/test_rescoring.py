@@ -14,7 +14,6 @@ from labtools.datatypes.results import LabResult
 from labtools.grading.engine.rescoring import rescored
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts
 from labtools.harness.scenarios import relying_on
-from tests.support.seeds import seeds
 
 NAMES = "abcde"
 CHECKS = {name: SimpleNamespace(test=name, excused_by=[], invariants=[]) for name in NAMES}
@@ -66,10 +65,10 @@ def figures(lab):
     return lab.score, lab.most, [(result.status, result.score) for result in lab.results]
 
 
-@pytest.mark.parametrize("batch", seeds(8))
-def test_rescoring_gives_what_a_new_run_would_and_mostly_needs_none(batch):
+@pytest.mark.parametrize("runs", [500, pytest.param(4000, marks=pytest.mark.slow)])
+def test_rescoring_gives_what_a_new_run_would_and_mostly_needs_none(runs):
     answered = 0
-    for seed in range(500 * batch, 500 * (batch + 1)):
+    for seed in range(runs):
         chance = random.Random(seed)
         program = {name: some_test_cases(chance, name) for name in NAMES}
         rubric = [some_row(chance, name) for name in NAMES]
@@ -80,7 +79,7 @@ def test_rescoring_gives_what_a_new_run_would_and_mostly_needs_none(batch):
         if result := rescored(stored, other):
             assert figures(result) == figures(run(program, other)), seed
             answered += 1
-    assert answered > 350
+    assert answered > runs * 3 / 4
 
 
 def test_a_check_that_has_not_run_needs_a_run():
