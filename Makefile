@@ -47,7 +47,7 @@ test-quick: venv $(INSTALLED)-for-semester
 
 ## One real run of each command, sandbox, page and stored format
 test-real: venv
-	$(RUN) -m pytest @tests/real_tests.txt
+	$(RUN) -m pytest @tests/real_tests.txt -m slow
 
 SINCE := HEAD
 ## The slow tests of the folders that have changed: SINCE=main

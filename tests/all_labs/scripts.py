@@ -1,5 +1,9 @@
 """The labs' scripts, each with arguments that start it; a port to listen on is 0."""
 
+from pathlib import Path
+
+from tests.support.harness import load
+
 SERVERS = [
     ("lab01_udp/server.py", ["0"]),
     ("lab02_tcp_threads/server.py", ["0"]),
@@ -32,3 +36,12 @@ PROMPT = "lab04_grpc/client.py", "localhost:1"
 SCRIPTS = SERVERS + RING_AND_CLUSTER + WORKERS + ONE_SHOT_CLIENTS + INTERACTIVE_CLIENTS
 # Labs with a one-shot client, and its arguments after the address; `source` is a file to send.
 ONE_SHOT_LABS = [("lab01_udp", ["source", "copy"]), ("lab02_tcp_threads", [])]
+
+
+def parse_args(script: Path, arguments: list[str]) -> None:
+    """Let a script parse a command line. Lab 3's workers leave that to worker.py."""
+    module = load(script)
+    if hasattr(module, "parse_args"):
+        module.parse_args(arguments)
+    else:
+        module.worker.parse_args(arguments, "")

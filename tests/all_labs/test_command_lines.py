@@ -6,8 +6,7 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import SCRIPTS, SERVERS
-from tests.support.harness import load
+from tests.all_labs.scripts import SCRIPTS, SERVERS, parse_args
 
 NO_PORTS = ["x", "-1", "65536", "1.5", "", "٣", "9" * 5000]
 # Each with a part of the error message.
@@ -89,14 +88,6 @@ CONFIGS = [
 ]
 
 
-def parse(script: str, arguments: list[str]) -> None:
-    module = load(ROOT / script)
-    if hasattr(module, "parse_args"):
-        module.parse_args(arguments)
-    else:
-        module.worker.parse_args(arguments, "")
-
-
 @pytest.fixture
 def run(tmp_path, monkeypatch, capfd):
     """Let a script parse several command lines; return [status, stdout, stderr] for each."""
@@ -108,7 +99,7 @@ def run(tmp_path, monkeypatch, capfd):
         for line in lines:
             monkeypatch.setattr(sys, "argv", [str(ROOT / script), *line])
             with pytest.raises(SystemExit) as end:
-                parse(script, line)
+                parse_args(ROOT / script, line)
             ends.append([end.value.code, *capfd.readouterr()])
         return ends
 
@@ -150,7 +141,7 @@ def test_help_describes_every_argument_and_every_default(script, monkeypatch):
         argparse.ArgumentParser, "parse_args", lambda self, argv: parsers.append(self) or sys.exit()
     )
     with pytest.raises(SystemExit):
-        parse(script, [])
+        parse_args(ROOT / script, [])
     for action in parsers[0]._actions[1:]:  # the first is --help
         assert action.help, action
         assert "(default: " in action.help or action.required, action

@@ -19,9 +19,9 @@ import pytest
 from labtools.catalog import LABS, ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
+from tests.all_labs.scripts import parse_args
 from tests.lab06.cluster import settled
 from tests.support.edits import copy_to_edit
-from tests.support.harness import load
 from tests.support.links import broken_links
 from tests.support.machine import needs_programs
 
@@ -225,11 +225,7 @@ def test_a_command_line_in_a_readme_is_one_that_its_script_takes(
     arguments = shlex.split(text)
     if "." in "".join(arguments[1:2]):  # a file to send
         (tmp_path / arguments[1]).touch()
-    module = load(file)
-    if hasattr(module, "parse_args"):
-        module.parse_args(arguments)
-    else:
-        module.worker.parse_args(arguments, "")
+    parse_args(file, arguments)
 
 
 WORD = r"(?:[a-z-]+|[A-Z_]+=(?:\"[^\"]*\"|[^\s`]+))"

@@ -15,9 +15,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.all_labs.scripts import (
-    PROMPT,
-)
+from tests.all_labs.scripts import PROMPT
 
 pytestmark = pytest.mark.slow
 

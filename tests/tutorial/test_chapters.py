@@ -33,7 +33,7 @@ def chapters_of(kit):
     [
         1,
         pytest.param(5, marks=BROWSER),
-        pytest.param(6, marks=BROWSER),  # It runs all checks.
+        pytest.param(6, marks=BROWSER),
         pytest.param(REPLICATION, marks=BROWSER),
     ],
     ids=slug,
