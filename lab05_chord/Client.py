@@ -6,11 +6,9 @@ get <key>, help, exit. In save, a key with spaces stands in quotes.
 
 import argparse
 import re
-import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
-from contextlib import closing
 from functools import partial
 
 import cli
@@ -53,15 +51,15 @@ class Client(pipeline.Shell):
     }
     pipelined = "save", "remove", "find", "get"
 
-    def __init__(self, terminal: bool, pipeline: bool = False):
-        super().__init__(terminal, pipeline)
+    def __init__(self, pipeline: bool = False):
+        super().__init__(pipeline)
         self.address = ""
         self._overlapping: Overlapping | None = None  # for --pipeline
         self.channel = self.probe = self.registry = self.node = None
 
-    def obey(self, line: str) -> bool:
+    def onecmd(self, line: str) -> bool:
         try:
-            return super().obey(line)
+            return super().onecmd(line)
         except grpc.RpcError as error:
             self.fail(describe(error, self.address))
             self.open(self.address, is_registry=bool(self.registry))  # the old one may be dead
@@ -306,11 +304,9 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
-    with shell.console() as terminal, closing(Client(terminal, args.pipeline)) as client:
-        return client.run(args.commands)
+    return Client(args.pipeline).run(args.commands)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)

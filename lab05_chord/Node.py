@@ -13,11 +13,10 @@ import ipaddress
 import logging
 import os
 import socket
-import sys
 from collections.abc import Callable
 from functools import partial
 
-import cli
+import cli.delay
 import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
 from chord_client.batches import is_streamed, serve_batches
 from core.lookup import Path
@@ -176,7 +175,7 @@ class Servicer(services.NodeServiceServicer):
 async def join(host: AsyncioHost, member: Member) -> str:
     """Join the ring; return why that is not possible, or ""."""
     # What has delayed the start of this node delays a registry that was started with it.
-    return await joining.join(member, host.links, REGISTRY_TIMEOUT + cli.start_delay())
+    return await joining.join(member, host.links, REGISTRY_TIMEOUT + cli.delay.start_delay())
 
 
 class Heartbeats:
@@ -203,8 +202,7 @@ class Heartbeats:
 async def leave(host: AsyncioHost, member: Member) -> None:
     """Leave the ring in good order, however long that takes; a later Ctrl-C ends it at once."""
 
-    async def end_if_asked_again() -> None:
-        await cli.stop_repeated()
+    def end_at_once() -> None:
         if leaving.done():
             return  # the process ends in a moment
         if member.store.records:
@@ -215,7 +213,7 @@ async def leave(host: AsyncioHost, member: Member) -> None:
         os._exit(1 if member.store.records else 0)
 
     leaving = asyncio.create_task(member.leave())
-    host.spawn(end_if_asked_again())
+    cli.on_stop(partial(asyncio.get_running_loop().call_soon_threadsafe, end_at_once))
     await asyncio.wait([leaving], timeout=LEAVE_SILENCE)
     if not leaving.done():
         cli.complain(f"still {unfinished(member)}; Ctrl-C ends it at once")
@@ -251,14 +249,12 @@ def unfinished(member: Member) -> str:
 
 async def serve(args: argparse.Namespace) -> int:
     """Join the ring, serve until a signal comes, and leave; return 1 if it cannot listen."""
-    cli.end_on_signal()  # to find the address of a host may take long
     name, port = args.address
     try:
         server, bound = listen(name, port)
     except OSError as error:
         return cli.complain(str(error))
-    first = iter([cli.report_ready])  # it may join again much later
-    host = AsyncioHost(joined=lambda id, view: next(first, cli.say)(joining.assigned(id, view)))
+    host = AsyncioHost(joined=lambda id, view: cli.say(joining.assigned(id, view)))
     announced, announced_port = args.announce
     ipaddr = f"[{announced}]" if ":" in announced else announced
     member = Member(host, ipaddr, announced_port or bound, cli.join_address(*args.registry))
@@ -270,10 +266,10 @@ async def serve(args: argparse.Namespace) -> int:
     serve_batches(server, servicer, protobuf.DESCRIPTOR, paced=["route"])
     await server.start()
     if port == 0:
-        cli.report_ready(f"Node listens on {cli.join_address(name, bound)}")
+        cli.show(f"Node listens on {cli.join_address(name, bound)}")
 
     loop, stopping = asyncio.get_running_loop(), asyncio.Event()
-    cli.on_signal(lambda: loop.call_soon_threadsafe(stopping.set))
+    cli.on_stop(lambda: loop.call_soon_threadsafe(stopping.set))
     heartbeats = Heartbeats(host, member, stopping)
     host.spawn(heartbeats.run())
     await stopping.wait()
@@ -330,12 +326,12 @@ def keep_survivors(phase: str, info: dict) -> None:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
     gc.callbacks.append(keep_survivors)
     cli.start_log(args.verbose)
+    cli.on_stop(lambda: os._exit(0))  # Until it joins, a node has nothing to hand over.
     return asyncio.run(serve(args))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)

@@ -8,8 +8,8 @@ The second argument is m: ids are the integers 0 to 2**m - 1.
 import argparse
 import asyncio
 import logging
+import os
 import random
-import sys
 
 import cli
 from core.chord import LARGEST_M
@@ -108,7 +108,6 @@ async def drop_the_silent(host: AsyncioHost, membership: Membership) -> None:
 
 async def serve(args: argparse.Namespace) -> int:
     """Run the registry until a signal ends the process; return 1 if it cannot listen."""
-    cli.end_on_signal()
     try:
         server, port = listen(*args.address)
     except OSError as error:
@@ -118,7 +117,7 @@ async def serve(args: argparse.Namespace) -> int:
     services.add_RegistryServiceServicer_to_server(Servicer(host, membership), server)
     await server.start()
     host.spawn(drop_the_silent(host, membership))
-    cli.report_ready(f"Registry listens on {cli.join_address(args.address[0], port)}")
+    cli.show(f"Registry listens on {cli.join_address(args.address[0], port)}")
     await server.wait_for_termination()
     return 0
 
@@ -139,12 +138,12 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
     cli.start_log(args.verbose)
+    cli.on_stop(lambda: os._exit(0))  # at once: asyncio would first cancel each open call
     random.seed(SEED)
     return asyncio.run(serve(args))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)

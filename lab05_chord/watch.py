@@ -6,7 +6,6 @@ fingers, what happens to them, and the walk to a key.
 
 import argparse
 import itertools
-import sys
 import threading
 from functools import partial
 
@@ -208,7 +207,6 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
     watcher, feed = Watcher(cli.join_address(*args.registry)), web.Feed(keep=1)
     actions = Actions(watcher)
@@ -218,4 +216,4 @@ def main(argv: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)

@@ -10,10 +10,8 @@ Its commands are the assignment's, and `setval`, `getval`, `cas`, `delete`, `lis
 
 import argparse
 import secrets
-import sys
 import time
 from concurrent.futures import Future
-from contextlib import closing
 
 import cli
 import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
@@ -59,9 +57,10 @@ class Client(pipeline.Shell):
         "status": "status",
     }
     pipelined = "setval", "getval"
+    goodbye = "The client ends"
 
-    def __init__(self, terminal: bool, pipeline: bool = False):
-        super().__init__(terminal, pipeline)
+    def __init__(self, pipeline: bool = False):
+        super().__init__(pipeline)
         self.target: str | None = None
         self._channels: dict[str, grpc.Channel] = {}  # by address, until the next connect
         self._cluster: AsyncClient | None = None  # for --pipeline, list and status
@@ -288,13 +287,10 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
-    with shell.console("The client ends") as terminal:
-        print("The client starts")
-        with closing(Client(terminal, args.pipeline)) as client:
-            return client.run(args.commands)
+    cli.show("The client starts")
+    return Client(args.pipeline).run(args.commands)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)

@@ -8,14 +8,9 @@ new cluster.
 """
 
 import argparse
-import os
-import shutil
 import sqlite3
-import sys
 import tempfile
-import threading
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
 
 import cli
@@ -25,33 +20,9 @@ from disk.storage import Disk, StorageError
 from network.config import add_config, members_of, parse_id
 
 
-class _Interruption:
-    """Lets a stop signal remove the temporary directory and end the script, during a long step.
-
-    The short steps in between make and rename directories, so the signal waits for their end.
-    A thread does this, because a KeyboardInterrupt would have to wait until SQLite returns, and
-    that takes seconds for a large store.
-    """
-
-    def __init__(self) -> None:
-        self.temporary: str | None = None
-        self._deferred = threading.Lock()
-        self._deferred.acquire()
-        cli.on_signal(self._end)
-
-    @contextmanager
-    def allowed(self) -> Iterator[None]:
-        self._deferred.release()
-        try:
-            yield
-        finally:
-            self._deferred.acquire()  # After a signal, the script stays here until it ends.
-
-    def _end(self) -> None:
-        self._deferred.acquire()
-        if self.temporary:
-            shutil.rmtree(self.temporary, ignore_errors=True)
-        os._exit(cli.complain("interrupted", 130))
+def _interrupt() -> None:
+    """Stop without the usual time limit: to remove the unfinished files may take longer."""
+    raise KeyboardInterrupt
 
 
 def _read(directory: Path, node_id: int, members: list[int]) -> Saved:
@@ -68,7 +39,7 @@ def _read(directory: Path, node_id: int, members: list[int]) -> Saved:
     return saved
 
 
-def _write(saved: Saved, directory: Path, members: list[int], interruption: _Interruption) -> None:
+def _write(saved: Saved, directory: Path, members: list[int]) -> None:
     """Write a file for each server; the directory appears only when all are complete."""
     index = saved.snapshot.index
     snapshot = saved.snapshot if index else None
@@ -77,10 +48,9 @@ def _write(saved: Saved, directory: Path, members: list[int], interruption: _Int
     copy = Unsaved(saved.current_term, None, snapshot, index + 1, saved.log, None, record=record)
     directory.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=directory.parent) as temporary:
-        interruption.temporary = temporary
         unfinished = Path(temporary, "unfinished")
         for member in members:
-            with closing(Disk(unfinished, member, members)) as disk, interruption.allowed():
+            with closing(Disk(unfinished, member, members)) as disk:
                 disk.save(copy)
         unfinished.rename(directory)
 
@@ -99,15 +69,13 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
     directory = args.old
-    interruption = _Interruption()
+    cli.on_stop(_interrupt)
     try:
-        with interruption.allowed():  # For the old files that is a crash, which they survive.
-            saved = _read(directory, args.id, args.members)
+        saved = _read(directory, args.id, args.members)
         directory = args.new
-        _write(saved, directory, args.members, interruption)
+        _write(saved, directory, args.members)
     except (OSError, sqlite3.Error, StorageError) as error:
         return cli.complain(f"{directory}: {error}")
     last = saved.snapshot.index + len(saved.log)
@@ -117,4 +85,4 @@ def main(argv: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main, interrupted="interrupted")

@@ -10,10 +10,9 @@ import asyncio
 import os
 import random
 import sqlite3
-import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from functools import cache, partial
 from pathlib import Path
 
@@ -64,7 +63,7 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     services.add_RaftServicer_to_server(servicer, server)
     serve_batches(server, servicer, messages.DESCRIPTOR)
     await server.start()
-    cli.report_ready(f"The server starts at {addresses[args.id]}")
+    cli.show(f"The server starts at {addresses[args.id]}")
     node.start()
     # In a thread, since a name may take long to resolve.
     threading.Thread(target=warn_of_loopback, args=(args.id, args.members), daemon=True).start()
@@ -80,22 +79,18 @@ async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer, ra
     write-ahead log: it would spoil a backup that is copied over the database.
     """
 
-    emptied = threading.Event()
-
-    def empty_for_good() -> None:
-        try:
-            disk.checkpoint()
-        finally:
-            emptied.set()
-        threading.Event().wait()  # The node still runs, and its next save would refill the file.
-
-    def tidy() -> None:
+    def save_and_end() -> None:
+        # This blocks the event loop, so that no further save refills the write-ahead log.
         saver.submit(lambda: disk.save_commit(*raft.replica.last_place()))
-        saver.submit(empty_for_good)
-        emptied.wait(CHECKPOINT_TIMEOUT)
-        printer.close()
+        wait([saver.submit(disk.checkpoint)], CHECKPOINT_TIMEOUT)
+        end(printer)
 
-    cli.end_on_signal(tidy=tidy)
+    def stop() -> None:
+        cli.end_soon(0)
+        loop.call_soon_threadsafe(save_and_end)  # The signal may have interrupted saver.submit().
+
+    loop = asyncio.get_running_loop()
+    cli.on_stop(stop)
     try:
         while True:
             await asyncio.sleep(FILES_INTERVAL)
@@ -104,11 +99,10 @@ async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer, ra
         os._exit(cli.complain(f"cannot save: {error}"))
 
 
-async def serve_until_stopped(args: argparse.Namespace, printer: Printer) -> None:
-    # A signal ends it at once, as kill -9 would: a call that is cancelled prints a traceback, and a
-    # save may take long.
-    cli.end_on_signal(tidy=printer.close)
-    await serve(args, printer)
+def end(printer: Printer) -> None:
+    """End the process as kill -9 would: a cancelled call prints a traceback, and a save is slow."""
+    printer.close()
+    os._exit(0)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -130,13 +124,13 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
     cli.start_log(args.verbose)
     cli.allow_open_files()
     printer = Printer()
+    cli.on_stop(partial(end, printer))
     try:
-        asyncio.run(serve_until_stopped(args, printer))
+        asyncio.run(serve(args, printer))
     except OSError as error:
         return cli.complain(str(error))
     except StorageError as error:
@@ -147,4 +141,4 @@ def main(argv: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)

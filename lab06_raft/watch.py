@@ -8,7 +8,6 @@ It asks each server once, whatever the number of pages. The page itself is in th
 
 import argparse
 import secrets
-import sys
 import threading
 import time
 
@@ -147,7 +146,6 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
     addresses = {member: cli.join_address(*args.members[member]) for member in args.members}
     watch, actions = Watch(addresses), Actions(addresses)
@@ -156,4 +154,4 @@ def main(argv: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)

@@ -1,45 +1,38 @@
 # Shared, so that each lab runs alone: edit lab05_chord/cli/startup.py, then run `make copies`.
-"""The start of a script: what it requires, its standard files and its limits."""
+"""The start and the end of a script: what it requires, and the signals that stop it."""
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import gc
-import io
 import os
+import signal
 import sys
+import threading
 import time
+from collections.abc import Callable
 from types import TracebackType
+from typing import NoReturn
 
-from .printing import complain, flush, script
-from .stopping import catch_signals
+from .output import complain
 
-if sys.platform != "win32":
-    import resource
-
-OLDEST_PYTHON = (3, 15)
-PACKAGES = {"zmq": "pyzmq", "grpc": "grpcio", "grpc_tools": "grpcio-tools", "google": "protobuf"}
-MAX_OPEN_FILES = 10_000  # one for each client
-_usual_excepthook = sys.excepthook
-_idle_at_import = time.monotonic() - time.process_time()
+_PACKAGES = {"zmq": "pyzmq", "grpc": "grpcio", "grpc_tools": "grpcio-tools", "google": "protobuf"}
+_STOP_TIMEOUT = 0.9  # s for the clean-up after Ctrl-C
+_ECHO_TIME = 0.5  # s after the first signal in which further ones are the same request
+_first_signal_time: float | None = None
 
 
 def check_requirements() -> None:
     """End with one line if Python is too old, and later if the import of a package fails."""
-    if sys.version_info < OLDEST_PYTHON:
-        oldest = ".".join(map(str, OLDEST_PYTHON))
+    if sys.version_info < (3, 15):  # noqa: UP036
         found = ".".join(map(str, sys.version_info[:2]))
-        sys.exit(f"{script()}: needs Python {oldest} or later, not {found} ({sys.executable})")
-    sys.excepthook = explain
+        sys.exit(complain(f"needs Python 3.15 or later, not {found} ({sys.executable})"))
+    sys.excepthook = _explain
 
 
-def explain(
-    kind: type[BaseException], error: BaseException, traceback: TracebackType | None
-) -> None:
-    """Say in one line that a package or a stub is missing or too old; leave the rest to Python."""
+def _explain(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
     module = error.name if isinstance(error, ModuleNotFoundError) else None
-    package = PACKAGES.get((module or "").partition(".")[0])
+    package = _PACKAGES.get(str(module).partition(".")[0])
     if package:
         complain(
             f"the Python package {package} is missing: `make venv` in the project's folder and "
@@ -49,49 +42,67 @@ def explain(
     elif isinstance(error, ImportError) and str(error.path).endswith(".proto"):
         complain(str(error))
     else:
-        _usual_excepthook(kind, error, traceback)
+        sys.__excepthook__(kind, error, trace)
 
 
-def start() -> None:
-    """Prepare the standard files, and catch the stop signals."""
-    for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
-        if getattr(sys, name) is None:  # closed, as by `>&-`
-            setattr(sys, name, open(os.devnull, mode))  # noqa: SIM115
-    if isinstance(getattr(sys.stdout, "buffer", None), io.FileIO) and sys.stdout.fileno() == 1:
-        # With PYTHONUNBUFFERED, print() would lose the rest of a write that Ctrl-Z interrupts.
-        sys.stdout = open(1, "w", encoding=sys.stdout.encoding, closefd=False)  # noqa: SIM115
-    configure(sys.stdin, "surrogateescape")
-    configure(sys.stdout, "backslashreplace")
-    configure(sys.stderr, "backslashreplace")
-    atexit.register(flush)
-    catch_signals()
-    # What has been imported stays to the end. To search it for garbage then, and to free it, would
-    # take a quarter of the time of a short gRPC script.
-    gc.freeze()
+def run(main: Callable[[], int], interrupted: str = "") -> NoReturn:
+    """Call main(), and exit with the status that it returns.
 
-
-def start_delay() -> float:
-    """Return the seconds that this script has waited so far, as for a processor or the disk."""
-    return max(0.0, time.monotonic() - time.process_time() - _idle_at_import)
-
-
-def configure(file: object, errors: str) -> None:
-    """Have a standard file flush each line, and use UTF-8 unless the user has chosen otherwise.
-
-    Python's own choice is ASCII in the C locale, and an old code page for a pipe on Windows.
+    A stop signal raises KeyboardInterrupt in it. That is the normal end of a server, with status 0.
+    A script that has work to finish gives the line `interrupted`, and ends with status 130.
     """
-    if isinstance(file, io.TextIOWrapper):
-        is_narrow = file.encoding == "ascii" or sys.platform == "win32"
-        encoding = "utf-8" if is_narrow and not os.getenv("PYTHONIOENCODING") else file.encoding
-        with contextlib.suppress(io.UnsupportedOperation):  # the caller has begun to read it
-            file.reconfigure(encoding=encoding, errors=errors, line_buffering=True)
+
+    def interrupt() -> None:
+        on_stop(lambda: None)  # A second Ctrl-C must not interrupt the clean-up.
+        end_soon(130 if interrupted else 0)
+        raise KeyboardInterrupt
+
+    if sys.stdout:  # Without a buffer, as with `python -u`, Ctrl-Z could cut a long line short.
+        encoding = sys.stdout.encoding
+        sys.stdout = open(1, "w", 1, encoding, "backslashreplace", closefd=False)  # noqa: SIM115
+    gc.freeze()  # The modules stay to the end, so the garbage collector need not visit them.
+    try:
+        on_stop(interrupt)
+        status = main()
+    except KeyboardInterrupt:
+        status = complain(interrupted, 130) if interrupted else 0
+    os._exit(status)  # sys.exit() would wait for threads that still compute, or wait for a peer.
 
 
-def allow_open_files(count: int = MAX_OPEN_FILES) -> None:
-    """Raise the limit of open files, one for each client, to `count` or to a lower hard limit."""
+def on_stop(act: Callable[[], object]) -> None:
+    """From now on, call `act` at Ctrl-C, `kill`, a closed terminal, and Ctrl-Break on Windows.
+
+    One request may come as several signals: `timeout` signals its child and then its whole group,
+    and a closed terminal sends SIGHUP twice. Those call `act` once.
+    """
+
+    def handle(number: int, frame: object) -> None:
+        global _first_signal_time
+        is_hangup = signal.Signals(number).name == "SIGHUP"
+        if _first_signal_time is None:
+            _first_signal_time = time.monotonic()
+            act()
+        elif not is_hangup and time.monotonic() > _first_signal_time + _ECHO_TIME:
+            act()
+
+    signal.signal(signal.SIGINT, handle)
+    signal.signal(signal.SIGTERM, handle)
+    if sys.platform == "win32":
+        signal.signal(signal.SIGBREAK, handle)
+    elif signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as it is under nohup
+        signal.signal(signal.SIGHUP, handle)
+
+
+def end_soon(status: int) -> None:
+    """End the process within a second, even if it waits for a disk, or for its output's reader."""
+    with contextlib.suppress(RuntimeError):  # The system allows no further thread.
+        threading.Timer(_STOP_TIMEOUT, os._exit, [status]).start()
+
+
+def allow_open_files(count: int = 10_000) -> None:
+    """Raise the limit of open files to `count`, if the system allows that; macOS gives only 256."""
     if sys.platform != "win32":  # which has no such limit for sockets
+        import resource
+
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        if hard != resource.RLIM_INFINITY:
-            count = min(count, hard)
-        if soft != resource.RLIM_INFINITY and soft < count:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (count, hard))
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(count, hard)), hard))

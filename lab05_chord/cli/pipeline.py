@@ -8,7 +8,7 @@ order of the lines, also while the next line has not come yet.
 import argparse
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TypeVar
 
@@ -28,8 +28,8 @@ class Shell(shell.Shell):
 
     pipelined: tuple[str, ...] = ()
 
-    def __init__(self, terminal: bool, pipeline: bool = False) -> None:
-        super().__init__(terminal)
+    def __init__(self, pipeline: bool = False) -> None:
+        super().__init__()
         self.pipeline = pipeline
         self._reader = threading.current_thread()
         self._printer = ThreadPoolExecutor(1)
@@ -46,17 +46,22 @@ class Shell(shell.Shell):
         while unprinted and (len(unprinted) > left or unprinted[0].done()):
             unprinted.popleft().result()
 
-    def run(self, lines: list[str] | None = None) -> int:
-        if self.terminal and not lines:
-            self.pipeline = False  # A prompt must follow the answer.
-        super().run(lines)
+    def run_lines(self, lines: Iterable[str]) -> None:
+        try:
+            super().run_lines(lines)
+        except SystemExit:  # The input is unreadable from here on.
+            self.drain()
+            raise
         self.drain()
-        return 1 if lines and self.failed else 0
 
-    def obey(self, line: str) -> bool:
+    def preloop(self) -> None:
+        self.pipeline = False  # At a terminal, a prompt must follow each answer.
+        super().preloop()
+
+    def onecmd(self, line: str) -> bool:
         if self._unprinted and self.parseline(line)[0] not in ("", *self.pipelined):
             self.drain()
-        return super().obey(line)
+        return super().onecmd(line)
 
     def show(self, text: str) -> None:
         if threading.current_thread() is self._reader:

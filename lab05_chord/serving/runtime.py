@@ -14,7 +14,7 @@ import time
 from collections.abc import Awaitable, Callable, Generator
 from typing import Any, cast
 
-import cli
+import cli.tasks
 from core.chord import REPLICAS, View
 from core.lookup import OPERATION_TIMEOUT
 from core.messages import CALL_TIMEOUT, Kind, Operation, Refused, Unreachable, WrongRing
@@ -104,7 +104,7 @@ class AsyncioHost:
     def _end(self, task: asyncio.Future) -> None:
         self.tasks.discard(task)
         if not task.cancelled() and not isinstance(task.exception(), Unreachable):
-            cli.report_crash(task)
+            cli.tasks.report_crash(task)
 
     async def finish[T](self, rule: Awaitable[T]) -> T:
         """Await a rule that must run to its end, even if the handler that awaits it is cancelled.

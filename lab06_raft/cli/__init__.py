@@ -1,14 +1,12 @@
 # Shared, so that each lab runs alone: edit lab05_chord/cli/__init__.py, then run `make copies`.
 """What every script needs besides its subject.
 
-    arguments.py   the command line: ports, hosts, errors of one line
-    text.py        decoding what users write, escaping what peers send
-    printing.py    stdout and stderr
-    logs.py        --verbose, and the tracebacks of handlers and tasks
-    stopping.py    Ctrl-C and the other stop signals
-    startup.py     the first step of each main()
-    shell.py       only in labs 3 to 6: the prompt of a client; editing.py has its line editing
-    pipeline.py    only in labs 5 and 6: the option --pipeline
+    startup.py     running a script, and stopping it at Ctrl-C
+    arguments.py   the command line
+    output.py      stdout, stderr and the log
+    shell.py       in labs 3 to 6: the prompt of a client; editing.py has its line editing
+    pipeline.py    in labs 5 and 6: the option --pipeline; tasks.py: bugs in asyncio tasks
+    delay.py       in lab 5: how long the start has taken
 
 It imports no other folder. Python 3.7 can import this package, to be told that it is too old.
 """
@@ -16,6 +14,7 @@ It imports no other folder. Python 3.7 can import this package, to be told that 
 # ruff: noqa: F401  (these names are the interface of the package)
 from .arguments import (
     HOST_HELP,
+    add_verbose,
     cannot_listen,
     join_address,
     number,
@@ -25,10 +24,7 @@ from .arguments import (
     parser,
     wrong_argument,
 )
-from .logs import add_verbose, report_crash, start_log
-from .printing import complain, report_ready, report_unwritten, say, show, write
-from .startup import allow_open_files, check_requirements, start, start_delay
-from .stopping import end_on_signal, interruptible, on_signal, stop_repeated
-from .text import is_control, printable, read_lines, shortened, undecodable
+from .output import complain, printable, say, shortened, show, start_log
+from .startup import allow_open_files, check_requirements, end_soon, on_stop, run
 
 check_requirements()  # here, because the script's next import may be the one that fails

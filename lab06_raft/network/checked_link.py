@@ -5,7 +5,7 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass
 
-import cli
+import cli.tasks
 from core.raft import Raft, Role
 
 from .codec import messages
@@ -106,7 +106,7 @@ class CheckedLink:
         self._last_begun = self._now()
         check = asyncio.create_task(self._run_check(self._last_begun))
         check.add_done_callback(self._running.remove)
-        check.add_done_callback(cli.report_crash)
+        check.add_done_callback(cli.tasks.report_crash)
         self._running.append(check)
         self._latest = check
 

@@ -1,6 +1,7 @@
 """The configuration file: a line `id address port` for each server of the cluster."""
 
 import argparse
+import json
 import os
 from pathlib import Path
 
@@ -10,12 +11,12 @@ import cli
 def read_config(path: Path) -> dict[int, tuple[str, int]]:
     """Return {id: (host, port)}; raise OSError, or ValueError naming the line that is wrong."""
     members: dict[int, tuple[str, int]] = {}
-    with path.open("rb") as file:
-        lines = list(cli.read_lines(file))
-    for number, line in enumerate(lines, 1):
+    data = path.read_bytes()
+    text = data.decode(json.detect_encoding(data), "replace")  # UTF-8 or UTF-16, mark or not
+    for number, line in enumerate(text.splitlines(), 1):
         content = line.partition("#")[0]  # a comment may be in any encoding
-        if reason := cli.undecodable(content):
-            raise ValueError(f"{path}:{number}: {reason}")
+        if "\N{REPLACEMENT CHARACTER}" in content or "\0" in content:
+            raise ValueError(f"{path}:{number}: not valid UTF-8 or UTF-16 (save the file as UTF-8)")
         words = content.split()
         if not words:
             continue

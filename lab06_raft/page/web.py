@@ -26,7 +26,6 @@ def serve(port: int, feed: Feed, actions: dict[str, Action], start: Callable[[],
     except OSError as error:
         return cli.complain(cli.cannot_listen(HOST, port, error))
     start()
-    cli.report_ready(f"Open http://{HOST}:{server.port}")
-    cli.end_on_signal()
+    cli.show(f"Open http://{HOST}:{server.port}")
     server.serve_forever()
     return 0

@@ -17,7 +17,7 @@ from concurrent.futures import Executor
 from functools import cache, partial
 from typing import Any, NamedTuple, NoReturn
 
-import cli
+import cli.tasks
 from core.commands import AnyEntry, CommandFailed
 from core.disk_guard import OtherCluster, OtherHistory
 from core.guard import Guard
@@ -360,7 +360,7 @@ class Node:
         task = self.loop.create_task(self._ask(call, self.headers(call.request)))
         self._tasks.add(task)  # the loop holds its tasks weakly
         task.add_done_callback(self._tasks.discard)
-        task.add_done_callback(cli.report_crash)
+        task.add_done_callback(cli.tasks.report_crash)
 
     async def _ask(self, call: Call, own_headers: Headers) -> None:
         """Make a call, and give its reply to the core."""

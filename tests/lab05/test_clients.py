@@ -164,9 +164,9 @@ def test_info_and_keys_tell_what_each_node_has(spawn):
     ['save "old town" a "fine" place', "find old town", "get old town", 'remove "old town"'],
 )
 def test_only_save_needs_quotes_around_a_key_with_blanks(line):
-    client = load(ROOT / "lab05_chord/Client.py").Client(terminal=False)
+    client = load(ROOT / "lab05_chord/Client.py").Client()
     client.node = Mock()
     client._operate = Mock()
-    client.obey(line)
+    client.onecmd(line)
     method, request, *_ = client._operate.call_args.args
     assert (method, request.key) == (line.split()[0], "old town")

@@ -132,7 +132,7 @@ class Unavailable(rpc.grpc.RpcError):
 
 def connected(failures):
     """Return our client, and the list of its calls; the first of them fail."""
-    client, requests = load(ROOT / "lab06_raft/client.py").Client(terminal=False), []
+    client, requests = load(ROOT / "lab06_raft/client.py").Client(), []
 
     def attempt(method, request, deadline):
         requests.append(request)
@@ -146,8 +146,8 @@ def connected(failures):
 
 def test_a_retry_carries_the_number_of_its_command_and_the_next_command_another_one(capsys):
     client, requests = connected(failures=1)
-    client.obey("setval a 1")
-    client.obey("setval a 2")
+    client.onecmd("setval a 1")
+    client.onecmd("setval a 2")
     assert capsys.readouterr().out == "True\nTrue\n"
     first, again, second = requests
     assert (first, first.sequence, second.sequence) == (again, 1, 2)
@@ -156,7 +156,7 @@ def test_a_retry_carries_the_number_of_its_command_and_the_next_command_another_
 
 def test_a_call_whose_connection_broke_is_made_once_more_and_not_without_end(capsys):
     client, requests = connected(failures=2)
-    client.obey("setval a 1")
+    client.onecmd("setval a 1")
     assert capsys.readouterr().out == "The server 127.0.0.1:1 is unavailable\n"
     assert len(requests) == 2
 
@@ -168,10 +168,10 @@ def test_a_server_has_2_s_for_an_answer_and_4_s_for_a_commit(monkeypatch, capsys
         return messages.SetValReply(success=True)
 
     module, timeouts = load(ROOT / "lab06_raft/client.py"), []
-    client = module.Client(terminal=False)
+    client = module.Client()
     monkeypatch.setattr(module, "time", VirtualTime())
     monkeypatch.setattr(rpc, "insist", answer)
     for line in ("connect 127.0.0.1 1", "suspend 1", "setval a 1"):
-        client.obey(line)
+        client.onecmd(line)
     assert timeouts == [2.0, 4.0]
     assert capsys.readouterr().out == "True\n"

@@ -39,7 +39,7 @@ def test_a_configuration_is_read_or_the_bad_line_named(content):
 @settings(max_examples=300)
 def test_the_client_survives_every_line(line):
     with contextlib.redirect_stdout(io.StringIO()) as out:
-        shell = load(ROOT / "lab06_raft/client.py").Client(terminal=False)
+        shell = load(ROOT / "lab06_raft/client.py").Client()
         shell.call = lambda *request: shell.target  # as if there were no answer
-        shell.obey(line)
+        shell.onecmd(line)
         assert len(out.getvalue().splitlines()) <= 1

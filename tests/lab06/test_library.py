@@ -194,7 +194,7 @@ def test_with_pipeline_a_read_sees_the_writes_before_it_and_answers_keep_their_o
 
 
 def test_the_client_keeps_its_connection_from_command_to_command(one, relay, capsys):
-    client = load(ROOT / CLIENT).Client(terminal=False)
+    client = load(ROOT / CLIENT).Client()
     between = relay(one.ports[0])
     with contextlib.closing(client):
         client.run([f"connect 127.0.0.1 {between.port}", "setval kept 1"])
