@@ -61,7 +61,7 @@ class Progress:
         """Replace the line on the terminal, without escape sequences; cut it to the width."""
         with contextlib.suppress(OSError):  # the terminal has gone
             width = (os.get_terminal_size(sys.stderr.fileno()).columns or 80) - 1
-            cli.write(f"\r{line[:width]:{width}}\r{line[:width]}", "stderr")
+            print(f"\r{line[:width]:{width}}\r{line[:width]}", end="", file=sys.stderr, flush=True)
 
 
 class Wire:
@@ -236,18 +236,16 @@ def transfer(args: argparse.Namespace) -> str:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     try:
-        with cli.interruptible("interrupted before the server said that the file is saved"):
-            summary = transfer(parse_args(argv))
-            cli.end_on_signal()  # the file is saved, and it may take long to write the summary
+        summary = transfer(parse_args(argv))
     except TransferFailed as failure:
         return cli.complain(f"{failure}")
     except OSError as error:
         return cli.complain(f"cannot read the file or open a socket: {error}")
+    cli.on_stop(lambda: cli.end_soon(0))  # The file is saved, even if the summary has to wait.
     cli.show(summary)
     return 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main, interrupted="interrupted before the server said that the file is saved")

@@ -7,8 +7,6 @@ is complete and on disk. The protocol is in stop_and_wait.py; files.py writes th
 import argparse
 import contextlib
 import logging
-import os
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -19,7 +17,6 @@ from files import Folder
 from messages import MAX_DATAGRAM, Refused
 from stop_and_wait import MAX_SESSIONS, Receiver
 
-STOP_TIMEOUT = 0.8  # s from Ctrl-C to the end, whatever the disk does
 TICK = 0.1  # s between two looks for sessions that have expired
 
 log = logging.getLogger(__name__)
@@ -88,10 +85,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    cli.start()
     args = parse_args(argv)
     cli.start_log(args.verbose)
-    cli.end_on_signal()  # a host name or a network folder may take long
     # An upload keeps its file and its folder open.
     cli.allow_open_files(2 * MAX_SESSIONS + 100)
     try:
@@ -118,16 +113,15 @@ def main(argv: list[str] | None = None) -> int:
 
     def stop() -> None:
         stopping.set()
-        time.sleep(STOP_TIMEOUT)
-        os._exit(0)  # the disk hangs; the next server removes the unfinished files
+        cli.end_soon(0)  # if the disk hangs; the next server removes the unfinished files
 
-    cli.on_signal(stop)
+    cli.on_stop(stop)
     with contextlib.closing(endpoint):
-        cli.report_ready(f"Listening on {cli.join_address(args.host, endpoint.port)}")
+        cli.show(f"Listening on {cli.join_address(args.host, endpoint.port)}")
         serve(endpoint, receiver, stopping.is_set)
     receiver.abandon_all()
     return 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    cli.run(main)
