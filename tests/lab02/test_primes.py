@@ -1,8 +1,5 @@
 """The primality test that labs 2, 3 and 4 share, against independent tables and a sieve."""
 
-import threading
-import time
-
 import pytest
 
 from labtools.catalog import ROOT
@@ -64,19 +61,13 @@ def test_pseudoprimes_are_not_prime(n):
     assert not primes.is_prime(n)
 
 
-@pytest.mark.parametrize("count", [k for k in STRONG_PSEUDOPRIMES if k >= 4])
-def test_the_first_primes_are_the_bases_exactly_as_far_as_they_are_proven(monkeypatch, count):
-    limit, bases = STRONG_PSEUDOPRIMES[count], []
-    monkeypatch.setattr(primes, "PRODUCT", 1)  # some limits have a small factor, which would decide
-    assert not primes.is_prime(limit)
-
-    def passes(n, base, pause):
-        bases.append(base)
-        return True
-
-    monkeypatch.setattr(primes, "_passes_miller_rabin", passes)
-    assert primes.is_prime(limit - 1)
-    assert bases == [n for n, prime in enumerate(sieve(100)) if prime][:count]
+@pytest.mark.parametrize("n", STRONG_PSEUDOPRIMES.values())
+def test_the_bases_decide_exactly_as_far_as_they_are_proven(monkeypatch, n):
+    monkeypatch.setattr(primes, "PRODUCT", 1)  # some have a small factor, which would decide
+    monkeypatch.setattr(primes, "SMALL", 2)
+    assert not primes.is_prime(n)
+    monkeypatch.setattr(primes, "_passes_lucas", lambda n: True)
+    assert primes.is_prime(n) == (n == STRONG_PSEUDOPRIMES[13])
 
 
 @pytest.mark.parametrize("p", [4093, 4099, 15485863, 2**31 - 1, 2**61 - 1, 2**89 - 1, 2**127 - 1])
@@ -114,18 +105,18 @@ def test_known_verdicts_at_the_boundaries(n, prime):
 
 def test_the_lucas_test_alone_has_its_known_exceptions_and_no_others():
     truth = sieve(75_000)
-    passing = [n for n in range(43, 75_000, 2) if primes._passes_lucas(n, no_pause)]
+    passing = [n for n in range(43, 75_000, 2) if primes._passes_lucas(n)]
     assert [n for n in passing if not truth[n]] == LUCAS_PSEUDOPRIMES
     assert [n for n in range(43, 75_000, 2) if truth[n]] == [n for n in passing if truth[n]]
 
 
 def test_the_lucas_test_refuses_a_square_before_it_searches_for_a_parameter(monkeypatch):
     monkeypatch.setattr(primes, "_jacobi", lambda a, n: pytest.fail("this search has no end"))
-    assert not primes._passes_lucas((2**89 - 1) ** 2, no_pause)
+    assert not primes._passes_lucas((2**89 - 1) ** 2)
 
 
 def test_a_composite_made_to_fool_fixed_bases_does_not_fool_the_lucas_test():
-    assert all(primes._passes_miller_rabin(ARNAULT, base, no_pause) for base in primes.BASES)
+    assert all(primes._passes_miller_rabin(ARNAULT, base) for base in primes.SMALL_PRIMES[:13])
     assert not primes.is_prime(ARNAULT)
 
 
@@ -134,32 +125,3 @@ def test_above_the_proven_range_both_halves_of_the_test_have_to_pass(monkeypatch
     monkeypatch.setattr(primes, half, lambda n, *arguments: True)
     assert not primes.is_prime((2**89 - 1) * (2**107 - 1))
     assert primes.is_prime(2**127 - 1)
-
-
-def test_a_long_computation_pauses_often_and_ends_when_the_pause_raises():
-    prime, pauses = 10**999 + 7, []
-    assert primes.is_prime(prime, lambda: pauses.append(time.thread_time()))
-    gaps = [after - before for before, after in zip(pauses, pauses[1:], strict=False)]
-    assert max(gaps) < sum(gaps) / 4
-
-    def end():
-        raise InterruptedError
-
-    with pytest.raises(InterruptedError):
-        primes.is_prime(prime, end)
-
-
-def no_pause():
-    pass
-
-
-@pytest.mark.slow
-def test_a_large_number_delays_no_other_thread():
-    number = 2**6000 - 1
-    thread = threading.Thread(target=primes._power, args=(3, number, number, no_pause))
-    thread.start()
-    turns = 0
-    while thread.is_alive():
-        turns += 1
-        time.sleep(0.001)
-    assert turns > 10  # with pow() it is two or three
