@@ -189,14 +189,12 @@ def patched(tmp_path_factory):
     return environment
 
 
-@pytest.fixture(params=["Python's own", "libedit"])
+@pytest.fixture(params=["readline", "edit"])
 def line_editor(request):
     """Return the environment of a script whose module `readline` uses this library (Linux)."""
-    if request.param != "libedit":
-        return {}
-    library = ctypes.util.find_library("edit")
+    library = ctypes.util.find_library(request.param)
     if not library:
-        pytest.skip("needs libedit")
+        pytest.skip(f"needs lib{request.param}")
     return {"LD_PRELOAD": library}
 
 

@@ -28,16 +28,19 @@ class Shell(cmd.Cmd):
 
     def run(self, lines: list[str] | None = None) -> int:
         """Carry out these lines, or else those of stdin; return the exit status."""
+        is_terminal = os.isatty(0) and os.isatty(1)
         try:
-            if not lines and os.isatty(0) and os.isatty(1):
+            if is_terminal and not lines:
                 with self._line_editing():
                     self.cmdloop()
             else:
                 self.run_lines(lines or _piped_lines())
             return 1 if lines and self.failed else 0
+        except KeyboardInterrupt:
+            if is_terminal:
+                say("")  # The cursor is behind the prompt, or behind "^C".
+            return 0
         finally:
-            if self.at_prompt:  # Ctrl-C leaves the cursor behind the prompt.
-                say("")
             if self.goodbye:
                 say(self.goodbye)
 

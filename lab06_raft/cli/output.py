@@ -69,5 +69,6 @@ class _Formatter(logging.Formatter):
 
 def start_log(verbose: bool) -> None:
     """Log to stderr: errors always, also those of gRPC and asyncio, and events with --verbose."""
-    level = logging.INFO if verbose else logging.WARNING
-    logging.basicConfig(formatter=_Formatter("%(asctime)s %(message)s"), level=level)
+    handler = logging.StreamHandler()
+    handler.setFormatter(_Formatter("%(asctime)s %(message)s"))
+    logging.basicConfig(handlers=[handler], level=logging.INFO if verbose else logging.WARNING)

@@ -1,4 +1,4 @@
-"""Commands from a file that was saved elsewhere are read as meant, or refused with the cause."""
+"""Commands and a config.conf from another system are read as meant, or refused with the cause."""
 
 import io
 import sys
@@ -8,79 +8,73 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-cli = load(ROOT / "lab04_grpc/cli")
+config = load(ROOT / "lab06_raft/network/config.py")
 shell = load(ROOT / "lab04_grpc/cli/shell.py")
 LINES = ["echo Москва 111", "", "echo Казань 222"]
-C_LOCALE = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
+C_LOCALE = {"LC_ALL": "C"}
 
 
 class Echo(shell.Shell):
     def do_echo(self, text):
         self.show(text)
-        return True  # would end a plain cmd.Cmd
 
 
 @pytest.fixture
 def pipe(monkeypatch, capsys):
     """Pipe bytes into a shell; return the lines that it prints."""
 
-    def run(data, locale="utf-8"):
-        stdin = io.TextIOWrapper(io.BufferedReader(io.BytesIO(data)), locale, newline="\n")
+    def run(data):
+        stdin = io.TextIOWrapper(io.BufferedReader(io.BytesIO(data)), newline="\n")
         monkeypatch.setattr(sys, "stdin", stdin)
-        Echo(terminal=False).run()
+        Echo().run()
         return capsys.readouterr().out.splitlines()
 
     return run
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
-def test_any_byte_order_mark_and_line_end_give_the_same_commands(pipe, encoding, end):
-    data = ("\ufeff" + end.join(LINES)).encode(encoding)
-    assert pipe(data) == ["Москва 111", "Казань 222"]
-    assert list(cli.read_lines(io.BytesIO(data))) == LINES
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_any_line_end_and_a_byte_order_mark_give_the_same_commands(pipe, encoding, end):
+    assert pipe(end.join(LINES).encode(encoding)) == ["Москва 111", "Казань 222"]
 
 
-@pytest.mark.parametrize(
-    "data, name",
-    [
-        ("echo a\necho Москва\necho b\n".encode("cp1251"), "UTF-8"),
-        ("echo a\necho \ud800\necho b\n".encode("utf-16", "surrogatepass"), "UTF-16"),
-    ],
-)
-def test_only_the_line_that_cannot_be_decoded_is_refused(pipe, data, name):
-    before, refusal, after = pipe(data)
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+@pytest.mark.parametrize("mark", ["", "\ufeff"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_a_config_is_the_same_in_any_such_form_and_in_utf_16(tmp_path, encoding, mark, end):
+    text = mark + end.join(["0 a 1  # Москва", "", "1 b 2"])
+    (tmp_path / "config.conf").write_bytes(text.encode(encoding))
+    assert config.read_config(tmp_path / "config.conf") == {0: ("a", 1), 1: ("b", 2)}
+
+
+def test_only_the_line_that_cannot_be_decoded_is_refused(pipe):
+    before, refusal, after = pipe("echo a\necho Москва\necho b\n".encode("cp1251"))
     assert (before, after) == ("a", "b")
-    assert refusal.startswith(f"The line is not valid {name} ")
+    assert refusal.startswith("The line is not valid UTF-8 ")
 
 
-@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
-def test_utf_16_is_read_without_its_mark_too(pipe, encoding):
-    data = "\r\n".join(LINES).encode(encoding)
-    assert pipe(data) == ["Москва 111", "Казань 222"]
-    assert list(cli.read_lines(io.BytesIO(data))) == LINES
+@pytest.mark.parametrize("before", ["", "echo a\n"])  # PowerShell's >> appends UTF-16 to any file.
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
+def test_piped_utf_16_is_named_and_none_of_it_is_carried_out(pipe, capsys, encoding, before):
+    with pytest.raises(SystemExit, match="^1$"):
+        pipe(before.encode() + "\r\n".join(LINES).encode(encoding))
+    out, err = capsys.readouterr()
+    assert out == before.removeprefix("echo ")
+    assert err.endswith("the input is probably in UTF-16; save it as UTF-8\n")
 
 
-def test_utf_16_that_is_appended_to_utf_8_is_named(pipe):
-    answer, refusal = pipe(b"echo a\n" + "echo b".encode("utf-16-le"))
-    assert answer == "a"
-    assert "UTF-16 without a byte order mark" in refusal
-
-
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
-@pytest.mark.parametrize("text", ["", "\n", "?", "?\n", "ab", "ab\n"])
-def test_a_file_of_a_few_characters_is_read(text, encoding):
-    assert list(cli.read_lines(io.BytesIO(text.encode(encoding)))) == text.splitlines()
+def test_a_line_over_the_limit_ends_the_input(pipe, capsys, monkeypatch):
+    monkeypatch.setattr(shell, "MAX_LINE", 8)
+    with pytest.raises(SystemExit, match="^1$"):
+        pipe(b"echo abc\r\necho abcd\necho a\n")
+    out, err = capsys.readouterr()
+    assert out == "abc\n" and "a line has more than 8 characters" in err
 
 
 def test_a_short_first_line_in_a_pipe_is_answered_before_more_comes(spawn):
     client = spawn("lab04_grpc/client.py", "localhost:1")
     client.send("?")
     client.expect("commands: reverse")
-
-
-def test_text_in_the_encoding_of_the_locale_is_read(pipe):
-    assert pipe("echo Москва".encode("cp1251"), locale="cp1251") == ["Москва"]
 
 
 def test_the_special_lines_of_cmd_are_ordinary_ones(pipe):

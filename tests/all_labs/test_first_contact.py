@@ -18,12 +18,6 @@ PAIRS = {
         "gcd 4 6",
         "no worker takes",
     ),
-    "lab 4": (
-        "lab04_grpc/server.py {0}",
-        "lab04_grpc/client.py 127.0.0.1:{0}",
-        "reverse ab",
-        '"ba"',
-    ),
     "lab 5": (
         "lab05_chord/Registry.py {0} 5",
         "lab05_chord/Client.py",

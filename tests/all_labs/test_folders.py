@@ -45,16 +45,16 @@ def test_the_copies_are_marked_as_generated_and_no_other_file():
 
 
 def test_make_copies_renews_and_adds_copies_and_deletes_nothing(tmp_path, monkeypatch):
-    monkeypatch.setattr(copies, "SHARED", {"lab05_chord/cli/text.py": (1, 2)})
+    monkeypatch.setattr(copies, "SHARED", {"lab05_chord/cli/output.py": (1, 2)})
     for lab in "lab01_udp", "lab05_chord":
         (tmp_path / lab / "cli").mkdir(parents=True)
-    (tmp_path / "lab05_chord/cli/text.py").write_text("new")
-    (tmp_path / "lab01_udp/cli/text.py").write_text("old")
+    (tmp_path / "lab05_chord/cli/output.py").write_text("new")
+    (tmp_path / "lab01_udp/cli/output.py").write_text("old")
     (tmp_path / "lab01_udp/cli/mine.py").write_text("mine")
     copies.refresh(tmp_path)
     copies.refresh(tmp_path)  # adds no second header
-    header = f"# {copies.SHARED_NOTE} edit lab05_chord/cli/text.py, then run `make copies`."
-    assert [file.read_text() for file in tmp_path.glob("*/cli/text.py")] == [f"{header}\nnew"] * 3
+    header = f"# {copies.SHARED_NOTE} edit lab05_chord/cli/output.py, then run `make copies`."
+    assert [file.read_text() for file in tmp_path.glob("*/cli/output.py")] == [f"{header}\nnew"] * 3
     assert (tmp_path / "lab01_udp/cli/mine.py").read_text() == "mine"
 
 

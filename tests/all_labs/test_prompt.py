@@ -1,18 +1,16 @@
-"""The prompt of shell.py at a terminal: Tab, the word EOF, and jobs in the background."""
+"""The prompt of shell.py at a terminal: Tab, Ctrl-Z, and jobs in the background."""
 
 import os
 import shutil
-import signal
 import sys
 import termios
+from pathlib import Path
 
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.common.waiting import wait_until
-from tests.support.harness import load
 from tests.support.machine import needs_programs
-from tests.support.packages import need
+from tests.support.processes import wait_until_asleep
 
 CLIENT = """
 import sys
@@ -23,13 +21,13 @@ from cli import shell
 class Echo(shell.Shell):
     commands = dict.fromkeys(["get <key>", "get_info", "isprime <numbers>"], "")
 
-    def obey(self, line):
+    goodbye = "goodbye"
+
+    def onecmd(self, line):
         self.show(f"got {{line!a}}")
         return False
 
-cli.start()
-with shell.console("goodbye") as terminal:
-    Echo(terminal).run()
+cli.run(Echo().run)
 """
 TYPED = {
     "isprime 1\t3\t7": "isprime 1\t3\t7",
@@ -38,7 +36,6 @@ TYPED = {
     "get\tkey": "get key",
     "isp\t7": "isprime 7",
     "help get_\t": "help get_info ",
-    "EOF": "EOF",
 }
 
 
@@ -56,55 +53,51 @@ def test_tab_completes_commands_and_all_else_arrives_as_it_was_typed(spawn, scri
         assert client.expect(r"got ('.*')")[1] == ascii(line)
 
 
-@pytest.mark.linux
-@needs_programs("bash")
-@pytest.mark.parametrize("same_line", [False, True])
-def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(
-    spawn, script, line_editor, same_line
-):
-    need("psutil")
-    import psutil
-
-    def send_to_background():
-        wait_until(lambda: client.status() == psutil.STATUS_SLEEPING, "it to wait for a key")
-        bash.write("\x1a")
-        bash.expect("Stopped")
-        bash.send("bg")
-        bash.expect(r"&\s")
-        wait_until(lambda: client.status() == psutil.STATUS_SLEEPING, "it to run")
-
+@pytest.fixture
+def bash(spawn, script, line_editor):
     environment = {"PS1": "$ ", "HISTFILE": os.devnull, "LC_ALL": "C", **line_editor}
     options = {"tty": True, "env": environment}
     bash = spawn(shutil.which("bash"), "--norc", interpreter=(), cwd=script.parent, **options)
+    bash.send("set -b")  # It reports at once when a job stops or ends.
+    return bash
+
+
+def suspend(bash):
+    (client,) = Path(f"/proc/{bash.pid}/task/{bash.pid}/children").read_text().split()
+    wait_until_asleep(int(client))
+    bash.write("\x1a")
+    bash.expect("Stopped")
+
+
+@pytest.mark.linux
+@needs_programs("bash")
+@pytest.mark.parametrize("with_bg", [False, True])
+def test_after_ctrl_z_and_fg_the_user_goes_on_editing_the_line(bash, script, with_bg):
     bash.send(f"'{sys.executable}' {script.name}")
     bash.expect("> ")
-    (client,) = psutil.Process(bash.pid).children()
-    bash.write("get k")
-    bash.expect("get k")
-    send_to_background()
-    bash.send("fg")
-    bash.expect("> get k")
-    assert not termios.tcgetattr(bash.out_stream.fd)[3] & termios.ICANON
-    bash.write("ey")
-    bash.expect("ey")
-    if not same_line:
-        bash.send("")
-        bash.expect(r"got 'get key'\s+> ")
-        send_to_background()
+    for _ in range(2):
+        bash.write("get k")
+        bash.expect("get k")
+        suspend(bash)
+        if with_bg:
+            bash.send("bg")
+            bash.expect("Stopped")
         bash.send("fg")
+        bash.expect("> get k")
+        assert not termios.tcgetattr(bash.out_stream.fd)[3] & termios.ICANON
+        bash.send("ex\x7fy")
+        bash.expect(r"got 'get key'\s+> ")
+
+
+@pytest.mark.linux
+@needs_programs("bash")
+@pytest.mark.parametrize("ending", ["", " &"])
+def test_kill_ends_a_client_that_is_a_stopped_job(bash, script, ending):
+    bash.send(f"'{sys.executable}' {script.name}{ending}")
+    if ending:
+        bash.expect("Stopped")
+    else:
         bash.expect("> ")
-        bash.write("!")
-        assert bash.expect("([^!]*)!")[1] == ""  # The line is empty, and not the last one.
-    send_to_background()
-    client.send_signal(signal.SIGTERM)
-    bash.expect("goodbye")
-
-
-@pytest.mark.parametrize("in_background", [False, True])
-def test_a_job_in_the_background_does_not_take_the_shells_editing_for_its_own(
-    monkeypatch, in_background
-):
-    """Else lab 3's client would draw its prompt over that of the shell."""
-    monkeypatch.setattr(termios, "tcgetattr", lambda fd: [0] * 7)
-    monkeypatch.setattr(os, "tcgetpgrp", lambda fd: os.getpgrp() + in_background)
-    assert load(ROOT / "lab03_zmq/cli/editing.py").is_editing() != in_background
+        suspend(bash)
+    bash.send("kill %1")
+    bash.expect("Terminated")

@@ -15,6 +15,7 @@ from tests.support.harness import load
 from tests.support.relays import TcpRelay, turn_away
 
 rpc = load(ROOT / "lab04_grpc/network/rpc.py")
+contact = load(ROOT / "lab05_chord/network/contact.py")
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
 PORT = 5555
 
@@ -43,12 +44,15 @@ def connected_client(near, far, spawn):
 
 
 @pytest.mark.parametrize("idle", [False, True], ids=["in use", "idle"])
-def test_a_command_over_a_dead_connection_is_answered_over_a_new_one(network, hosts, spawn, idle):
+def test_a_dead_connection_is_replaced_and_fails_at_most_one_command(network, hosts, spawn, idle):
     near, far = hosts
     client = connected_client(near, far, spawn)
     network.forget_connections()
     if idle:
         wait_until(lambda: not connections(near), "the dead connection to be closed")
+    else:
+        client.send("isprime 9")
+        client.expect("9 is not prime|unavailable|not answer")
     client.send("isprime 11")
     assert client.expect("11 is prime|unavailable|not answer")[0] == "11 is prime"
 
@@ -160,9 +164,9 @@ def test_failed_attempts_to_connect_are_repeated_within_the_timeout():
     ):
         relay.hold()
         echo = channel.unary_unary("/test.Echo/echo")
-        patient = pool.submit(rpc.insist, echo, b"here", 30)
+        patient = pool.submit(contact.insist, echo, b"here", 30)
         with pytest.raises(grpc.RpcError):
-            rpc.insist(echo, b"here", 2)
+            contact.insist(echo, b"here", 2)
         wait_until(lambda: relay.connections > 1, "a second attempt")
         relay.release()
         assert patient.result() == b"here"
@@ -184,5 +188,5 @@ def test_a_call_to_a_port_where_no_process_listens_is_not_repeated():
     with rpc.open_channel(f"127.0.0.1:{free_port()}") as channel:
         echo = mock.Mock(wraps=channel.unary_unary("/test.Echo/echo"))
         with pytest.raises(grpc.RpcError):
-            rpc.insist(echo, b"here", 20)
+            contact.insist(echo, b"here", 20)
     assert echo.call_count == 1

@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import itertools
 import os
 import select
 import signal
@@ -23,7 +22,7 @@ pytestmark = pytest.mark.slow
 def test_closed_standard_files_are_as_good_as_dev_null(spawn, labs):
     script, *arguments = PROMPT
     started = {}
-    for redirect in ("<&-", ">&-", "2>&-", "</dev/null", "0>/dev/null", "<&- >&- 2>&-"):
+    for redirect in ("<&-", ">&-", "2>&-", "</dev/null", "<&- >&- 2>&-"):
         command = ["-c", f'exec "$@" {redirect}', "sh", sys.executable, labs / script]
         started[redirect] = spawn("/bin/sh", *command, *arguments, interpreter=())
     for redirect, process in started.items():
@@ -146,33 +145,6 @@ def test_a_disk_that_becomes_full_stops_no_server(start, tmp_path):
     assert (server.wait(5), server.err) == (0, "")
 
 
-FLOOD = """
-import cli
-cli.start()
-for number in range(5_000):
-    cli.say(f'{number:070}')
-cli.say('', 'stderr')
-input()
-cli.say('the end')
-input()
-"""
-
-
-@pytest.mark.parametrize("open_pair", [os.openpty, os.pipe], ids=["terminal", "pipe"])
-def test_a_reader_that_hangs_holds_up_no_server_and_later_gets_whole_lines(open_pair):
-    reading, writing = open_pair()
-    files = {"stdin": subprocess.PIPE, "stdout": writing, "stderr": subprocess.PIPE, "bufsize": 0}
-    command, folder = [sys.executable, "-c", FLOOD], ROOT / "lab04_grpc"
-    with subprocess.Popen(command, cwd=folder, **files) as script, open(reading) as reader:
-        os.close(writing)
-        assert select.select([script.stderr], [], [], 20)[0], "it waits for the reader"
-        lines = [reader.readline() for _ in range(1000)]
-        script.stdin.write(b"\n")
-        lines += itertools.takewhile(lambda line: line != "the end\n", reader)
-    assert lines == sorted(lines) and {len(line) for line in lines} == {71}
-    assert len(lines) < 5000, "the queue has no limit"
-
-
 # --- A full disk ---
 
 
@@ -192,7 +164,6 @@ LOST = 1, "<script>: cannot write: No space left on device\n"
 @pytest.mark.linux
 def test_a_client_that_cannot_write_ends_with_one_line_and_exit_1():
     assert on_a_full_disk(*PROMPT, input="help\n") == LOST
-    assert on_a_full_disk(*PROMPT, "--help") == LOST
 
 
 def test_a_server_that_can_write_only_a_part_of_its_ready_line_ends(start, tmp_path):

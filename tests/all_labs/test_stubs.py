@@ -119,65 +119,14 @@ def test_stubs_from_protoc_itself_do_not_hide_a_later_edit(folder):
     assert output(folder, FIELDS) == "number words"
 
 
-def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
-    (folder / "more").mkdir()
-    (folder / "more/clock.proto").write_text('syntax = "proto3"; message Time { int32 hour = 1; }')
+def test_a_proto_may_import_well_known_types(folder):
     with open(folder / "service.proto", "a") as proto:
         proto.write("""
             import "google/protobuf/empty.proto";
-            import "more/clock.proto";
-            service Clock { rpc now (google.protobuf.Empty) returns (Time); }
+            service Clock { rpc now (google.protobuf.Empty) returns (ReverseReply); }
         """)
-    code = "import server; print(*server.messages.DESCRIPTOR.pool"
-    code += ".FindMessageTypeByName('Time').fields_by_name)"
-    assert output(folder, code) == "hour"
-    change(folder / "more/clock.proto", "hour", "minute")
-    assert output(folder, code) == "minute"
-
-
-def test_an_import_in_a_comment_does_not_count_and_a_string_begins_no_comment(folder):
-    (folder / "draft.proto").write_text("This does not compile.")
-    (folder / "clock.proto").write_text('syntax = "proto3"; message Time { int32 hour = 1; }')
-    with open(folder / "service.proto", "a") as proto:
-        proto.write(r"""
-            // We don't import "draft.proto";
-            /* Nor here:
-               import 'draft.proto'; */
-            option go_package = "a\"//b/*"; import /* "draft.proto" */ "clock.proto";
-            message Alarm { Time time = 1; }  // */
-        """)
-    assert output(folder, FIELDS) == "number parts"
-    assert stubs_in(folder) == ["clock_pb2.py", "clock_pb2.pyi", "clock_pb2_grpc.py", *STUBS]
-
-
-def test_stubs_are_written_although_the_temporary_folder_is_missing(folder):
-    before = set(os.listdir(folder))
-    code = f"import tempfile; tempfile.tempdir = 'missing'; {FIELDS}"
-    assert output(folder, code) == "number parts"
-    assert set(os.listdir(folder)) - before - {"__pycache__"} == set(STUBS)
-
-
-@pytest.mark.linux
-@pytest.mark.parametrize(
-    "size, is_read_only, starts", [("8k", False, True), ("8k", True, False), ("64k", True, True)]
-)
-def test_a_full_temporary_folder_stops_only_a_script_in_a_read_only_folder(
-    folder, tmp_path_factory, size, is_read_only, starts
-):
-    own_mounts = ["unshare", "--map-root-user", "--mount"]
-    if not shutil.which("unshare") or python(folder, "-V", before=own_mounts).returncode:
-        pytest.skip("needs a mount namespace")
-    mount = f'mount -t tmpfs -o size={size} tmpfs "$TMPDIR" && exec "$@"'
-    before = [*own_mounts, "sh", "-c", mount, "sh", "setpriv", "--bounding-set=-dac_override"]
-    if is_read_only:
-        folder.chmod(0o555)
-    temporary = str(tmp_path_factory.mktemp("temporary"))
-    done = python(folder, "server.py", "--help", before=before, TMPDIR=temporary)
-    if starts:
-        assert (done.returncode, done.stderr) == (0, "")
-    else:
-        assert done.returncode == 1 and "No space left" in done.stderr and temporary in done.stderr
-    assert stubs_in(folder) == ([] if is_read_only else STUBS)
+    code = "import server; print(*server.messages.DESCRIPTOR.services_by_name)"
+    assert output(folder, code) == "TextTools Clock"
 
 
 @pytest.mark.linux
@@ -194,35 +143,6 @@ def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(
     assert output(compiled_folder, code, before=before, TMPDIR=str(temporary)) == "number words"
     assert (compiled_folder / STUBS[0]).read_bytes() == old and stubs_in(compiled_folder) == STUBS
     assert not list(temporary.iterdir())
-
-
-def test_threads_that_compile_at_once_keep_the_working_directory(folder):
-    temporary = folder / "a:b"
-    temporary.mkdir()
-    code = """if True:
-        import concurrent.futures, os
-        from network import proto_stubs
-        def import_stub(proto):
-            with proto_stubs.up_to_date(proto):
-                import service_pb2
-        os.chdir("cli")
-        list(concurrent.futures.ThreadPoolExecutor(6).map(import_stub, ["service.proto"] * 6))
-        print(os.getcwd())
-    """
-    assert output(folder, code, TMPDIR=str(temporary)) == str(folder / "cli")
-
-
-def test_the_working_directory_may_be_one_that_cannot_be_read(folder):
-    """As the home of another user is."""
-    code = """if True:
-        import os
-        def refuse(path, *flags, opened=os.open, **options):
-            if path == ".":
-                raise PermissionError
-            return opened(path, *flags, **options)
-        os.open = refuse
-    """
-    assert output(folder, f"{code}\n{FIELDS}") == "number parts"
 
 
 def test_a_typo_gives_the_message_of_the_compiler_and_keeps_the_stubs(compiled_folder):

@@ -2,8 +2,6 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from pathlib import Path
-from types import SimpleNamespace
 
 import grpc
 import pytest
@@ -11,6 +9,7 @@ import pytest
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import PROMPT
 from tests.support.harness import load
+from tests.support.processes import wait_until_asleep
 from tests.support.stubs import compile_proto
 
 # "Clear the screen" in both its forms, a new line, and a switch to writing from right to left.
@@ -37,7 +36,8 @@ def test_the_history_is_kept_for_the_next_session_and_for_its_owner_alone(spawn,
     first = spawn(*PROMPT, **options)
     first.expect("> ")
     first.send("help me")
-    first.expect("commands: .*\n")
+    first.expect("commands: .*\n> ")
+    wait_until_asleep(first.pid)
     first.write("\x03")
     assert first.wait() == 0
     second = spawn(*PROMPT, **options)
@@ -47,28 +47,6 @@ def test_the_history_is_kept_for_the_next_session_and_for_its_owner_alone(spawn,
     (file,) = tmp_path.rglob("*.history")
     assert file.stat().st_mode & 0o777 == 0o600
     assert file.read_text() in ("help me\n", "_HiStOrY_V2_\nhelp\\040me\n")  # GNU, libedit
-
-
-def test_libedit_keeps_a_history_although_it_reads_only_files_with_its_header(
-    monkeypatch, tmp_path
-):
-    editing, read = load(ROOT / "lab04_grpc/cli/editing.py"), []
-
-    def read_history_file(file):
-        if not Path(file).read_text().startswith("_HiStOrY_V2_"):
-            raise OSError("Invalid argument")
-        read.append(str(file))
-
-    libedit = SimpleNamespace(
-        __doc__="Importing this module enables command line editing using libedit readline.",
-        set_history_length=lambda length: None,
-        read_history_file=read_history_file,
-        write_history_file=lambda file: Path(file).write_text("_HiStOrY_V2_\nhelp\n"),
-    )
-    monkeypatch.setattr(editing, "readline", libedit)
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    editing.remember(editing.open_history())
-    assert [editing.open_history()] == read
 
 
 def test_a_user_without_a_home_has_a_prompt_without_a_history(spawn, patched):

@@ -1,7 +1,6 @@
 """--verbose: a server logs clients, commands and changes to stderr, with the time."""
 
 import re
-import sys
 
 import pytest
 import zmq
@@ -141,15 +140,12 @@ def test_lab_6_logs_elections_commands_and_peers(spawn, config):
     all_have_the_time(leader)
 
 
-SHUT = ["sh", "-c", 'exec "$0" "$@" 2>&-', sys.executable]
-
-
-@pytest.mark.parametrize("options", [{"deaf": True}, {"interpreter": SHUT}], ids=["full", "gone"])
-def test_a_stderr_that_is_full_or_gone_stops_no_server(spawn, options):
-    server = spawn("lab02_tcp_threads/server.py", 0, "--verbose", **options)
-    numbers = range(3000)  # whose log lines are more than a pipe of 64 KB holds
-    client = spawn("lab02_tcp_threads/client.py", f"127.0.0.1:{server.port()}", *numbers)
-    assert client.wait(60) == 0
+@pytest.mark.linux
+def test_a_stderr_that_cannot_be_written_stops_no_server(spawn_after, spawn):
+    full = "os.dup2(os.open('/dev/full', os.O_WRONLY), 2)"
+    server = spawn_after(full, "lab02_tcp_threads/server.py", 0, "--verbose")
+    client = spawn("lab02_tcp_threads/client.py", f"127.0.0.1:{server.port()}")
+    assert client.wait() == 0
     server.interrupt()
     assert server.wait() == 0
 

@@ -201,7 +201,7 @@ def hang(*arguments):
     time.sleep(60)
 
 setattr(recover.Disk, sys.argv[2], hang)
-sys.exit(recover.main(["0", "old", "new"]))
+recover.cli.run(lambda: recover.main(["0", "old", "new"]), "interrupted")
 """
 
 

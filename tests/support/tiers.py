@@ -110,12 +110,15 @@ class OneProcess:
     """
 
     EVENTS = {"subprocess.Popen", "os.fork", "socket.bind", "socket.connect"}
+    ALLOWED = "grpc_tools.protoc", "--show-toplevel"  # Hypothesis asks git after a test has failed.
 
     def __init__(self) -> None:
         self.is_watching = False
 
     def audit(self, event: str, arguments: tuple) -> None:
-        if event in self.EVENTS and self.is_watching and "grpc_tools.protoc" not in str(arguments):
+        if event not in self.EVENTS or not self.is_watching:
+            return
+        if not any(command in str(arguments) for command in self.ALLOWED):
             pytest.fail(f"A test that causes {event} needs @pytest.mark.slow.")
 
     @pytest.hookimpl(wrapper=True)
