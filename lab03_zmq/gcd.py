@@ -4,7 +4,6 @@ The ports are the server's worker_inputs and worker_outputs.
 """
 
 import math
-import sys
 
 import worker
 
@@ -17,10 +16,7 @@ def answer(arguments: list[str]) -> str | None:
     return f"gcd for {a} {b} is {math.gcd(int(a), int(b))}"
 
 
-def main(argv: list[str] | None = None) -> int:
-    usage = "gcd A B, two integers of at most 1000 digits"
-    return worker.main(worker.Task("gcd", answer, usage), argv)
-
+TASK = worker.Task("gcd", answer, "gcd A B, two integers of at most 1000 digits")
 
 if __name__ == "__main__":
-    sys.exit(main())
+    worker.main(TASK)

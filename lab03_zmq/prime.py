@@ -3,8 +3,6 @@
 The ports are the server's worker_inputs and worker_outputs.
 """
 
-import sys
-
 import worker
 from primes import is_prime
 
@@ -17,10 +15,7 @@ def answer(arguments: list[str]) -> str | None:
     return f"{number} is prime" if is_prime(int(number)) else f"{number} is not prime"
 
 
-def main(argv: list[str] | None = None) -> int:
-    usage = "isprime N, an integer of at most 1000 digits"
-    return worker.main(worker.Task("isprime", answer, usage), argv)
-
+TASK = worker.Task("isprime", answer, "isprime N, an integer of at most 1000 digits")
 
 if __name__ == "__main__":
-    sys.exit(main())
+    worker.main(TASK)

@@ -1,8 +1,7 @@
 """The same as prime.py, under its name in the course's handout: python3 primer.py 5557 5558"""
 
-import sys
-
-from prime import main
+import prime
+import worker
 
 if __name__ == "__main__":
-    sys.exit(main())
+    worker.main(prime.TASK)
