@@ -15,7 +15,7 @@ import cli
 import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
 from chord_client.window import back_off
 from cli import pipeline, shell
-from network import rpc
+from network import contact, rpc
 
 # isort: split
 from core.transfer import slow_link_time
@@ -74,15 +74,15 @@ class Client(pipeline.Shell):
             return self.fail(cli.printable(f"connect: {error}"))
         deadline = time.monotonic() + _SLOW_PEER_TIMEOUT
         problem = self._connect(address, deadline)
-        if problem and rpc.is_slow(problem):
-            rpc.announce_wait(address, _SLOW_PEER_TIMEOUT)
+        if problem and contact.is_slow(problem):
+            contact.announce_wait(address, _SLOW_PEER_TIMEOUT)
             problem = self._connect(address, deadline, rpc.connect_timeout(_SLOW_PEER_TIMEOUT))
         if not problem:
             return self.show("Connected to Registry" if self.registry else "Connected to Node")
         self.close()
         if problem.code() == grpc.StatusCode.UNIMPLEMENTED:
             self.fail(rpc.lacks_call(address, "chord.proto"))
-        elif rpc.is_slow(problem) or problem.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
+        elif contact.is_slow(problem) or problem.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
             self.fail(f"{address} does not answer")
         else:
             self.fail(f"There is no registry or node at {address}")
@@ -243,7 +243,7 @@ def _greet(method: Callable, deadline: float) -> None:
     def call(request, timeout: float):
         return method(request, timeout=max(0.0, deadline - time.monotonic()))
 
-    rpc.insist(call, protobuf.Empty(), CONNECT_TIMEOUT, unless_slow=True)
+    contact.insist(call, protobuf.Empty(), CONNECT_TIMEOUT, unless_slow=True)
 
 
 def _retry_while_busy(call):
@@ -263,7 +263,7 @@ def info_line(address: str) -> str:
     """Ask a node where it stands and how many keys it has; return a line."""
     with rpc.open_channel(address) as channel:
         node = services.NodeServiceStub(channel)
-        state = rpc.insist(node.inspect, protobuf.Inspection(with_counts=True), CONNECT_TIMEOUT)
+        state = contact.insist(node.inspect, protobuf.Inspection(with_counts=True), CONNECT_TIMEOUT)
     return (
         f"{state.id}: {address}, {state.own_keys} keys, {state.replicas} replicas, "
         f"predecessor {state.predecessor.id}, epoch {state.epoch}"

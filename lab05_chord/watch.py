@@ -13,9 +13,10 @@ import cli
 from core.chord import Node, View, between, closest_preceding_finger, key_id, next_hop
 from network.codec import protobuf, services
 from network.connections import ANY_LENGTH
+from network.contact import insist
 from network.large_replies import call_while_answering
 from network.ring_check import ring_of, why_foreign
-from network.rpc import grpc, insist, open_channel
+from network.rpc import grpc, open_channel
 from page import web
 from page.polling import Watcher
 

@@ -16,7 +16,7 @@ from concurrent.futures import Future
 import cli
 import network.rpc  # noqa: F401  (it must come before anything that imports gRPC)
 from cli import pipeline, shell
-from network import proto_stubs, rpc
+from network import contact, proto_stubs, rpc
 from network.rpc import grpc
 from raft_client import AsyncClient, OutcomeUnknown
 from raft_client.contract import HAS_TO_WAIT
@@ -256,7 +256,7 @@ class Client(pipeline.Shell):
             self._channels[self.target] = rpc.open_channel(self.target)
         call = getattr(services.RaftStub(self._channels[self.target]), method)
         try:
-            return rpc.insist(call, request, deadline - time.monotonic())
+            return contact.insist(call, request, deadline - time.monotonic())
         except grpc.RpcError:
             self._channels.pop(self.target).close()
             raise

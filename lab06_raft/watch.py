@@ -12,7 +12,7 @@ import threading
 import time
 
 import cli
-from network import proto_stubs, rpc
+from network import contact, proto_stubs, rpc
 from network.config import add_config, members_of
 from network.rpc import grpc
 from page import web
@@ -114,7 +114,7 @@ class Actions:
             raise ValueError("there is no such server")
         with rpc.open_channel(self.addresses[server]) as channel:
             try:
-                return rpc.insist(getattr(services.RaftStub(channel), method), request, timeout)
+                return contact.insist(getattr(services.RaftStub(channel), method), request, timeout)
             except grpc.RpcError as error:
                 if error.code() is grpc.StatusCode.INVALID_ARGUMENT:
                     raise ValueError(error.details()) from None

@@ -23,6 +23,7 @@ SHARED: dict[str, tuple[int | str, ...]] = {
     "lab05_chord/cli/tasks.py": (6,),
     "lab05_chord/network/rpc.py": (4, 6),
     "lab05_chord/network/proto_stubs.py": (4, 6),
+    "lab05_chord/network/contact.py": (6,),
     "lab05_chord/network/resolver.py": (6,),
     "lab05_chord/chord_client/batches.py": (6,),
     "lab05_chord/chord_client/bridge.py": (6,),

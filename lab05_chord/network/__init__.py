@@ -11,6 +11,7 @@ For all:
     codec.py           the core's values as messages of chord.proto, and back
     connections.py     which calls share a connection, and when it is replaced
     resolver.py        looks a peer's host name up, and keeps its IP addresses
+    contact.py         why a call has not reached its peer, and retries
     rpc.py             gRPC's options, and how to bind a port
     proto_stubs.py     compiles chord.proto
 

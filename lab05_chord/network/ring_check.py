@@ -5,7 +5,8 @@ be a node of another ring. The calls of a client carry no identity, so that node
 """
 
 from .codec import protobuf, services
-from .rpc import grpc, insist, open_channel
+from .contact import insist
+from .rpc import grpc, open_channel
 
 _TIMEOUT = 1.5  # s; TCP sends a lost SYN again after 1 s
 

@@ -11,7 +11,8 @@ from collections.abc import Callable
 
 from core.chord import Node, View
 from network.codec import protobuf, services
-from network.rpc import grpc, is_refused, open_channel
+from network.contact import is_refused
+from network.rpc import grpc, open_channel
 
 POLL_INTERVAL = 0.15  # s between two calls to one node
 CALL_TIMEOUT = 1.0  # s

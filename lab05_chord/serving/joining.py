@@ -11,7 +11,7 @@ import cli
 from core.chord import View
 from core.member import Member
 from core.messages import NOT_OPEN, TOO_BUSY, WAITS_FOR_NODES, Unreachable
-from network import rpc
+from network import contact, rpc
 from network.codec import protobuf
 from network.connections import Link, Links
 from network.rpc import grpc
@@ -79,7 +79,7 @@ async def _count_nodes(link: Link, listen_timeout: float) -> int:
     while True:
         is_last_try = time.monotonic() >= deadline
         loop = asyncio.get_running_loop()
-        notice = loop.call_later(_NOTICE_DELAY, rpc.announce_wait, address, _SLOW_TIMEOUT)
+        notice = loop.call_later(_NOTICE_DELAY, contact.announce_wait, address, _SLOW_TIMEOUT)
         try:
             time_left = await link.resolve(_SLOW_TIMEOUT)
             if not time_left:
@@ -89,9 +89,11 @@ async def _count_nodes(link: Link, listen_timeout: float) -> int:
             if is_last_try:
                 raise _NoRegistry(f"no registry answers at {address}")
         except grpc.RpcError as error:
-            if rpc.is_slow(error) and not patient_options:
+            if contact.is_slow(error) and not patient_options:
                 patient_options = [rpc.connect_timeout(_SLOW_TIMEOUT)]
-            elif is_last_try or rpc.is_slow(error) or error.code() != grpc.StatusCode.UNAVAILABLE:
+            elif (
+                is_last_try or contact.is_slow(error) or error.code() != grpc.StatusCode.UNAVAILABLE
+            ):
                 raise _NoRegistry(_describe(error, address)) from None
         finally:
             notice.cancel()
@@ -113,6 +115,6 @@ def _describe(error: grpc.RpcError, address: str) -> str:
     problem = f"no registry answers at {address}"
     if error.code() == grpc.StatusCode.UNIMPLEMENTED:
         return f"{problem}: the server there is a node, or has another .proto than our chord.proto"
-    if rpc.is_slow(error) or error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
+    if contact.is_slow(error) or error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
         return f"{problem} within {_SLOW_TIMEOUT:g} s"
     return problem

@@ -29,7 +29,8 @@ from network.connections import (
     is_bulk,
     is_one_large_value,
 )
-from network.rpc import SERVER_OPTIONS, bind, connect_timeout, grpc, is_refused, own_addresses
+from network.contact import is_refused
+from network.rpc import SERVER_OPTIONS, bind, connect_timeout, grpc, own_addresses
 
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
 SHORTEST_SLEEP = 0.001  # s

@@ -15,6 +15,7 @@
     peer_warnings.py   warns of a peer's wrong address
     loopback.py        warns if other machines cannot reach this server's own address
 
+    contact.py         why a call has not reached its peer, and retries
     rpc.py             gRPC's options, and how to bind a port
     proto_stubs.py     compiles raft.proto
 

@@ -9,7 +9,7 @@ import enum
 import re
 from typing import Any
 
-from . import rpc
+from . import contact, rpc
 from .codec import services
 from .resolver import Resolver
 from .rpc import grpc
@@ -81,7 +81,7 @@ def _failure_of(error: grpc.aio.AioRpcError) -> Failure:
     # Only the text tells gRPC's own errors from a server that has aborted the call.
     if not _AWAY.search(error.details() or ""):
         return Failure.DECLINED
-    return Failure.REFUSED if rpc.is_refused(error) else Failure.UNREACHABLE
+    return Failure.REFUSED if contact.is_refused(error) else Failure.UNREACHABLE
 
 
 class _Channels:

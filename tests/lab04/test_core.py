@@ -1,79 +1,17 @@
-"""Lab 4's client without a network: its timeouts in virtual time, and what it prints of a reply."""
+"""Lab 4's client without a network: its timeouts, and what it prints of a reply."""
 
-from collections import deque
-from types import SimpleNamespace
+import threading
 from unittest import mock
 
 import grpc
 import pytest
 
 from labtools.catalog import ROOT
-from tests.support.harness import VirtualTime, load
+from labtools.common.waiting import pass_time
+from tests.support.harness import load
 
 client = load(ROOT / "lab04_grpc/client.py")
 messages = client.messages
-
-
-class World(VirtualTime):
-    """Virtual time, with the threading.Event and threading.Thread of the client."""
-
-    def __init__(self):
-        super().__init__()
-        self.ended = False
-
-    def Event(self):  # noqa: N802
-        return SimpleNamespace(wait=self.wait, set=self.end)
-
-    def wait(self, timeout):
-        self.now += timeout
-        return self.ended
-
-    def end(self):
-        self.ended = True
-
-    def Thread(self, target, daemon):  # noqa: N802
-        self.watch = target
-        return SimpleNamespace(start=lambda: None)
-
-
-@pytest.fixture
-def world(monkeypatch):
-    world = World()
-    monkeypatch.setattr(client, "time", world)
-    monkeypatch.setattr(client, "threading", world)
-    return world
-
-
-class Cancelled(Exception):
-    pass
-
-
-class Stream:
-    """A stream with one reply, which comes after 4.5 s; then it is silent."""
-
-    def __init__(self, world):
-        self.world = world
-        self.replies = ["first"]
-
-    def __next__(self):
-        if self.replies:
-            self.world.now += 4.5
-            return self.replies.pop()
-        self.world.watch()  # until it cancels
-
-    def cancel(self):
-        raise Cancelled
-
-
-def test_a_stream_is_cancelled_when_it_has_been_silent_for_5_s(world):
-    replies = client.unless_silent(Stream(world))
-    assert next(replies) == "first"
-    world.now += 100  # of our own
-    began = world.now
-    with pytest.raises(Cancelled):
-        next(replies)
-    assert 5.0 < world.now - began < 5.2
-    assert world.ended  # and so does its thread
 
 
 class Failed(grpc.RpcError):
@@ -81,6 +19,17 @@ class Failed(grpc.RpcError):
 
     def __init__(self, status, details=None):
         self.code, self.details = lambda: grpc.StatusCode[status], lambda: details
+
+
+class SilentAfterTwoReplies(Failed):
+    def __init__(self):
+        super().__init__("CANCELLED")
+        self.cancelled = threading.Event()
+        self.cancel = self.cancelled.set
+
+    def __iter__(self):
+        yield from ["first", "second"]
+        self.cancelled.wait(20)
 
 
 @pytest.mark.parametrize(
@@ -106,22 +55,10 @@ def test_each_failure_of_a_call_is_one_line(status, details, described):
     assert client.describe(Failed(status, details), "host:1") == described
 
 
-def test_a_call_is_made_three_times_with_a_short_pause(world):
-    begun = []
-
-    def call():
-        begun.append(world.now)
-        raise Failed("UNAVAILABLE")
-
-    with pytest.raises(Failed):
-        client.retry(call)
-    assert begun == pytest.approx([0.0, 0.1, 0.2])
-
-
 @pytest.fixture
 def asking(monkeypatch):
     monkeypatch.setattr(client.rpc, "open_channel", mock.Mock())
-    asking = client.Client("host:1", terminal=False)
+    asking = client.Client("host:1")
     asking.show = lambda text: None
     return asking
 
@@ -140,13 +77,23 @@ def test_a_long_text_has_as_much_more_time_as_it_needs_at_100_kb_a_second(asking
 
 
 def test_a_stream_has_the_time_of_all_its_answers_and_of_its_end(asking):
-    timeouts = []
-    asking.stub = SimpleNamespace(
-        isprime=lambda requests, timeout: timeouts.append(timeout) or iter([])
-    )
-    for numbers in ([7], [7, 8, 9]):
-        asking.stream(deque(numbers))
-    assert timeouts == [10.0, 20.0]
+    asking.stub = mock.MagicMock()
+    asking.stub.isprime.return_value.code.return_value = grpc.StatusCode.OK
+    asking.onecmd("isprime 7")
+    asking.onecmd("isprime 7 8 9")
+    assert [call.kwargs["timeout"] for call in asking.stub.isprime.call_args_list] == [10.0, 20.0]
+
+
+def test_silence_cancels_a_stream_but_a_slow_reader_does_not(monkeypatch):
+    monkeypatch.setattr(client, "CALL_TIMEOUT", 0.2)
+    stream = SilentAfterTwoReplies()
+    replies = client.replies_until_silence(stream)
+    assert next(replies) == "first"
+    pass_time(0.3)
+    assert next(replies) == "second" and not stream.cancelled.is_set()
+    with pytest.raises(grpc.RpcError):
+        next(replies)
+    assert stream.cancelled.is_set()
 
 
 @pytest.mark.parametrize(

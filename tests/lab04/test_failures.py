@@ -6,11 +6,9 @@ import time
 import grpc
 import pytest
 
-from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
-from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
 REPORTED = 9.0  # s: silence may take 5, and a whole stream of one number 10
@@ -106,68 +104,26 @@ def test_a_stream_may_take_longer_than_one_answer_may(fake, spawn):
     assert "does not answer" not in client.out
 
 
-def test_a_client_that_was_suspended_goes_on_with_its_stream(fake, spawn):
-    """Time in which the client could not read does not count as silence of the server."""
-    begun, go_on = threading.Event(), threading.Event()
-
-    def answer_later(messages, requests, context):
-        begun.set()
-        go_on.wait(20)
-        yield messages.IsPrimeReply(text="an answer")
-
-    client = spawn(CLIENT, fake(isprime=answer_later))
-    client.send("isprime 7")
-    assert begun.wait(20)
-    client.pause()
-    pass_time(5.5)
-    client.resume()
-    pass_time(0.5)
-    go_on.set()
-    client.expect("an answer|does not answer")
-    assert client.lines == ["an answer"]
-
-
-class PromptStream:
-    """A stream whose two replies have come already."""
-
-    def __init__(self):
-        self.replies = iter(["first", "second"])
-        self.cancelled = False
-
-    def __next__(self) -> str:
-        return next(self.replies)
-
-    def cancel(self) -> None:
-        self.cancelled = True
-
-
-@pytest.mark.slow
-def test_a_slow_reader_does_not_count_as_a_silent_server(monkeypatch):
-    client = load(ROOT / "lab04_grpc/client.py")
-    monkeypatch.setattr(client, "CALL_TIMEOUT", 0.5)
-    stream = PromptStream()
-    for _ in client.unless_silent(stream):
-        pass_time(1.0)
-    assert not stream.cancelled
-
-
-@pytest.mark.parametrize("status", ["UNAVAILABLE", "DEADLINE_EXCEEDED"])
-def test_numbers_whose_answers_a_broken_stream_lost_are_sent_again(fake, spawn, status):
-    """Each stream breaks after one answer, so each attempt makes some progress."""
-    asked = []
-
+def test_a_stream_that_breaks_is_reported_after_the_answers_so_far(fake, spawn):
     def answer_once(messages, requests, context):
-        asked.append([request.num for request in requests])
-        yield messages.IsPrimeReply(text=f"answer to {asked[-1][0]}")
-        context.abort(grpc.StatusCode[status], "as if the connection had broken")
+        yield messages.IsPrimeReply(text="an answer")
+        context.abort(grpc.StatusCode.UNAVAILABLE, "as if the connection had broken")
 
     address = fake(isprime=answer_once)
-    client = spawn(CLIENT, address)
-    client.send("isprime 1 2 3 4")
-    client.send("exit")
-    client.wait()
-    assert asked == [[1, 2, 3, 4], [2, 3, 4], [3, 4], [4]]
-    assert client.lines[:4] == [f"answer to {n}" for n in (1, 2, 3, 4)]
+    client = spawn(CLIENT, address, "-c", "isprime 1 2")
+    assert client.wait() == 1
+    assert client.lines[:2] == ["an answer", f"The server {address} is unavailable"]
+
+
+def test_a_server_that_is_slow_to_answer_a_new_connection_is_waited_for(server, spawn):
+    client = spawn(CLIENT, server.address)
+    client.send("help")
+    client.expect("commands: ")
+    server.pause()
+    client.send("reverse abc")
+    pass_time(2)  # longer than the usual attempt to connect
+    server.resume()
+    assert client.expect("cba|unavailable|not answer")[0] == "cba"
 
 
 def test_a_stream_that_ends_early_is_reported(fake, spawn):

@@ -19,6 +19,11 @@ texts = st.text(ALPHABET, max_size=20)
 CALL = SimpleNamespace(peer=lambda: "")  # the context that gRPC gives a method
 
 
+class Stream(list):
+    def code(self):
+        return client.grpc.StatusCode.OK
+
+
 class Stub:
     """The server's functions, called without a network."""
 
@@ -36,15 +41,15 @@ class Stub:
 
     def isprime(self, requests, timeout):
         assert timeout
-        return self.service.isprime(requests, CALL)
+        return Stream(self.service.isprime(requests, CALL))
 
 
 def run(line):
     """Return what the client prints for a line, and whether it ends."""
     with pytest.MonkeyPatch.context() as patch, contextlib.redirect_stdout(io.StringIO()) as out:
-        patch.setattr(client.rpc, "open_channel", lambda address: None)
+        patch.setattr(client.rpc, "open_channel", lambda address, *options: None)
         patch.setattr(client.services, "TextToolsStub", Stub)
-        ended = client.Client("server", terminal=False).obey(line)
+        ended = client.Client("server").onecmd(line)
     return out.getvalue(), ended
 
 

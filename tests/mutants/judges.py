@@ -23,11 +23,10 @@ JUDGES = {
         tests/all_labs/test_verbose.py::test_lab_3_logs_each_line_and_worker
         tests/all_labs/test_verbose.py::test_lab_3s_workers_log_when_the_server_goes_and_comes_back
         tests/all_labs/test_addresses.py::test_a_host_that_does_not_exist_is_one_line_and_exit_1
-        tests/all_labs/test_name_servers.py::test_ctrl_c_ends_a_server_that_waits_for_a_name_server
         tests/all_labs/test_streams.py::test_a_client_that_cannot_write_ends_with_one_line_and_exit_1
     """,
     "grpc_service": """
-        core fuzz tests/all_labs/test_encodings.py tests/all_labs/test_cli.py
+        core fuzz threads tests/all_labs/test_encodings.py tests/all_labs/test_cli.py
         tests/all_labs/test_terminal.py tests/all_labs/test_tracebacks.py service assignment scripts
         failures tests/all_labs/test_rpc.py tests/all_labs/test_rpc_addresses.py
         tests/all_labs/test_verbose.py::test_lab_4_logs_each_call
