@@ -16,7 +16,7 @@ def read_config(path: Path) -> dict[int, tuple[str, int]]:
     for number, line in enumerate(text.splitlines(), 1):
         content = line.partition("#")[0]  # a comment may be in any encoding
         if "\N{REPLACEMENT CHARACTER}" in content or "\0" in content:
-            raise ValueError(f"{path}:{number}: not valid UTF-8 or UTF-16 (save the file as UTF-8)")
+            raise ValueError(f"{path}:{number}: not valid UTF-8 (save the text as UTF-8)")
         words = content.split()
         if not words:
             continue
