@@ -3,7 +3,7 @@
 # In the order of the labs. "core" of lab 1 is short for tests/lab01/test_core.py.
 JUDGES = {
     "udp": """
-        core messages fuzz sessions server systems wire assignment client progress network disk
+        core messages fuzz sessions server systems assignment client progress network disk
         files folder permissions leftovers scripts hostile
         tests/all_labs/test_verbose.py::test_lab_1_logs_each_upload
         tests/all_labs/test_addresses.py::test_a_taken_port_is_one_line_naming_it_and_exit_1[lab01_udp/server.py-arguments0]
