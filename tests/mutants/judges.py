@@ -11,7 +11,7 @@ JUDGES = {
         tests/all_labs/test_fuzz.py
     """,
     "tcp": """
-        worker waiting fuzz slow_lane main_thread client wire primes
+        pool fuzz client wire primes
         assignment scripts hostile network
         tests/all_labs/test_verbose.py::test_lab_2_logs_each_client_and_number
         tests/all_labs/test_addresses.py::test_a_taken_port_is_one_line_naming_it_and_exit_1[lab02_tcp_threads/server.py-arguments1]
