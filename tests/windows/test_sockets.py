@@ -93,7 +93,7 @@ def test_lab1_removes_unfinished_files_except_those_of_a_running_server(server, 
     assert os.listdir(tmp_path) == []
 
 
-def test_lab2_worker_serves_more_clients_than_one_select_takes(spawn):
+def test_lab2_grows_to_hundreds_of_workers_and_stops_them(spawn):
     server = spawn(tcp.SERVER, 0, "--workers", 1)
     port = server.port()
     with contextlib.ExitStack() as stack:
