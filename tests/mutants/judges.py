@@ -19,7 +19,7 @@ JUDGES = {
         tests/all_labs/test_fuzz.py
     """,
     "zeromq": """
-        core fuzz assignment scripts answers keywords hostile restarts limits floods network
+        core fuzz assignment scripts answers keywords hostile restarts floods network
         tests/all_labs/test_verbose.py::test_lab_3_logs_each_line_and_worker
         tests/all_labs/test_verbose.py::test_lab_3s_workers_log_when_the_server_goes_and_comes_back
         tests/all_labs/test_addresses.py::test_a_host_that_does_not_exist_is_one_line_and_exit_1
