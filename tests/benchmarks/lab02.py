@@ -26,7 +26,7 @@ OURS = "lab02_tcp_threads/server.py"
 NUMBERS = load(ROOT / "lab02_tcp_threads/client.py").NUMBERS
 BARE_NAME = "a thread for each, echoing"
 DIVIDED = "division up to n"
-P50 = [Goal(BARE_NAME, 1.3)]
+P50 = [Goal(BARE_NAME, 1.2)]
 RATE = [Goal(BARE_NAME, 0.75)]
 
 
@@ -39,7 +39,6 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
             ports = {
                 "ours": server(OURS, 0),
                 BARE_NAME: server(BARE, "tcp-echo"),
-                "ours with one worker": server(OURS, 0, "--workers", 1),
                 "8 threads behind a queue, echoing": server(BARE, "tcp-queue-echo"),
             }
 

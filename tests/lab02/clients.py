@@ -1,6 +1,7 @@
 """What the tests of lab 2 share: plain sockets as clients, numbers, and the right answers."""
 
 import contextlib
+import math
 import socket
 import threading
 import time
@@ -23,6 +24,37 @@ ANSWERS = """\
 """
 PRIME_1000 = b"1" + b"0" * 998 + b"7"  # the least prime of 1000 digits
 PRIME_24, PRIME_150, PRIME_200 = (b"%d\n" % n for n in (10**23 + 117, 10**149 + 183, 10**199 + 153))
+
+
+class Arrivals:
+    """A socket on which these pieces arrive, in virtual time.
+
+    A number among them is a pause in seconds, and b"" is the end of the stream.
+    """
+
+    def __init__(self, *pieces):
+        self.pieces = list(pieces)
+        self.timeout = None
+        self.now = 0.0
+
+    def settimeout(self, seconds):
+        self.timeout = seconds
+
+    def recv(self, size, flags=0):
+        while not self.pieces or not isinstance(self.pieces[0], bytes):
+            pause = self.pieces.pop(0) if self.pieces else math.inf
+            if self.timeout is not None and pause > self.timeout:
+                self.now += self.timeout
+                if pause < math.inf:
+                    self.pieces.insert(0, pause - self.timeout)
+                raise TimeoutError
+            assert pause < math.inf, "this wait has no end"
+            self.now += pause
+        data = self.pieces[0][:size]
+        if data and not flags & socket.MSG_PEEK:
+            rest = self.pieces[0][size:]
+            self.pieces[:1] = [rest] if rest else []
+        return data
 
 
 def connect(port):

@@ -1,12 +1,14 @@
 """Lab 2 with random bytes, split at random places."""
 
-import contextlib
+import itertools
 import re
-import socket
 
 from labtools.catalog import ROOT
+from tests.lab02.clients import Arrivals
 from tests.support.fuzzing import given, settings, st
 from tests.support.harness import load
+
+SEGMENTS = st.text("0123456789 \n\r\t-x\0", min_size=1, max_size=20).map(str.encode)
 
 
 @settings(max_examples=200)
@@ -18,21 +20,14 @@ def test_any_token_gets_one_line_which_is_an_error_unless_it_is_an_integer(token
 
 
 @settings(max_examples=200)
-@given(st.lists(st.text("0123456789 \n\r\t-x\0", max_size=20).map(str.encode), max_size=8))
-def test_the_answers_do_not_depend_on_how_the_bytes_are_split(segments):
+@given(st.lists(SEGMENTS, max_size=8))
+def test_the_tokens_do_not_depend_on_how_the_bytes_are_split_or_delayed(segments):
+    """The pauses are short before the first line end, and an hour long after it."""
     module = load(ROOT / "lab02_tcp_threads/connection.py")
-    ours, theirs = socket.socketpair()
-    connection = module.Connection(ours, ("host", 1))
-    with connection.sock, theirs:
-        for segment in filter(None, segments):
-            theirs.sendall(segment)
-            connection.read()
-        theirs.shutdown(socket.SHUT_WR)
-        connection.read()
-        while connection.tokens:
-            connection.answer_next()
-        theirs.setblocking(False)
-        with contextlib.suppress(BlockingIOError):  # a long number at the beginning is sent already
-            connection.output = theirs.recv(1000) + connection.output
-    tokens = re.findall(rb"[^ \n\r\t\0]+", b"".join(segments))
-    assert connection.ended and connection.output == b"".join(map(module.reply_to, tokens))
+    sent = b""
+    pieces = []
+    for segment in segments:
+        sent += segment
+        pieces += [segment, 3600 if b"\n" in sent else 0.4]
+    tokens = itertools.chain.from_iterable(module.read_tokens(Arrivals(*pieces, b"")))
+    assert list(tokens) == re.findall(rb"[^ \n\r\t\0]+", sent)

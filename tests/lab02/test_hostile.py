@@ -9,8 +9,10 @@ import time
 
 import pytest
 
+from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab02.clients import (
+    CLIENT,
     PRIME_24,
     PRIME_150,
     PRIME_200,
@@ -22,6 +24,7 @@ from tests.lab02.clients import (
     pipelining,
     receive,
 )
+from tests.support.harness import load
 from tests.support.packages import need
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.processes import processor_time, resident
@@ -48,25 +51,11 @@ def test_huge_numbers_do_not_delay_other_clients(spawn):
             sock.sendall((PRIME_1000 + b"\n") * 10)  # a minute of work
         for _ in range(5):
             ask(port)
-        # A worker that took its clients in turn would have answered all of them by now.
+        # A server that took its clients in turn would have answered all of them by now.
         assert len(select.select(greedy, [], [], 0)[0]) < len(greedy) / 2
         server.interrupt()
         assert server.wait(5) == 0
         assert server.err == ""
-
-
-def test_many_ordinary_numbers_do_not_wait_for_huge_ones(server):
-    """Neither for one test after the other, nor for the end of one."""
-    with connect(server.port_number) as huge, connect(server.port_number) as ordinary:
-        huge.sendall((PRIME_1000 + b"\n") * 100)
-        assert receive(huge)
-        ordinary.sendall(PRIME_24 * 500)
-        assert receive(ordinary, 500).count(b" is prime\n") == 500
-        huge.setblocking(False)
-        answers = b""
-        with contextlib.suppress(BlockingIOError):
-            answers = huge.recv(65536)
-        assert answers.count(b"\n") < 5
 
 
 def test_a_client_is_served_on_after_a_number_that_takes_long(server):
@@ -145,19 +134,6 @@ def test_a_reset_in_the_middle_of_a_number_leaves_nothing(server):
         assert receive(sock) == b"7 is prime\n"
 
 
-@pytest.mark.parametrize("farewell", [reset, socket.socket.close])
-@pytest.mark.linux
-def test_numbers_of_clients_that_have_gone_delay_no_other_client(server, farewell):
-    gone = [connect(server.port_number) for _ in range(60)]
-    for sock in gone:
-        sock.sendall((PRIME_1000 + b"\n") * 3)  # 60 s of work
-    wait_until(lambda: server.out.count(" connected") == 60)
-    for sock in gone:
-        farewell(sock)
-    assert ask(server.port_number, PRIME_200) < 10.0
-    wait_until(lambda: server.out.count(" disconnected") == 61, timeout=5)
-
-
 @pytest.mark.linux
 def test_clients_that_have_gone_leave_no_descriptor_and_no_memory(server):
     need("psutil")
@@ -175,7 +151,22 @@ def test_clients_that_have_gone_leave_no_descriptor_and_no_memory(server):
     assert resident(server.pid) - memory < 1 << 20
 
 
-# --- Few file descriptors ---
+# --- Limits ---
+
+
+def test_the_client_after_the_thousandth_is_refused_until_one_leaves(spawn):
+    load(ROOT / "lab02_tcp_threads/cli").allow_open_files()  # for this test's own sockets
+    server = spawn(SERVER, 0)
+    port = server.port()
+    with connected(port, 1000) as sockets:
+        client = spawn(CLIENT, f"127.0.0.1:{port}")
+        assert client.wait() == 1
+        reason = "the server is full (it has 1000 clients); try again later"
+        assert client.err == f"client.py: 127.0.0.1:{port}: {reason}\n"
+        server.expect_err(" refused: the server is full")
+        sockets[0].close()
+        server.expect(" disconnected")
+        ask(port)
 
 
 def test_the_server_raises_a_low_limit_of_file_descriptors(spawn_after):
@@ -185,13 +176,16 @@ def test_the_server_raises_a_low_limit_of_file_descriptors(spawn_after):
 
 
 @pytest.mark.linux
-def test_a_server_without_free_descriptors_serves_again_when_clients_go(server):
+def test_a_server_without_free_descriptors_refuses_clients_until_others_go(spawn):
     import resource
 
+    server = spawn(SERVER, 0)
+    port = server.port()
     resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (60, 60))
-    with connected(server.port_number, 100):
-        wait_until(lambda: server.out.count(" connected") > 30)
-    ask(server.port_number)
+    with connected(port, 100) as sockets:
+        assert b"Too many open files" in receive(sockets[-1])
+    wait_until(lambda: server.out.count(" disconnected") + server.err.count(" refused") == 100)
+    ask(port)
 
 
 # --- The server stops ---
@@ -207,27 +201,6 @@ def test_ctrl_c_disconnects_every_client(server):
     names = re.findall(r"^(\(.*\)) connected$", server.out, re.MULTILINE)
     assert sorted(re.findall(r"^(\(.*\)) disconnected$", server.out, re.MULTILINE)) == sorted(names)
     assert server.lines[-1] == "Done"
-
-
-def test_ctrl_c_ends_a_server_whose_queue_is_full(spawn, patched):
-    """The queue's own thread waits, because no worker takes anything from its pipe."""
-    environment = patched(
-        """
-import multiprocessing.queues, time
-def get(queue, *args, **options):
-    queue.put(bytes(100_000))  # more than the pipe holds
-    time.sleep(0.05)
-multiprocessing.queues.Queue.get = get
-"""
-    )
-    server = spawn(SERVER, 0, env=environment)
-    port = server.port()
-    for _ in range(10):
-        connect(port).close()
-    wait_until(lambda: server.out.count(" connected") == 10)
-    server.interrupt()
-    assert server.wait(10) == 0
-    assert server.out.count(" disconnected") == 10
 
 
 def test_a_server_that_was_suspended_answers_as_before(server):

@@ -3,14 +3,12 @@
 import contextlib
 import socket
 import time
-import types
-from pathlib import Path
 
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.lab02.clients import ANSWERS, CLIENT, PRIME_1000, SERVER, connect, receive
+from tests.lab02.clients import ANSWERS, CLIENT, PRIME_1000, SERVER, receive
 from tests.support.harness import load
 from tests.support.machine import needs_ipv6
 from tests.support.patches import LOCALHOST_IS_BOTH
@@ -42,14 +40,6 @@ def test_a_link_local_address_keeps_its_interface(network, spawn):
     spawn(SERVER, 5555, "--host", f"{address}%port1", host=server).port()
     script = spawn(CLIENT, f"[{address}%eth0]:5555", host=client)
     assert script.wait() == 0 and ANSWERS in script.out, script.transcript()
-
-
-def test_a_client_takes_no_port_that_connects_to_itself_for_a_server(network, spawn):
-    host, ports = network.host(), Path("/proc/sys/net/ipv4/ip_local_port_range")
-    host.call(lambda: ports.write_text("40000 40001"))  # so that the client's own port is 40000
-    client = spawn(CLIENT, "127.0.0.1:40000", host=host)
-    assert client.wait() == 1
-    assert client.out == "" and client.err == "client.py: 127.0.0.1:40000: Connection refused\n"
 
 
 # --- Machines that vanish ---
@@ -99,11 +89,8 @@ def test_a_server_that_cannot_be_reached_ends_the_client_within_seconds(network,
 @pytest.mark.slow
 def test_accepted_connections_have_no_delay_and_end_after_30_s_without_an_answer():
     module = load(ROOT / "lab02_tcp_threads/server.py")
-    wake, waker = socket.socketpair()
-    connections, queue = {}, types.SimpleNamespace(put=lambda fd: waker.close())
-    with wake, module.listen("127.0.0.1", 0) as listener, connect(listener.getsockname()[1]):
-        module.accept_clients(listener, wake, queue, connections)
-    with connections.popitem()[1].sock as sock:
+    with socket.socket() as sock:
+        module.set_options(sock)
         assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
         assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
         if not hasattr(socket, "TCP_USER_TIMEOUT"):

@@ -33,10 +33,9 @@ def test_a_fault_of_the_server_itself_ends_only_one_connection(spawn):
     "file, line, question",
     [
         ("connection.py", "number = int(token)", b"7\n"),
-        ("server.py", "connection.end_token()", b"7"),
-        ("slow_lane.py", "digits = len(connection.tokens[0])", b"9" * 60 + b"\n"),
+        ("server.py", "sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, True)", b""),
     ],
-    ids=["answer", "worker", "slow lane"],
+    ids=["answer", "worker"],
 )
 def test_a_typo_in_any_thread_prints_its_traceback(spawn, labs, tmp_path, file, line, question):
     copy = copy_to_edit((labs / SERVER).parent, tmp_path / "lab")
@@ -66,7 +65,7 @@ threading.Thread.start = start
 
 def test_a_server_for_which_the_system_has_too_few_descriptors_says_so(spawn_after):
     limit = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({0}, {0}))"
-    servers = [spawn_after(limit.format(count), SERVER, 0) for count in range(14, 28)]
+    servers = [spawn_after(limit.format(count), SERVER, 0) for count in range(5, 10)]
     wait_until(lambda: all(server.out or not server.running for server in servers))
     begun = [server for server in servers if server.out]
     for server in begun:
@@ -117,7 +116,8 @@ def test_a_reply_without_an_end_is_one_line_and_exit_1(accepted):
     sock.sendall(b"15492781 is")
     sock.close()
     assert client.wait() == 1
-    assert client.err == f"client.py: {address}: the server has closed the connection\n"
+    reason = "the server has closed the connection after '15492781 is'"
+    assert client.err == f"client.py: {address}: {reason}\n"
 
 
 def test_an_endless_reply_is_one_line_and_exit_1(accepted):

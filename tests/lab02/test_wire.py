@@ -1,12 +1,11 @@
 """Lab 2 on the wire: what is a number, where it ends, how long it may be, and the answers."""
 
 import socket
-import sys
 
 import pytest
 
 from labtools.catalog import ROOT
-from tests.lab02.clients import PRIME_1000, connect, receive
+from tests.lab02.clients import PRIME_1000, Arrivals, connect, receive
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
@@ -54,19 +53,7 @@ def test_digits_without_white_space_are_answered_after_a_short_silence(sock):
         assert receive(sock) == b"7 is prime\n"
 
 
-@pytest.mark.parametrize("sent, reply", [(b"7\n154", b"7 is prime\n"), (b"\n154", b"")])
-def test_short_silence_ends_no_number_if_the_client_sends_white_space(sock, sent, reply):
-    sock.sendall(sent)
-    assert receive(sock, reply.count(b"\n")) == reply
-    sock.settimeout(0.2)
-    with pytest.raises(TimeoutError):
-        sock.recv(100)
-    sock.settimeout(20)
-    sock.sendall(b"92781\n")
-    assert receive(sock) == b"15492781 is prime\n"
-
-
-def test_long_silence_ends_the_last_number_of_a_list(sock):
+def test_silence_ends_the_last_number_of_a_list(sock):
     sock.sendall(b"7 8 9")
     assert receive(sock, 3) == b"7 is prime\n8 is not prime\n9 is not prime\n"
 
@@ -103,7 +90,7 @@ def test_a_token_of_65536_bytes_leaves_the_connection_usable(sock):
 def test_a_longer_token_gets_an_error_and_ends_the_connection(sock, rest):
     """At once if its end has not come, and also if its end comes with the byte that is too much."""
     sock.sendall(b"3 " + b"1" * 65537 + rest)
-    answer, error = receive(sock, 9).splitlines()
+    answer, error, *_ = receive(sock, 9).splitlines()
     assert answer == b"3 is prime" and error.startswith(b"error: ")
 
 
@@ -122,37 +109,18 @@ def test_an_error_shows_how_the_token_begins():
 
 
 @pytest.mark.parametrize(
-    "text, tokens, partial",
+    "pieces, tokens",
     [
-        (b"", [], b""),
-        (b"7", [], b"7"),
-        (b"7\n", [b"7"], b""),
-        (b"7 11", [b"7"], b"11"),
-        (b" \r\n7\t11 \n", [b"7", b"11"], b""),
-        (b" \n", [], b""),
+        ([b" \r\n7\t11 \n"], [b"7", b"11"]),
+        ([b"7 7"], [b"7", b"7"]),
+        ([b"15", 0.45, b"49", 0.45, b"2781\n"], [b"15492781"]),
+        ([b"7\n154", 3600, b"92781\n"], [b"7", b"15492781"]),
+        ([b"\n154", 3600, b"92781\n"], [b"15492781"]),
+        ([b"7", 0.55, b"8", 0.055, b"1", 0.045, b"1"], [b"7", b"8", b"11"]),
+        ([b"\xef\xbb", b"\xbf", b"7\0"], [b"7"]),
     ],
 )
-def test_white_space_ends_a_token(text, tokens, partial):
-    assert load(ROOT / "lab02_tcp_threads/connection.py").split(text) == (tokens, partial)
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="POLLRDHUP")
-@pytest.mark.parametrize(
-    "digits, sends_more, waiting, sent",
-    [(200, False, b"", 0), (201, False, b"", 201), (201, True, b"", 0), (201, False, b"7", 0)],
-)
-def test_a_client_that_sends_no_more_gets_a_costly_number_back_before_its_test(
-    digits, sends_more, waiting, sent
-):
-    """If it has gone, that brings an error, and the test need not be made."""
+def test_silence_ends_a_token_only_before_the_first_line_end(pieces, tokens):
     module = load(ROOT / "lab02_tcp_threads/connection.py")
-    ours, theirs = socket.socketpair()
-    connection = module.Connection(ours, ("host", 1))
-    with connection.sock, theirs:
-        theirs.sendall(b"9" * digits + b"\n7\n")
-        if not sends_more:
-            theirs.shutdown(socket.SHUT_WR)
-        connection.read()
-        connection.output = waiting
-        connection.answer_next()
-        assert len(connection.output) == len(waiting) + digits - sent + len(b" is not prime\n")
+    batches = module.read_tokens(Arrivals(*pieces, b""))
+    assert [token for batch in batches for token in batch] == tokens

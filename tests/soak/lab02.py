@@ -129,8 +129,8 @@ def crowd(scale: float) -> str:
 
 
 def idle(scale: float) -> str:
-    """5,000 clients that say nothing while another one asks."""
-    clients = max(10, int(5000 * scale))
+    """999 clients that say nothing while another one asks."""
+    clients = max(10, int(999 * min(scale, 1.0)))
     load(ROOT / "lab02_tcp_threads/cli").allow_open_files(clients + 100)  # here too
     with spawning() as spawn, contextlib.ExitStack() as stack:
         server = spawn(SERVER, 0)
