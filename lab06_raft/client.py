@@ -21,7 +21,6 @@ from network.rpc import grpc
 from raft_client import AsyncClient, OutcomeUnknown
 from raft_client.contract import HAS_TO_WAIT
 from raft_client.leader import TUNNEL_ADVICE, has_to_wait
-from raft_client.process import Background
 from raft_client.status import ServerStatus
 
 with proto_stubs.up_to_date("raft.proto"):
@@ -86,7 +85,7 @@ class Client(pipeline.Shell):
         while self._channels:
             self._channels.popitem()[1].close()
         if self._cluster:
-            self._background.close(self._cluster.close)
+            self._cluster._runner.close()
         self._cluster = None
 
     def do_getleader(self, line: str) -> None:
@@ -185,8 +184,7 @@ class Client(pipeline.Shell):
         if not self._cluster:
             timeout = _PIPELINE_TIMEOUT if self.pipeline else SETVAL_TIMEOUT
             self._cluster = AsyncClient(self.target, timeout=timeout)
-            self._background = Background()
-        return self._background.submit(getattr(self._cluster, command)(*arguments))
+        return self._cluster._runner.submit(getattr(self._cluster, command), *arguments)
 
     def _begin(self, command: str, key: str, *value: str) -> None:
         """Give a command to the library, which commits the writes in their order at the leader."""

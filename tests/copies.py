@@ -26,11 +26,9 @@ SHARED: dict[str, tuple[int | str, ...]] = {
     "lab05_chord/network/contact.py": (6,),
     "lab05_chord/network/resolver.py": (6,),
     "lab05_chord/chord_client/batches.py": (6,),
-    "lab05_chord/chord_client/bridge.py": (6,),
     "lab05_chord/chord_client/calls.py": (6,),
-    "lab05_chord/chord_client/inbox.py": (6,),
-    "lab05_chord/chord_client/loops.py": (6,),
-    "lab05_chord/chord_client/process.py": (6,),
+    "lab05_chord/chord_client/runner.py": (6,),
+    "lab05_chord/chord_client/thread.py": (6,),
     "lab05_chord/page/web.py": (6,),
     "lab05_chord/page/web_server.py": (6, "labtools/watching"),  # A kit has no labs.
     "lab05_chord/page/static/connection.js": (6,),

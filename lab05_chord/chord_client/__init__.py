@@ -15,8 +15,8 @@ and OutcomeUnknown for a save or removal that may have one.
     window.py    backpressure: how many operations may be in flight
     calls.py     connections, retries and errors
     batches.py   small calls share one stream; the nodes use it too
-    process.py   the client's thread, forks, and the exit
-    loops.py     in which event loop an operation runs; inbox.py and bridge.py carry it there
+    runner.py    how a caller waits for an operation, in asyncio or by blocking
+    thread.py    the one thread and event loop in which all operations run
 
 It imports no other folder.
 """

@@ -23,13 +23,16 @@ from google.protobuf import descriptor_pool, message_factory
 from google.protobuf.descriptor import FileDescriptor
 
 from .batches import LARGE_REQUEST, Message, Stream, failure, path_of
-from .process import CLOSED, now
+from .thread import channels, now
 
 # gRPC's own resolver waits for a silent name server even if the hosts file has the name. There is
 # no such option for a single channel.
 os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
+# gRPC's fork handlers do not cover grpc.aio: beside an open channel, the threads that they restart
+# often crash the child, even one that makes no call.
+os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
 
-
+CLOSED = "the client is closed"
 ATTEMPT_TIMEOUT = 2.0  # s for a connection, and for the reply to a small call
 SLOW_RATE = 12_500  # bytes/s: a large call gets the time that it needs at 100 kbit/s
 RETRY_INTERVALS = (0.01, 0.1)  # s before the second attempt; then doubled, up to the other value
@@ -105,7 +108,9 @@ def check_texts(key: str, value: str = "") -> int:
 
 def open_channel(address: str) -> grpc.aio.Channel:
     """Return a channel with a connection of its own, which is made on first use."""
-    return grpc.aio.insecure_channel("dns:///" + address.replace("%", "%25"), options=_OPTIONS)
+    channel = grpc.aio.insecure_channel("dns:///" + address.replace("%", "%25"), options=_OPTIONS)
+    channels.add(channel)
+    return channel
 
 
 class Attempts:
@@ -235,7 +240,7 @@ class Connection:
 
 
 class Connections:
-    """A client's connections in one event loop, and the time that its operations have.
+    """A client's connections, and the time that its operations have.
 
     Args:
         messages: of the lab's .proto. timeout: s after which an operation gives up.

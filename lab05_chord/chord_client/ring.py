@@ -31,8 +31,8 @@ from .calls import (
     open_channel,
     within,
 )
-from .loops import Loops
-from .process import Background, now
+from .runner import Runner
+from .thread import now
 from .window import Window, back_off
 
 TIMEOUT = 10.0  # s; the registry drops a dead node after 3
@@ -256,11 +256,10 @@ class _Operation:
         return await within(left, call)
 
 
-class _LoopState:
-    """All that a client has in one event loop; see loops.py."""
+class _State:
+    """A client's connections, view and request ids. Only the library's thread uses them."""
 
     def __init__(self, registry: str, messages: SimpleNamespace, timeout: float) -> None:
-        self._registry = registry
         self._connections = Connections(messages, timeout)
         self._ring = _Ring(registry, messages)
         self._process = 0  # The first write draws it, so that forks of an unused client differ.
@@ -290,14 +289,6 @@ class _LoopState:
         operation = _Operation(request, self._ring, self._connections)
         return await self._connections.retry(operation.attempt)
 
-    def successor(self, has_ended: bool) -> _LoopState:
-        state = _LoopState(self._registry, self._connections.messages, self._connections.timeout)
-        state._ring.install(self._ring.view)
-        if has_ended:
-            state._process = self._process
-            state._counters = self._counters
-        return state
-
     async def close(self) -> None:
         self._connections.is_closed = True
         await self._ring.close()
@@ -316,33 +307,33 @@ class AsyncClient:
 
     def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
         self._messages = compiled("chord.proto")
-        self._loops = Loops(_LoopState(check_address(registry), self._messages, timeout))
+        self._state = _State(check_address(registry), self._messages, timeout)
+        self._runner = Runner(self, self._state.close)
 
     async def save(self, key: str, text: str) -> bool:
         """Store a text under a key; return False, and change nothing, if the key is taken."""
         check_texts(key, text)
         request = self._messages.Operation(kind=SAVE, key=key, text=text)
-        return await self._loops.run(lambda state: state.write(request))
+        return await self._runner.run(self._state.write, request)
 
     async def get(self, key: str) -> str | None:
         """Return the text of a key, or None."""
         check_texts(key)
         request = self._messages.Operation(kind=GET, key=key)
-        outcome = await self._loops.run(lambda state: state.operate(request))
+        outcome = await self._runner.run(self._state.operate, request)
         return outcome.text if outcome.success else None
 
     async def remove(self, key: str) -> bool:
         """Free a key; return False if it was free."""
         check_texts(key)
         request = self._messages.Operation(kind=REMOVE, key=key)
-        return await self._loops.run(lambda state: state.write(request))
+        return await self._runner.run(self._state.write, request)
 
     async def close(self) -> None:
         """Close the connections; operations that are in flight fail."""
-        await self._loops.close()
+        await self._runner.aclose()
 
     async def __aenter__(self) -> AsyncClient:
-        self._loops.expect_close()
         return self
 
     async def __aexit__(self, *exception: object) -> None:
@@ -354,24 +345,23 @@ class Client:
 
     def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
         self._client = AsyncClient(registry, timeout=timeout)
-        self._background = Background()
-        self._background.close_with(self, self._client.close)
+        self._runner = self._client._runner
 
     def save(self, key: str, text: str) -> bool:
         """Store a text under a key; return False, and change nothing, if the key is taken."""
-        return self._background.wait_for(self._client.save(key, text))
+        return self._runner.wait_for(self._client.save, key, text)
 
     def get(self, key: str) -> str | None:
         """Return the text of a key, or None."""
-        return self._background.wait_for(self._client.get(key))
+        return self._runner.wait_for(self._client.get, key)
 
     def remove(self, key: str) -> bool:
         """Free a key; return False if it was free."""
-        return self._background.wait_for(self._client.remove(key))
+        return self._runner.wait_for(self._client.remove, key)
 
     def close(self) -> None:
         """Close the connections; operations that are in flight fail."""
-        self._background.close(self._client.close)
+        self._runner.close()
 
     def __enter__(self) -> Client:
         return self

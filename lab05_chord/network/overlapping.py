@@ -9,7 +9,7 @@ from functools import partial
 
 from chord_client.batches import Message, Stream, failure
 from chord_client.calls import LAST_REPORTS
-from chord_client.process import Background
+from chord_client.runner import Runner
 from chord_client.window import Window, back_off
 
 from .codec import protobuf
@@ -29,26 +29,27 @@ class Overlapping:
     """Operations that share a stream. Those on one key are carried out in their order."""
 
     def __init__(self, address: str) -> None:
-        self._last: dict[str, asyncio.Task[Message] | None] = {}  # by key, of those in flight
+        self._last: dict[str, asyncio.Task[Message]] = {}  # by key, of those in flight
         self._window = Window(_FIRST_WINDOW)
-        self._background = Background()
-        self._background.wait_for(self._open(address))
+        self._tasks: set[asyncio.Task[Message]] = set()
+        self._runner = Runner(self, self._close)
+        self._runner.wait_for(self._open, address)
 
     def begin(
         self, method: str, request: Message, timeout: float, alone: Callable[[], Message]
     ) -> Future[Message]:
         """Begin a call; `alone` makes it, and blocks, if the stream cannot carry it."""
-        return self._background.submit(self._call(method, request, timeout, alone))
+        return self._runner.submit(self._call, method, request, timeout, alone)
 
     def close(self) -> None:
-        self._background.close(self._close)
+        self._runner.close()
 
     async def _open(self, address: str) -> None:
         self._channel = grpc.aio.insecure_channel(target(address), [PATIENT, *CHANNEL_OPTIONS])
         self._stream = Stream(self._channel, protobuf.DESCRIPTOR)
 
     async def _close(self) -> None:
-        for task in asyncio.all_tasks() - {asyncio.current_task()}:
+        for task in self._tasks:
             task.cancel()
         await self._stream.close()
         await self._channel.close()
@@ -59,6 +60,8 @@ class Overlapping:
     ) -> Message:
         previous = self._last.get(request.key)
         task = asyncio.current_task()
+        assert task
+        self._tasks.add(task)
         self._last[request.key] = task
         try:
             if previous:
@@ -81,6 +84,7 @@ class Overlapping:
                 finally:
                     self._window.leave((time.monotonic() - sent) / _TARGET)
         finally:
+            self._tasks.remove(task)
             if self._last[request.key] is task:
                 del self._last[request.key]
 

@@ -1,14 +1,13 @@
 """The clients of a whole cluster. Writes go through session.py, and reads through reader.py."""
 
 import builtins  # In the clients, `list` is a method.
-from types import SimpleNamespace
+from functools import partial
 
 from .calls import Connections, check_address, check_texts, compiled
 from .contract import MAX_COMMAND
 from .leader import Leader
-from .loops import Loops
-from .process import Background
 from .reader import Reader
+from .runner import Runner
 from .session import Session
 from .status import ServerStatus, survey
 
@@ -27,27 +26,19 @@ def _size(key: str, value: str) -> int:
     return size
 
 
-class _LoopState:
-    """All that a client has in one event loop; see loops.py."""
+class _State:
+    """A client's connections, session and leader. Only the library's thread uses them."""
 
-    def __init__(self, addresses: list[str], messages: SimpleNamespace, timeout: float) -> None:
-        self._addresses = addresses
-        self._connections = Connections(messages, timeout, RETRY_TIMEOUT)
+    def __init__(self, addresses: list[str], timeout: float) -> None:
+        self._connections = Connections(compiled("raft.proto"), timeout, RETRY_TIMEOUT)
         self._leader = Leader(addresses, self._connections)
         # Plain writes that are queued behind a refused one must have time left.
         upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
         self.session = Session(self._leader, self._connections, upgrade_timeout)
         self.reader = Reader(self._leader, self._connections)
 
-    async def status(self, retries: bool) -> list[ServerStatus]:
+    async def status(self, retries: bool = True) -> list[ServerStatus]:
         return await survey(self._connections, self._leader.addresses, retries)
-
-    def successor(self, has_ended: bool) -> _LoopState:
-        state = _LoopState(self._addresses, self._connections.messages, self._connections.timeout)
-        state._leader.learn_from(self._leader)
-        if has_ended:
-            state.session.resume(self.session)
-        return state
 
     async def close(self) -> None:
         self._connections.is_closed = True
@@ -69,12 +60,13 @@ class AsyncClient:
             raise ValueError("expected the address of at least one server")
         checked = [check_address(address) for address in addresses]
         distinct = list(dict.fromkeys(checked))
-        self._loops = Loops(_LoopState(distinct, compiled("raft.proto"), timeout))
+        self._state = _State(distinct, timeout)
+        self._runner = Runner(self, self._state.close)
 
     async def set(self, key: str, value: str) -> None:
         """Give a key a value, once; return when that is committed.
 
-        A client's writes from one event loop take effect in the order in which they begin.
+        A client's writes take effect in the order in which they begin.
 
         Raises:
             ConnectionError: no leader has got the write. OutcomeUnknown: one may have got it.
@@ -104,7 +96,7 @@ class AsyncClient:
         """
         if check_texts(key) > MAX_COMMAND:
             return None
-        return await self._loops.run(lambda state: state.reader.get(key))
+        return await self._runner.run(self._state.reader.get, key)
 
     async def status(self) -> builtins.list[ServerStatus]:
         """Return the state of each server of the cluster.
@@ -112,11 +104,11 @@ class AsyncClient:
         Raises:
             ConnectionError: no server has answered in time.
         """
-        return await self._loops.run(lambda state: state.status(retries=True))
+        return await self._runner.run(self._state.status)
 
     async def _status_now(self) -> builtins.list[ServerStatus]:
         """Do as `status`, but without retries: at the prompt, a dead server is an answer."""
-        return await self._loops.run(lambda state: state.status(retries=False))
+        return await self._runner.run(partial(self._state.status, retries=False))
 
     async def list(self, prefix: str = "") -> dict[str, str]:
         """Return the keys that begin with a prefix, sorted, and their values, all of one instant.
@@ -126,17 +118,16 @@ class AsyncClient:
         """
         if prefix != "" and check_texts(prefix) > MAX_COMMAND:
             return {}
-        return await self._loops.run(lambda state: state.reader.list(prefix))
+        return await self._runner.run(self._state.reader.list, prefix)
 
     async def _queue_write(self, key: str, value: str, size: int, **more: object) -> bool:
-        return await self._loops.run(lambda state: state.session.write(key, value, size, **more))
+        return await self._runner.run(self._state.session.write, key, value, size, more)
 
     async def close(self) -> None:
         """Close the connections; operations that are in flight fail."""
-        await self._loops.close()
+        await self._runner.aclose()
 
     async def __aenter__(self) -> AsyncClient:
-        self._loops.expect_close()
         return self
 
     async def __aexit__(self, *exception: object) -> None:
@@ -148,36 +139,35 @@ class Client:
 
     def __init__(self, *addresses: str, timeout: float = TIMEOUT) -> None:
         self._client = AsyncClient(*addresses, timeout=timeout)
-        self._background = Background()
-        self._background.close_with(self, self._client.close)
+        self._runner = self._client._runner
 
     def set(self, key: str, value: str) -> None:
         """Give a key a value, once; see AsyncClient.set."""
-        self._background.wait_for(self._client.set(key, value))
+        self._runner.wait_for(self._client.set, key, value)
 
     def compare_and_set(self, key: str, expected: str | None, value: str | None) -> bool:
         """Give a key a value if it has the expected one; see AsyncClient.compare_and_set."""
-        return self._background.wait_for(self._client.compare_and_set(key, expected, value))
+        return self._runner.wait_for(self._client.compare_and_set, key, expected, value)
 
     def delete(self, key: str) -> bool:
         """Remove a key; tell whether it was there. See AsyncClient.delete."""
-        return self._background.wait_for(self._client.delete(key))
+        return self._runner.wait_for(self._client.delete, key)
 
     def get(self, key: str) -> str | None:
         """Return the value of a key, or None; see AsyncClient.get."""
-        return self._background.wait_for(self._client.get(key))
+        return self._runner.wait_for(self._client.get, key)
 
     def status(self) -> builtins.list[ServerStatus]:
         """Return the state of each server of the cluster; see AsyncClient.status."""
-        return self._background.wait_for(self._client.status())
+        return self._runner.wait_for(self._client.status)
 
     def list(self, prefix: str = "") -> dict[str, str]:
         """Return the keys that begin with a prefix, and their values; see AsyncClient.list."""
-        return self._background.wait_for(self._client.list(prefix))
+        return self._runner.wait_for(self._client.list, prefix)
 
     def close(self) -> None:
         """Close the connections; operations that are in flight fail."""
-        self._background.close(self._client.close)
+        self._runner.close()
 
     def __enter__(self) -> Client:
         return self

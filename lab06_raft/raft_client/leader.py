@@ -63,11 +63,6 @@ class Leader:
         """Whether the server at `address` has last named a leader that the client cannot use."""
         return self.address in self._problems
 
-    def learn_from(self, other: Leader) -> None:
-        """Take over what the client has found out in another event loop."""
-        self.address = other.address
-        self._known = other._known.copy()
-
     async def replace(
         self, address: str, attempts: Attempts, error: grpc.RpcError | None = None
     ) -> None:

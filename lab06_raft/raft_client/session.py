@@ -20,12 +20,12 @@ from dataclasses import dataclass, field
 import grpc
 
 from .batches import Message
-from .calls import Attempts, Connection, Connections, give_up
+from .calls import CLOSED, Attempts, Connection, Connections, give_up
 from .contract import MAX_RESULTS, NOT_ANSWERED, UNKNOWN_COMMAND
 from .gathering import Gathering
 from .identity import ask_status
 from .leader import Leader, has_to_wait
-from .process import CLOSED, now
+from .thread import now
 
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
 SINCE_INTERVAL = 1.0  # s without a commit after which a session asks for the commit index
@@ -112,15 +112,8 @@ class Session:
         self._oldest = Attempts()  # the place of the oldest write among the client's operations
         self._task: asyncio.Task[None] | None = None
 
-    def resume(self, closed: Session) -> None:
-        """Go on with a session, so that no write that it has given up can overtake a later one."""
-        self._id = closed._id
-        self._sequence = closed._sequence + len(closed._sent)
-
-    async def write(self, key: str, value: str, size: int, **more: object) -> bool:
+    async def write(self, key: str, value: str, size: int, more: dict[str, object]) -> bool:
         """Queue a write with `more` fields of the .proto's Entry, and wait for its result."""
-        if self._connections.is_closed:
-            raise ConnectionError(CLOSED)
         if not self._id:
             self._id = secrets.randbits(62) + 1
         done = asyncio.get_running_loop().create_future()

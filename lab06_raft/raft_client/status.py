@@ -11,9 +11,9 @@ from typing import NamedTuple
 import grpc
 
 from .batches import Message
-from .calls import Attempts, Connections
+from .calls import CLOSED, Attempts, Connections
 from .identity import Server, is_peer
-from .process import CLOSED, now
+from .thread import now
 
 _INTERVAL = 0.1  # s between two rounds of questions
 _ROUNDS = 10  # in which a server may catch up

@@ -193,7 +193,7 @@ def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
         relay.deafen()
         removal = pool.submit(ring.remove, "key")
         wait_until(lambda: not node.find(key, 5).success, "the first attempt to arrive")
-        view = ring._client._loops._first_state._ring.view
+        view = ring._client._state._ring.view
         save = rpc.Operation(kind=2, key="key", text="new", ring=view.ring, ticket=0)
         for process in range(1, 111):
             save.request_id.process = process

@@ -125,7 +125,7 @@ def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(th
 
     async def scene():
         async with raft_client.AsyncClient(*addresses(three)) as client:
-            await client._loops.run(check)
+            await client._runner.run(check, client._state)
 
     three.roles()
     asyncio.run(scene())

@@ -23,15 +23,16 @@ def test_an_async_client_serves_one_event_loop_after_the_other(run):
     assert values == ["x"] * 3
 
 
-def test_the_time_for_which_a_program_holds_up_its_event_loop_causes_no_timeout(run):
-    """The sleep stands for the start of the other tasks of a very large gather."""
+def test_the_time_for_which_the_library_s_loop_is_held_up_causes_no_timeout(run):
+    """The sleep stands for Ctrl-Z, or for the start of the other tasks of a very large gather."""
     assert run("""
         import time
         async def others():
-            time.sleep(5.5)
+            time.sleep(2.5)
         async def work():
-            async with library.AsyncClient(address, timeout=5) as client:
-                await asyncio.gather(write(client, "held up"), client.get("held up"), others())
+            async with library.AsyncClient(address, timeout=2) as client:
+                held_up = client._runner.run(others)
+                await asyncio.gather(write(client, "held up"), client.get("held up"), held_up)
                 print(await client.get("held up"))
         asyncio.run(work())
     """) == ["x"]
@@ -96,22 +97,36 @@ def test_a_second_loop_uses_and_closes_a_client_while_the_first_loop_blocks(run)
     """) == ["x", "the client is closed", "x"]
 
 
-def test_only_a_loop_that_may_end_without_notice_costs_a_thread(run):
+def test_all_clients_of_a_library_share_one_thread_until_the_last_is_closed(run):
     assert run("""
-        async def threads(client):
-            await client.get("key")
-            return sum("(_run)" in thread.name for thread in threading.enumerate())
-        async def threads_in_a_block():
+        from labtools.common.waiting import wait_until
+        def threads():
+            return len(sys._current_frames()) - 2  # less the main thread, and that of gRPC
+        blocking, first, second = library.Client(address), *map(library.AsyncClient, [address] * 2)
+        blocking.get("key"), asyncio.run(first.get("key")), by_hand(second.get("key"))
+        print(threads())
+        blocking.close(), by_hand(first.close())
+        print(asyncio.run(second.get("absent")))
+        asyncio.run(second.close())
+        wait_until(lambda: len(sys._current_frames()) == 1, "the threads to end")
+    """) == ["1", "None"]
+
+
+def test_a_loop_of_the_program_that_uses_grpc_beside_the_library_logs_nothing(run):
+    run("""
+        async def call_often():
+            async with grpc.aio.insecure_channel(address) as channel:
+                for _ in range(300):
+                    await channel.unary_unary("/no/Method")(b"").code()
+        async def work():
             async with library.AsyncClient(address) as client:
-                return await threads(client)
-        client = library.AsyncClient(address)
-        print(asyncio.run(threads(client)), asyncio.run(threads(client)))
-        print(by_hand(threads_in_a_block()))
-        print(by_hand(threads(client)))
-    """) == ["0 0", "0", "1"]
+                await client.get("key")
+                await call_often()
+        asyncio.run(work())
+    """)
 
 
-def test_operations_in_the_client_s_thread_fail_at_their_timeout_and_at_a_close(run):
+def test_operations_fail_at_their_timeout_and_at_a_close(run):
     assert run(f"""
         hasty = library.AsyncClient("127.0.0.1:{free_port()}", timeout=0.2)
         patient = library.AsyncClient("127.0.0.1:{free_port()}", timeout=600)
@@ -131,12 +146,11 @@ def test_a_client_that_is_dropped_as_its_loop_ends_prints_nothing(run):
     """) == ["{None}"]
 
 
-def test_a_fork_works_after_a_close_by_hand_and_after_the_end_of_asyncio_run(run):
+def test_a_fork_works_after_a_close_in_another_loop(run):
     assert run("""
-        closed, left_open = library.AsyncClient(address), library.AsyncClient(address)
-        by_hand(write(closed, "before the fork"))
-        by_hand(closed.close())
-        asyncio.run(write(left_open, "before the fork"))
+        client = library.AsyncClient(address)
+        asyncio.run(write(client, "before the fork"))
+        by_hand(client.close())
         in_child(lambda: print(library.Client(address).get("before the fork")))
     """) == ["x"]
 
@@ -165,8 +179,10 @@ def test_asyncio_still_logs_the_errors_of_the_program(run):
     assert run("""
         import logging, os
         logging.basicConfig(stream=sys.stdout)
+        client = library.AsyncClient(address)
         async def work():
+            await client.get("key")
             asyncio.get_running_loop().call_soon(os.close, -1)
-            await library.AsyncClient(address).get("key")
+            await client.get("key")
         asyncio.run(work())
     """)[-1].startswith("OSError")

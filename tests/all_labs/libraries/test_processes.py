@@ -5,6 +5,7 @@ from importlib.util import find_spec
 
 import pytest
 
+from labtools.catalog import ROOT
 from tests.support.namespaces import with_file
 from tests.support.packages import need
 
@@ -38,61 +39,37 @@ def test_a_fork_beside_a_client_in_use_is_told_the_remedy_and_the_remedy_works(r
             write(used, "remedy")
             write(used, "large", "x" * 100_000)
             in_child(read, used)
-            in_child(lambda: read(clients.chord_client.Client(address)))
-            in_child(lambda: read(clients.raft_client.Client(address)))
+            in_child(lambda: read(library.Client(address)))
             print(used.get("remedy"))
         in_child(lambda: read(library.Client(address)))
     """)
-    assert ["close all clients before the fork" in line for line in refusals] == [True] * 3
+    assert ["close all clients before the fork" in line for line in refusals] == [True] * 2
     assert parent == child == "x"
 
 
-def test_a_fork_waits_for_no_thread_while_a_client_or_another_channel_is_open(run):
+def test_a_fork_works_right_after_the_close_of_a_client_whose_call_has_timed_out(run):
+    """The failed call keeps the client's channels in a reference cycle."""
+    program = """
+        import contextlib, gc
+        from tests.support.relays import TcpRelay
+        gc.disable()
+        with TcpRelay(int(address.split(":")[1])) as relay:
+            with library.Client(f"127.0.0.1:{relay.port}", timeout=1) as client:
+                client.get("key")
+                relay.hold()
+                with contextlib.suppress(ConnectionError):
+                    client.get("key")
+            in_child(lambda: print(library.Client(address).get("absent")))
+    """
+    assert run(program, first_line=f"import sys; sys.path.append({str(ROOT)!r})") == ["None"]
+
+
+def test_an_import_starts_no_thread_and_filters_no_log(run):
     assert run("""
-        import os
-        def joins_of_a_fork():
-            joined = []
-            join = threading.Thread.join
-            threading.Thread.join = lambda thread, timeout=None: joined.append(thread)
-            if not os.fork():
-                os._exit(0)
-            os.wait()
-            threading.Thread.join = join
-            return len(joined)
-        async def main():
-            async with library.AsyncClient(address) as client:
-                await client.get("key")
-                print(joins_of_a_fork())
-            async with grpc.aio.insecure_channel(address):
-                print(joins_of_a_fork())
-        with library.Client(address) as client:
-            client.get("key")
-            print(joins_of_a_fork())
-        asyncio.run(main())
-    """) == ["0", "0", "0"]
-
-
-def test_a_fork_waits_for_the_threads_that_end_after_the_last_client(run):
-    assert (
-        run("""
-        import time
-        for each in clients.chord_client, clients.raft_client:
-            each.process._THREAD_EXIT = 10  # so that a busy machine does not fail the test
-        run_thread = threading.Thread.run
-        def end_late(thread):
-            run_thread(thread)
-            time.sleep(0.2)
-        threading.Thread.run = end_late
-        def read():
-            with library.Client(address) as client:
-                print(client.get("absent"))
-        read()
-        in_child(read)
-        library.Client(address).get("absent")
-        in_child(read)
-    """)
-        == ["None"] * 3
-    )
+        import logging
+        client = library.Client(address)
+        print(len(sys._current_frames()), logging.getLogger("asyncio").filters)
+    """) == ["1 []"]
 
 
 def test_threads_make_their_first_clients_at_once(run):
@@ -113,9 +90,10 @@ def test_grpc_shuts_down_only_after_the_loop_of_a_client_is_closed(run):
         import gc
         def tell():
             gc.collect()
-            for thread in library.process._grpc_threads():
+            pollers = [each for each in threading.enumerate() if "_poll_wrapper" in each.name]
+            for thread in pollers:
                 thread.join(1)
-            print(bool(library.process._grpc_threads()))
+            print(any(thread.is_alive() for thread in pollers))
         close = asyncio.SelectorEventLoop.close
         asyncio.SelectorEventLoop.close = lambda loop: (tell(), close(loop))
         with library.Client(address) as client:
@@ -144,7 +122,7 @@ def test_dropped_clients_leave_no_threads_and_files(run):
         files = psutil.Process().num_fds
         for _ in range(40):
             library.Client(address).get("dropped")
-        wait_until(lambda: threading.active_count() <= 2 and files() < 20, "all to be closed")
+        wait_until(lambda: len(sys._current_frames()) == 1 and files() < 20, "all to be closed")
     """)
 
 

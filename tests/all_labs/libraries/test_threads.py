@@ -1,124 +1,180 @@
-"""How the blocking clients pass work from the threads of a program to their event loop."""
+"""How operations get from the threads and loops of a program to the library's thread, and back."""
 
 import asyncio
 import concurrent.futures
-import contextvars
+import errno
 import gc
+import random
 import signal
 import threading
+import time
 from unittest import mock
 
 import pytest
 
-from lab05_chord.chord_client.inbox import BlockingCall, Inbox
-from lab05_chord.chord_client.process import Background
+from lab05_chord.chord_client import thread
+from tests.all_labs.libraries.runners import nothing, running
 from tests.benchmarks.callers import in_threads
 
-
-@pytest.fixture
-def background():
-    background = Background()
-    yield background
-    background.close(lambda: asyncio.sleep(0))
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def sender():
-    """The fake socket by which an inbox wakes its loop."""
-    return mock.Mock()
+def runner():
+    with running() as runner:
+        yield runner
 
 
 @pytest.fixture
-def inbox(sender):
-    with mock.patch("socket.socketpair", return_value=(sender, None)):
-        return Inbox()
+def without_ticks(monkeypatch):
+    """A tick would make up for a lost wake-up, and so hide it."""
+    monkeypatch.setattr(thread, "_TICK", 3600)
 
 
-def test_callbacks_share_a_wake_up_and_run_in_their_order(inbox, sender):
-    called = []
-    inbox.put(lambda: called.append(1))
-    inbox.put(lambda: called.append(2))
-    assert sender.send.call_count == 1
-    inbox.buffer_updated(1)
-    assert called == [1, 2]
-    inbox.put(lambda: called.append(3))
-    assert sender.send.call_count == 2
+@pytest.mark.parametrize("seed", range(3))
+def test_clients_that_come_and_go_get_their_own_outcomes_in_order(seed, without_ticks):
+    """Each call begins once and in its caller's order, and ends, while the thread restarts."""
+
+    async def operate(begun, number):
+        begun.append(number)
+        await asyncio.sleep(0)
+        if number % 3:
+            return number
+        raise LookupError(number)
+
+    def by_blocking(runner, begun, numbers):
+        return [outcome(runner.wait_for, operate, begun, number) for number in numbers]
+
+    def by_futures(runner, begun, numbers):
+        futures = [runner.submit(operate, begun, number) for number in numbers]
+        return [future.exception() or future.result() for future in futures]
+
+    def by_tasks(runner, begun, numbers):
+        async def gather():
+            calls = (runner.run(operate, begun, number) for number in numbers)
+            return await asyncio.gather(*calls, return_exceptions=True)
+
+        return asyncio.run(gather())
+
+    def use_clients(caller):
+        chance = random.Random(f"{seed} {caller}")
+        for _ in range(25):
+            numbers = chance.sample(range(1000), chance.randrange(6))
+            begun = []
+            with running() as runner:
+                way = chance.choice([by_blocking, by_futures, by_tasks])
+                outcomes = way(runner, begun, numbers)
+            assert begun == numbers
+            assert list(map(repr, outcomes)) == [
+                repr(n if n % 3 else LookupError(n)) for n in begun
+            ]
+            time.sleep(chance.choice([0, 0.001, 0.01]))
+
+    in_threads(use_clients, range(3))
 
 
-def test_ctrl_c_during_a_wake_up_does_not_strand_later_callbacks(inbox, sender):
-    sender.send.side_effect = [KeyboardInterrupt, None]
-    with pytest.raises(KeyboardInterrupt):
-        inbox.put(print)
-    inbox.put(print)
-    assert sender.send.call_count == 2
+def outcome(function, *arguments):
+    try:
+        return function(*arguments)
+    except LookupError as error:
+        return error
 
 
-def test_a_signal_handler_that_interrupts_a_wake_up_makes_one_of_its_own(inbox, sender):
-    def wake_up(data):
-        if sender.send.call_count == 1:
-            inbox.put(print)  # as the handler does, which then waits for its result
-            assert sender.send.call_count == 2
+def test_the_calls_of_one_round_of_a_loop_cross_together_both_ways(runner):
+    async def scene():
+        await runner.run(nothing)
+        loop = asyncio.get_running_loop()
+        with (
+            mock.patch.object(
+                loop, "call_soon_threadsafe", wraps=loop.call_soon_threadsafe
+            ) as back,
+            mock.patch.object(library, "put", wraps=library.put) as forth,
+        ):
+            await asyncio.gather(*(runner.run(nothing) for _ in range(100)))
+        return forth.call_count, back.call_count
 
-    sender.send.side_effect = wake_up
-    inbox.put(print)
+    library = thread.library_thread()
+    assert asyncio.run(scene()) == (1, 1)
 
 
-@pytest.mark.slow
-def test_work_that_is_cancelled_before_it_has_begun_does_nothing(background):
+def test_a_cancelled_task_cancels_its_operation(runner):
+    has_begun = threading.Event()
+    is_cancelled = threading.Event()
+
     async def work():
-        raise AssertionError("it has begun")
+        try:
+            has_begun.set()
+            await asyncio.sleep(60)
+        finally:
+            is_cancelled.set()
 
-    call = BlockingCall(work())
-    call.cancel()
-    background.call_soon(call.begin)
-    call.wait()
-    with pytest.raises(concurrent.futures.CancelledError):
-        call.result()
+    async def scene():
+        task = asyncio.create_task(runner.run(work))
+        await asyncio.to_thread(has_begun.wait, 20)
+        task.cancel()
+
+    asyncio.run(scene())
+    assert is_cancelled.wait(20)
 
 
-@pytest.mark.slow
-def test_the_error_of_work_whose_caller_has_gone_is_not_logged(background, caplog):
+def test_the_error_of_work_whose_caller_has_gone_is_not_logged(runner, caplog):
     async def work():
         raise LookupError("its caller has left by sys.exit")
 
-    background.call_soon(BlockingCall(work()).begin)
-    background.wait_for(asyncio.sleep(0.001))
+    runner.submit(work)
+    runner.wait_for(asyncio.sleep, 0.001)
     gc.collect()
     assert "LookupError" not in caplog.text
 
 
-@pytest.mark.slow
-def test_each_thread_gets_its_own_results_and_errors_in_its_own_context(background):
-    caller = contextvars.ContextVar("caller")
-
-    async def work(fails):
-        if fails:
-            raise LookupError(caller.get())
-        return caller.get()
-
-    def call_often(number):
-        caller.set(number)
-        for _ in range(100):
-            assert background.wait_for(work(fails=False)) == number
-            with pytest.raises(LookupError, match=f"^{number}$"):
-                background.wait_for(work(fails=True))
-
-    in_threads(call_often, range(8))
-
-
-@pytest.mark.slow
-def test_work_that_is_cancelled_raises_an_ordinary_exception(background):
+def test_work_that_is_cancelled_raises_an_ordinary_exception(runner):
     async def work():
         raise asyncio.CancelledError
 
     with pytest.raises(concurrent.futures.CancelledError):
-        background.wait_for(work())
+        runner.wait_for(work)
 
 
-@pytest.mark.slow
+@pytest.mark.parametrize(
+    "what, error",
+    [
+        ("_thread.start_new_thread", RuntimeError("can't start new thread")),
+        ("asyncio.SelectorEventLoop", OSError(errno.EMFILE, "Too many open files")),
+    ],
+)
+def test_calls_fail_while_the_thread_cannot_start_and_work_later(runner, monkeypatch, what, error):
+    begun = []
+
+    async def work():
+        begun.append(True)
+
+    monkeypatch.setattr(thread, "_by_process", {})  # Another test's client may still be open.
+    with mock.patch(what, side_effect=error):
+        with pytest.raises(type(error)):
+            runner.wait_for(work)
+        with pytest.raises(type(error)):
+            asyncio.run(runner.run(work))
+    runner.wait_for(work)
+    runner.close()
+    assert begun == [True]
+
+
+def test_a_finalizer_in_the_library_s_thread_cannot_block_it(runner):
+    async def collect_garbage():
+        with pytest.raises(RuntimeError, match="own thread"):
+            other.wait_for(nothing)
+        other.close()
+
+    with running() as other:
+        other.wait_for(nothing)
+        runner.wait_for(collect_garbage)
+        with pytest.raises(ConnectionError, match="closed"):
+            other.wait_for(nothing)
+
+
 @pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs POSIX signals")
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit, TimeoutError, Exception])
-def test_a_signal_handler_that_raises_cancels_the_work_and_the_thread_goes_on(background, kind):
+def test_a_signal_handler_that_raises_cancels_the_work_and_the_thread_goes_on(runner, kind):
     is_cancelled = threading.Event()
 
     def interrupt(number, frame):
@@ -136,8 +192,8 @@ def test_a_signal_handler_that_raises_cancels_the_work_and_the_thread_goes_on(ba
     handler = signal.signal(signal.SIGINT, interrupt)
     try:
         with pytest.raises(kind):
-            background.wait_for(work())
+            runner.wait_for(work)
     finally:
         signal.signal(signal.SIGINT, handler)
     assert is_cancelled.wait(20)
-    assert background.wait_for(asyncio.sleep(0, "next")) == "next"
+    assert runner.wait_for(asyncio.sleep, 0, "next") == "next"

@@ -6,32 +6,23 @@ at the same points, so these tests raise from one, at each point in turn.
 
 import asyncio
 import gc
-import inspect
 import itertools
 import sys
 import threading
 
 import pytest
 
-from lab05_chord.chord_client.process import Background
-from labtools.common.waiting import wait_until
+from lab05_chord.chord_client.thread import library_thread
+from tests.all_labs.libraries.runners import nothing, running
 
-pytestmark = pytest.mark.filterwarnings(
-    "error::pytest.PytestUnraisableExceptionWarning",
-    "error::pytest.PytestUnhandledThreadExceptionWarning",
-    "ignore::ResourceWarning",  # of sockets that were just being made or closed
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("error::pytest.PytestUnraisableExceptionWarning"),
+]
 
 
 class Abort(BaseException):
     """An exception that `except Exception` lets pass."""
-
-
-@pytest.fixture(autouse=True)
-def collect_garbage():
-    """Free those sockets while their warnings are still ignored."""
-    yield
-    gc.collect()
 
 
 def is_interrupted(point, kind, function, *arguments):
@@ -58,80 +49,55 @@ def is_interrupted(point, kind, function, *arguments):
     return has_raised
 
 
-async def nothing():
-    pass
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("is_first_call", [True, False])
 @pytest.mark.parametrize("kind", [TimeoutError, RuntimeError, Abort])
 def test_an_exception_at_any_point_of_a_call_arrives_unchanged_and_spares_later_calls(
     kind, is_first_call
 ):
-    async def current_thread():
-        return threading.current_thread()
-
     for point in itertools.count():
-        background = Background()
-        if not is_first_call:
-            background.wait_for(nothing())
-        work = nothing()
-        has_raised = is_interrupted(point, kind, background.wait_for, work)
-        thread = background.wait_for(current_thread())
-        background.close(nothing)
-        assert not thread.is_alive()
-        work.close()  # The first points come before wait_for() can do that.
+        with running() as runner:
+            if not is_first_call:
+                runner.wait_for(nothing)
+            has_raised = is_interrupted(point, kind, runner.wait_for, nothing)
+            assert runner.wait_for(asyncio.sleep, 0, point) == point
         if not has_raised:
             break
 
 
-@pytest.mark.slow
-def test_an_exception_right_after_the_wake_up_cancels_the_work_in_its_own_thread():
-    cancelled_in = []
+def test_an_exception_right_after_the_wake_up_cancels_the_work(monkeypatch):
     has_begun = threading.Event()
+    is_cancelled = threading.Event()
 
     async def work():
         try:
             has_begun.set()
             await asyncio.sleep(60)
         finally:
-            cancelled_in.append(threading.current_thread())
+            is_cancelled.set()
 
-    def call_soon_and_raise(callback):
-        Background.call_soon(background, callback)
+    def put_and_raise(calls):
+        monkeypatch.undo()
+        library_thread().put(calls)
         assert has_begun.wait(20)
         raise LookupError
 
-    background = Background()
-    background.call_soon = call_soon_and_raise
-    with pytest.raises(LookupError):
-        background.wait_for(work())
-    assert wait_until(lambda: cancelled_in) != [threading.current_thread()]
-    background.close(nothing)
+    monkeypatch.setattr(library_thread(), "put", put_and_raise)
+    with running() as runner:
+        with pytest.raises(LookupError):
+            runner.wait_for(work)
+        assert is_cancelled.wait(20)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [TimeoutError, Abort])
 def test_an_exception_at_any_point_of_close_arrives_unchanged_and_a_second_close_works(kind):
-    async def last():
-        closed.append(point)
+    async def close():
+        closed.add(point)
 
-    closed = []
+    closed = set()
     for point in itertools.count():
-        background = Background()
-        background.wait_for(nothing())
-        has_raised = is_interrupted(point, kind, background.close, last, False)
-        background.close(last)
-        assert closed == list(range(point + 1))
+        with running(close) as runner:
+            runner.wait_for(nothing)
+            has_raised = is_interrupted(point, kind, runner.close)
+        assert point in closed and runner not in library_thread().clients
         if not has_raised:
             break
-
-
-@pytest.mark.parametrize("method", [Background.wait_for, Background.submit])
-def test_work_that_a_closed_client_refuses_is_closed_and_so_gives_no_warning(method):
-    background = Background()
-    background.close(nothing)
-    work = nothing()
-    with pytest.raises(ConnectionError):
-        method(background, work)
-    assert inspect.getcoroutinestate(work) == inspect.CORO_CLOSED
