@@ -1,190 +1,136 @@
-"""The server's files: each gets its name only when it is complete and on disk.
-
-`Folder` is the folder for the files. `FileUpload` is one file that the server is receiving, with a
-temporary name until it is saved. `Pace` decides how often an unfinished file is synced to disk.
-"""
+"""The server's files: each gets its name only when it is complete and on disk."""
 
 import contextlib
 import errno
+import functools
+import inspect
+import ntpath
 import os
+import random
 import re
-import secrets
 import shutil
-import time
+import sys
+import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-import system
-from sources import Sources
+import disk
 
-TEMPORARY = ".upload-"  # how the name of an unfinished file begins
-UNFINISHED = re.compile(re.escape(TEMPORARY) + "[0-9a-f]{64}")  # the whole name
-WRITE_BUFFER = 64 << 10  # bytes written at a time: the page cache takes aligned blocks faster
+LAB = Path(__file__).parent
+UNFINISHED = re.compile(r"\.upload-[0-9a-f]{64}")  # the name of a file until it is saved
+WRITE_BUFFER = 256 << 10  # bytes
 WRITE_BACK_EVERY = 1 << 20  # bytes
-FIRST_LIMIT = 2 << 20  # bytes of all uploads together that may be unsynced; Pace adapts it
-MIN_LIMIT, MAX_LIMIT = 128 << 10, 8 << 20  # bytes; a disk may become slow suddenly
-SYNC_TIME = 0.2  # s: far less than the 3 s after which a client gives up
-MAX_LATENCY = 0.03  # s of a sync: on a hard disk, or in a folder on another machine
+MAX_UNSYNCED = 8 << 20  # bytes of one upload: a disk of 5 MB/s writes them in under 2 s
 
-Saved = Callable[[str, int], None]  # called with the name and the size of each saved file
-
-
-class Pace:
-    """Adapts the amount of unsynced data to the speed of the disk.
-
-    The last message of an upload is acknowledged only when the whole file is on disk, and the
-    client waits 3 s for that ack. So the server syncs each file often enough that the rest of all
-    files together takes the disk about SYNC_TIME: all uploads may end at the same time.
-    """
-
-    def __init__(self):
-        self.uploads = 0  # unfinished ones
-        self._limit = FIRST_LIMIT  # unsynced bytes of all uploads together
-        self._latency = MAX_LATENCY  # s that a sync takes, however little there is to write
-
-    @property
-    def sync_every(self) -> int:
-        """How many unsynced bytes one upload may have."""
-        return max(MIN_LIMIT, self._limit // self.uploads)
-
-    def adapt(self, seconds: float) -> None:
-        """Adapt the limit to the time that the sync of one upload has taken."""
-        self._latency = min(self._latency, seconds)
-        seconds_for_all = (seconds - self._latency) * self.uploads
-        if seconds_for_all > SYNC_TIME:
-            self._limit = max(MIN_LIMIT, self._limit // 2)
-        elif seconds_for_all < SYNC_TIME / 2:
-            self._limit = min(MAX_LIMIT, self._limit * 2)
+type Saved = Callable[[str, int], None]  # called with the name and the size of each saved file
 
 
 class FileUpload:
-    """A file that the server is receiving: an Upload of stop_and_wait.py.
+    """A file that the server is receiving: an Upload of stop_and_wait.py."""
 
-    The temporary file is locked as long as the server's process runs. So the next server can remove
-    the files that a killed server has left, and leave those of a running server alone.
-    """
-
-    def __init__(self, folder: system.FolderHandle, filename: str, pace: Pace, saved: Saved):
-        self._name = filename
-        self._pace = pace
+    def __init__(self, path: Path, saved: Saved) -> None:
+        self._path = path
         self._saved = saved
-        self._size = self._synced = 0  # bytes written, bytes on disk
-        self._unwritten = bytearray()
-        self._next_write_back = MIN_LIMIT  # the size at which it is due
-        self._temporary = TEMPORARY + secrets.token_hex(32)
-        self._folder = system.duplicate_folder(folder)  # Folder may close its handle meanwhile.
-        with contextlib.ExitStack() as cleanup:
-            cleanup.callback(system.close_folder, self._folder)
-            self._first_access = self._old_access()
-            mode = 0o600 if self._first_access else 0o666  # that file may be private
-            fd = system.create_locked(folder, self._temporary, mode)
-            self._cleanup = cleanup.pop_all()
-        self._file = open(fd, "wb", buffering=0)  # noqa: SIM115
-        pace.uploads += 1
+        self._size = 0  # bytes
+        self._plan_sync()
+        self._temporary = path.with_name(f".upload-{os.urandom(32).hex()}")
+        mode = 0o600 if os.path.isfile(path) else 0o666  # The older file may be private.
+        opener = functools.partial(os.open, mode=mode)
+        self._file = open(self._temporary, "xb", WRITE_BUFFER, opener=opener)  # noqa: SIM115
+        with contextlib.suppress(OSError):  # This file system has no locks.
+            disk.lock(self._file)  # A server that starts in this folder then spares the file.
 
-    def _old_access(self) -> tuple[os.stat_result, bytes | None] | None:
-        """Return the status and the access list of the file that has the name now, if any."""
-        old = system.file_at(self._folder, self._name)
-        return (old, system.access_list_at(self._folder, self._name)) if old else None
+    def _plan_sync(self) -> None:
+        """Choose the size at which the file is synced next.
 
-    def write(self, data: bytes) -> None:
-        self._unwritten += data
-        while len(self._unwritten) >= WRITE_BUFFER:
-            self._write_block()
+        A client waits only 3 s for its last ack, so most of a large file must be on disk before.
+        The size is random, because uploads advance in step. If hundreds of them synced in the same
+        round, the server would be deaf for so long that all of its clients would give up.
+        """
+        self._sync_due = self._size + random.randint(MAX_UNSYNCED // 2, MAX_UNSYNCED)
 
-    def _write_block(self) -> None:
-        block = memoryview(self._unwritten)[:WRITE_BUFFER]
-        self._unwritten = self._unwritten[WRITE_BUFFER:]
-        self._size += len(block)
-        while block:  # a disk that becomes full takes a part, and then fails
-            block = block[self._file.write(block) :]
-        if self._size >= self._next_write_back:
-            self._write_back()
-            self._next_write_back = self._size + min(WRITE_BACK_EVERY, self._pace.sync_every)
-
-    def _write_back(self) -> None:
-        """Have the disk work while the server receives; wait for it if too much is unsynced."""
-        unsynced = self._size - self._synced
-        if unsynced >= self._pace.sync_every:
-            begun = time.monotonic()
-            self._sync()
-            self._pace.adapt(time.monotonic() - begun)
-        elif hasattr(os, "posix_fadvise"):  # not on macOS and Windows
-            # Linux starts to write these bytes to disk and returns at once.
-            advice = os.POSIX_FADV_DONTNEED
-            os.posix_fadvise(self._file.fileno(), self._synced, unsynced, advice)
-
-    def _sync(self) -> None:
-        system.sync(self._file.fileno())
-        self._synced = self._size
+    def write(self, data: bytes | memoryview) -> None:
+        self._size += self._file.write(data)
+        if self._size >= self._sync_due:
+            disk.sync(self._file.fileno())
+            self._plan_sync()
+        elif self._size % WRITE_BACK_EVERY < len(data):  # The size has passed a multiple of it.
+            disk.start_writing(self._file.fileno())
 
     def save(self) -> None:
-        self._write_block()  # the rest
-        if access := self._old_access() or self._first_access:
-            old, access_list = access
-            system.copy_access(old, self._file.fileno(), access_list)
-        self._sync()
+        self._file.flush()
+        if os.path.isfile(self._path):
+            disk.copy_access(self._path, self._file.fileno())
+        disk.sync(self._file.fileno())
+        self._file.close()
         try:
-            system.rename(self._folder, self._file, self._temporary, self._name)
+            disk.rename(self._temporary, self._path)
         except FileNotFoundError as error:
             reason = "the unfinished file or its folder was removed during the upload"
             raise OSError(error.errno, f"{reason}: send it again") from error
-        self._pace.uploads -= 1
-        self._saved(self._name, self._size)
-        self._cleanup.close()
+        self._saved(self._path.name, self._size)
 
     def discard(self) -> None:
-        self._pace.uploads -= 1
-        with contextlib.suppress(OSError):  # a network folder may report a full disk only now
+        with contextlib.suppress(OSError):  # The disk is full.
             self._file.close()
-        with contextlib.suppress(OSError):  # another program has removed it
-            system.remove(self._folder, self._temporary)
-        self._cleanup.close()
+        with contextlib.suppress(OSError):  # Another program has removed the file.
+            self._temporary.unlink()
 
 
 class Folder:
-    """The folder for the server's files. Raise OSError if it cannot be read and written.
+    """The folder for the server's files. Raise OSError if it cannot be read and written."""
 
-    An upload goes into the folder that has this path when the upload begins. If there is none, on
-    Unix it goes into the last one, which may have been renamed.
-    """
-
-    def __init__(self, path: str, saved: Saved):
-        self._handle = system.open_folder(path)
-        self._path = os.fspath(path)
-        with contextlib.suppress(FileNotFoundError):  # A removed current directory has no path.
-            self._path = str(Path(path).absolute())  # "." would never name a new folder.
-        self._sources = Sources()
-        self._pace = Pace()
+    def __init__(self, path: str, saved: Saved) -> None:
+        names = os.listdir(path)
+        tempfile.TemporaryFile(dir=path).close()  # Fail now, and not at the first upload.
+        self._path = Path(path).resolve()
         self._saved = saved
-        for name in os.listdir(self._handle):
-            if UNFINISHED.fullmatch(name):
-                with contextlib.suppress(OSError):  # its server still runs
-                    system.remove_unlocked(self._handle, name)
+        self._is_lab = self._path.samefile(LAB)
+        self._is_subfolder = self._path.parent.samefile(LAB) and self._path.name in ("cli", "plain")
+        for name in filter(UNFINISHED.fullmatch, names):
+            with contextlib.suppress(OSError):  # Its server still runs.
+                remove_leftover(self._path / name)
 
     def create(self, filename: str, total_size: int) -> FileUpload:
         """Return a new upload; raise OSError if the file must not or could not be saved."""
-        if UNFINISHED.fullmatch(filename):
-            raise OSError(errno.EPERM, "the name is reserved")
-        try:
-            self._reopen()
-            return self._create(filename, total_size)
-        except FileNotFoundError as error:
-            reason = f"the folder {self._path!r} was removed: make it again"
-            raise OSError(error.errno, reason) from error
-        except PermissionError as error:
-            reason = f"cannot use the folder {self._path!r}: {error.strerror}"
-            raise OSError(error.errno, reason) from error
-
-    def _reopen(self) -> None:
-        if os.path.isdir(self._path):
-            last, self._handle = self._handle, system.open_folder(self._path)
-            system.close_folder(last)
-
-    def _create(self, filename: str, total_size: int) -> FileUpload:
-        system.check_name(self._handle, filename)
-        self._sources.check_name(self._handle, filename)
-        disk = shutil.disk_usage(self._handle)
-        if disk.total and total_size > disk.free:  # some file systems do not tell their size
+        if reason := self._objection(filename):
+            raise OSError(errno.EINVAL, reason)
+        space = shutil.disk_usage(self._path)
+        if space.total and total_size > space.free:  # Some file systems do not tell their size.
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        return FileUpload(self._handle, filename, self._pace, self._saved)
+        return FileUpload(self._path / filename, self._saved)
+
+    def _objection(self, filename: str) -> str | None:
+        """Return why no file can get this name here, if there is a reason."""
+        if UNFINISHED.fullmatch(filename):
+            return "the name is reserved"
+        # Without the "./", isreserved() would take the "C:" of "C:x" for a drive, and allow it.
+        if sys.platform == "win32" and ntpath.isreserved(f"./{filename}"):
+            return 'not a plain file name on Windows, which forbids AUX, <>:"|?* and a final dot'
+        if self._changes_lab(filename):
+            return (
+                "the file could replace or hide a module of the lab or of Python; choose another"
+                " name, or give the server another folder with --dir"
+            )
+        if not os.path.isdir(self._path):
+            return f"the folder '{self._path}' was removed: make it again"
+        if os.path.isdir(self._path / filename):
+            return os.strerror(errno.EISDIR)
+        return None
+
+    def _changes_lab(self, filename: str) -> bool:
+        """Tell whether the file could replace a source of the lab, or hide a standard module.
+
+        Python looks beside the script first, so a socket.py there would run at the next start.
+        """
+        module = inspect.getmodulename(filename.lower())  # Server.py is server.py on macOS.
+        if module and self._is_lab:
+            return module in {"server", "client", *sys.modules, *sys.stdlib_module_names}
+        return bool(module) and self._is_subfolder
+
+
+def remove_leftover(path: Path) -> None:
+    """Remove the unfinished file of a server that was killed; raise OSError if it is in use."""
+    with open(path, "r+b") as file:  # NFS locks only a file that is open for writing.
+        disk.lock(file)
+    path.unlink()

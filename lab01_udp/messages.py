@@ -19,7 +19,6 @@ from typing import NamedTuple
 MAX_DATAGRAM = 65507  # bytes of data in the largest UDP datagram over IPv4
 MAX_NAME = 255  # bytes in a file name
 MAX_DIGITS = 18  # in each number of a message
-MAX_START = 512  # bytes: more than the longest start message has
 
 DELIMITERS = (b" | ", b"|")
 ACK = re.compile(rb"\s*a\s*\|\s*(\d{1,18})\s*(?:\|\s*(\d{1,18})\s*)?")

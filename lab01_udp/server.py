@@ -5,63 +5,59 @@ is complete and on disk. The protocol is in stop_and_wait.py; files.py writes th
 """
 
 import argparse
-import contextlib
 import logging
+import socket
+import sys
 import threading
 import time
-from collections.abc import Callable
 
 import cli
-from endpoint import Endpoint, path_buf_size
+import sockets
 from files import Folder
 from messages import MAX_DATAGRAM, Refused
+from sockets import Address
 from stop_and_wait import MAX_SESSIONS, Receiver
 
-TICK = 0.1  # s between two looks for sessions that have expired
+TICK = 0.1  # s between two looks for silent sessions, and for Ctrl-C
+# Sizes of datagrams in bytes. The first fits the smallest MTU that IPv6 allows, so it needs no
+# fragments on almost any path. macOS sends no more than 9216 unless a program asks for it.
+NETWORK_DATAGRAM = 1232
+LOOPBACK_DATAGRAM = 9216 if sys.platform == "darwin" else MAX_DATAGRAM
+COPIES_WAITING = 4  # of one message: a client repeats it while the server waits for the disk
 
 log = logging.getLogger(__name__)
 
 
-class ListeningClock:
-    """Counts the seconds during which the server has listened.
-
-    While the server waits for a slow disk, or is suspended, it cannot hear its clients, and that
-    time must not count as their silence. So little more than one TICK, the longest wait for a
-    datagram, counts between two calls of now().
-    """
-
-    def __init__(self):
-        self.listened = 0.0  # s, at the last call of now()
-        self._called_at = time.monotonic()
-
-    def now(self) -> float:
-        now = time.monotonic()
-        self.listened += min(now - self._called_at, 1.5 * TICK)
-        self._called_at = now
-        return self.listened
-
-
-def serve(endpoint: Endpoint, receiver: Receiver, stopped: Callable[[], bool]) -> None:
-    """Answer datagrams until `stopped()` is true."""
-    clock = ListeningClock()
-    expired_at = clock.listened  # at the last call of expire()
-    while not stopped():
+def serve(sock: socket.socket, receiver: Receiver[Address], stopping: threading.Event) -> None:
+    """Answer datagrams until `stopping` is set."""
+    expiry_due = 0.0
+    while not stopping.is_set():
         try:
-            datagram, client, pktinfo = endpoint.receive(receiver.largest + 1)
-            if client[1] == 0:
-                raise Refused("the datagram has the source port 0, to which no ack can be sent")
-            endpoint.send(receiver.receive(datagram, client, clock.now()), client, pktinfo)
-        except BlockingIOError:
-            clock.now()  # no datagram came for one TICK, or the answer is lost
-        except Refused as reason:
-            cli.say(f"{cli.join_address(*client[:2])}: refused: {reason}", "stderr")
-        except OSError as error:  # from send()
-            cli.say(f"cannot answer: {error}", "stderr")
-        if clock.listened - expired_at >= TICK:
-            expired_at = clock.listened
-            # Minus one TICK, in which the server may have saved a file and heard no client.
-            for session in receiver.expire(clock.listened - TICK):
+            datagram, client = sock.recvfrom(sockets.ANY_DATAGRAM)
+        except OSError:  # No datagram has come for one TICK.
+            client = None
+        now = time.monotonic()
+        if client:
+            try:
+                sock.sendto(receiver.receive(datagram, client, now), client)
+            except Refused as reason:
+                cli.say(f"{cli.join_address(*client[:2])}: refused: {reason}", "stderr")
+            except OSError as error:  # The ack is lost, so the client will ask again.
+                cli.say(f"cannot answer: {error}", "stderr")
+        if now >= expiry_due:
+            expiry_due = now + TICK
+            for session in receiver.expire(now):
                 cli.say(f"{session.start.filename}: abandoned, the client is silent", "stderr")
+
+
+def default_buf_size(sock: socket.socket, client: Address, uploads: int) -> int:
+    """Return the size in bytes of the datagrams for a client, which is one of `uploads`."""
+    if not client[0].removeprefix("::ffff:").startswith("127.") and client[0] != "::1":
+        return NETWORK_DATAGRAM
+    # All clients share the socket's buffer, and a datagram that finds no room in it is lost.
+    buffer = sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
+    share = buffer // (COPIES_WAITING * uploads)
+    return max(NETWORK_DATAGRAM, min(share, LOOPBACK_DATAGRAM))
 
 
 def report_saved(name: str, size: int) -> None:
@@ -77,8 +73,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser.add_argument(
         "--buf-size",
         type=cli.number(1, MAX_DATAGRAM, "a number of bytes"),
-        help="bytes of a datagram (default: what the path to the client carries unfragmented, or"
-        " less if there are many clients)",
+        help=f"bytes of a datagram (default: {NETWORK_DATAGRAM}, and up to {LOOPBACK_DATAGRAM} for"
+        " a client on loopback)",
     )
     cli.add_verbose(parser, "each upload that begins or is saved")
     return parser.parse_args(argv)
@@ -87,38 +83,33 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     cli.start_log(args.verbose)
-    # An upload keeps its file and its folder open.
-    cli.allow_open_files(2 * MAX_SESSIONS + 100)
+    cli.allow_open_files(MAX_SESSIONS + 100)
     try:
         folder = Folder(args.dir, report_saved)
-    except (OSError, ValueError) as error:  # ValueError: a NUL character in the path
-        reason = getattr(error, "strerror", error)
-        return cli.complain(f"cannot use the folder {args.dir!r}: {reason}", 2)
+    except OSError as error:
+        return cli.complain(f"cannot use the folder {args.dir!r}: {error.strerror}", 2)
     try:
-        endpoint = Endpoint(args.host, args.port, TICK)
+        sock, address = sockets.open_socket(args.host, args.port, TICK)
+        sock.bind(address)
     except (OSError, UnicodeError) as error:
         return cli.complain(cli.cannot_listen(args.host, args.port, error))
 
-    def choose_buf_size(client: tuple) -> int:
-        """Choose the buf_size for a client, and log it: this is the start of an upload."""
-        fair = endpoint.fair_buf_size(len(receiver.unfinished()) + 1)
-        size = args.buf_size or min(path_buf_size(client), fair)
-        log.info(
-            "%s begins an upload, in datagrams of %d bytes", cli.join_address(*client[:2]), size
-        )
+    def choose_buf_size(client: Address) -> int:
+        size = args.buf_size or default_buf_size(sock, client, len(receiver.unfinished()) + 1)
+        name = cli.join_address(*client[:2])
+        log.info("%s begins an upload, in datagrams of %d bytes", name, size)
         return size
+
+    def stop() -> None:
+        """Stop between two datagrams: KeyboardInterrupt could come between two steps on disk."""
+        stopping.set()
+        cli.end_soon(0)  # If the disk hangs, the next server removes the unfinished files.
 
     receiver = Receiver(folder.create, choose_buf_size)
     stopping = threading.Event()
-
-    def stop() -> None:
-        stopping.set()
-        cli.end_soon(0)  # if the disk hangs; the next server removes the unfinished files
-
     cli.on_stop(stop)
-    with contextlib.closing(endpoint):
-        cli.show(f"Listening on {cli.join_address(args.host, endpoint.port)}")
-        serve(endpoint, receiver, stopping.is_set)
+    cli.show(f"Listening on {cli.join_address(args.host, sock.getsockname()[1])}")
+    serve(sock, receiver, stopping)
     receiver.abandon_all()
     return 0
 

@@ -24,14 +24,12 @@ messages.py has the messages between them. Time is an argument, `now`: seconds o
 clock.
 """
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
 from messages import (
-    DELIMITERS,
     MAX_DATAGRAM,
-    MAX_START,
     Refused,
     Start,
     decode_ack,
@@ -64,7 +62,7 @@ class Sender:
     with `data` and the next `room` bytes of the file, until the session is `finished`.
     """
 
-    def __init__(self, filename: str, total_size: int, seqno0: int = 0):
+    def __init__(self, filename: str, total_size: int, seqno0: int = 0) -> None:
         self.filename = filename
         self.total_size = total_size  # bytes
         self.seqno = seqno0  # of the last message
@@ -103,13 +101,16 @@ class Sender:
 
         Raise TransferFailed if the server's buf_size leaves no room for data.
         """
-        next_seqno = self.seqno + 1
-        if self._in_flight is None:
+        try:
+            next_seqno, buf_size = decode_ack(datagram)
+        except Refused:
             return False
-        # Comparing the usual ack is faster than decoding it.
-        is_usual = self.buf_size and datagram == encode_ack(next_seqno, DELIMITERS[0])
-        if not is_usual and not self._take_ack(datagram):
+        if self._in_flight is None or next_seqno != self.seqno + 1:
             return False
+        if self.buf_size is None:
+            if buf_size is None:  # The ack to start must have one.
+                return False
+            self.buf_size = min(buf_size, MAX_DATAGRAM)
         self._in_flight = None
         self.sent += self._data_in_flight
         header = encode_data(next_seqno, b"")
@@ -117,23 +118,6 @@ class Sender:
         if self.room < 1 and not self.finished:
             raise TransferFailed(f"the server's buf_size of {self.buf_size} is too small for data")
         return True
-
-    def _take_ack(self, datagram: bytes) -> bool:
-        try:
-            next_seqno, buf_size = decode_ack(datagram)
-        except Refused:
-            return False
-        if next_seqno != self.seqno + 1:
-            return False
-        if self.buf_size is None:
-            if buf_size is None:
-                return False
-            self.buf_size = min(buf_size, MAX_DATAGRAM)
-        return True
-
-    def timeout(self, now: float) -> float:
-        """Return the seconds until the message in flight is due to be sent again."""
-        return max(0.0, self._deadline - now)
 
     def tick(self, now: float) -> bytes | None:
         """Return the message in flight if it is due to be sent again, else None.
@@ -156,7 +140,7 @@ class Sender:
 class Upload(Protocol):
     """A file that the server is receiving. `write` and `save` may raise OSError."""
 
-    def write(self, data: bytes) -> object: ...
+    def write(self, data: bytes | memoryview) -> object: ...
 
     def save(self) -> None:
         """Write the complete file to disk and give it its final name."""
@@ -193,32 +177,29 @@ class Session:
         return KEEP_FINISHED if self.finished and not begins_again else ABANDON_AFTER
 
 
-class Receiver:
+class Receiver[Address]:
     """The server's side of all sessions: one for each client address.
 
     Args:
         create: returns the Upload for a file name and a size in bytes, or raises OSError.
         buf_size: returns the size in bytes of the largest datagram that the client at an address
-            may send, or raises OSError if there is no route to the client.
+            may send.
     """
 
     def __init__(
-        self,
-        create: Callable[[str, int], Upload],
-        buf_size: Callable[[Hashable], int],
-    ):
+        self, create: Callable[[str, int], Upload], buf_size: Callable[[Address], int]
+    ) -> None:
         self._create = create
         self._buf_size = buf_size
-        self.sessions: dict[Hashable, Session] = {}
-        self.largest = MAX_START  # bytes of the largest datagram that any client may send
+        self.sessions: dict[Address, Session] = {}
 
-    def receive(self, datagram: bytes, address: Hashable, now: float) -> bytes:
+    def receive(self, datagram: bytes, address: Address, now: float) -> bytes:
         """Take a datagram from a client; return the ack to send, or raise Refused."""
         if datagram[:1] == b"d":
             return self._receive_data(datagram, address, now)
         return self._receive_start(decode_start(datagram), address, now)
 
-    def _receive_start(self, start: Start, address: Hashable, now: float) -> bytes:
+    def _receive_start(self, start: Start, address: Address, now: float) -> bytes:
         session = self.sessions.get(address)
         if session and start == session.start:
             session.beginnings = max(1, session.beginnings)
@@ -232,18 +213,17 @@ class Receiver:
         session.heard_at = now
         return encode_ack(start.seqno0 + 1, start.delimiter, session.buf_size)
 
-    def _open(self, start: Start, address: Hashable, now: float) -> Session:
+    def _open(self, start: Start, address: Address, now: float) -> Session:
         """Open a session in place of the client's last one."""
         before = self.sessions.get(address)
         self.abandon(address)
         self._make_room(now)
         try:
-            buf_size = self._buf_size(address)
             upload = self._create(start.filename, start.total_size)
         except OSError as error:
             raise Refused(f"{start.filename}: {error.strerror}") from error
-        self.largest = max(self.largest, buf_size)
-        replaced = before and before.start
+        buf_size = self._buf_size(address)
+        replaced = before.start if before else None
         session = Session(start, buf_size, upload, start.seqno0 + 1, now, now, replaced)
         self.sessions[address] = session
         self._append(session, address, b"")  # an empty file is complete already
@@ -259,11 +239,11 @@ class Receiver:
             raise Refused(f"more than {MAX_SESSIONS} sessions")
         self.abandon(address)
 
-    def unfinished(self) -> dict[Hashable, Session]:
+    def unfinished(self) -> dict[Address, Session]:
         """Return the sessions whose file is not saved yet, by address."""
         return {address: s for address, s in self.sessions.items() if not s.finished}
 
-    def _receive_data(self, datagram: bytes, address: Hashable, now: float) -> bytes:
+    def _receive_data(self, datagram: bytes, address: Address, now: float) -> bytes:
         session = self.sessions.get(address)
         if session is None:
             raise Refused("a data message without a session")
@@ -281,7 +261,7 @@ class Receiver:
         session.heard_at = now
         return encode_ack(session.next_seqno, session.start.delimiter)
 
-    def _begin_again(self, session: Session, address: Hashable, now: float) -> Session:
+    def _begin_again(self, session: Session, address: Address, now: float) -> Session:
         """Return a new session: the start message and the first data message have come again.
 
         Either the client has begun another upload of the same name and size, or both are late
@@ -300,7 +280,7 @@ class Receiver:
         another.buf_size = max(another.buf_size, session.buf_size)  # that the client knows
         return another
 
-    def _append(self, session: Session, address: Hashable, data: bytes) -> None:
+    def _append(self, session: Session, address: Address, data: bytes | memoryview) -> None:
         """Append data to the file, and save the file if that completes it.
 
         Abandon the session and raise Refused if the data is too long or the disk has an error.
@@ -319,7 +299,7 @@ class Receiver:
             self.abandon(address)
             raise Refused(f"{start.filename}: {error.strerror}") from error
 
-    def abandon(self, address: Hashable) -> None:
+    def abandon(self, address: Address) -> None:
         """End the session of a client, if there is one, and remove its file if unfinished."""
         session = self.sessions.pop(address, None)
         if session and not session.finished:

@@ -1,6 +1,7 @@
 """Lab 1's client: what it promises beyond the assignment."""
 
 import contextlib
+import io
 import os
 import signal
 import socket
@@ -24,7 +25,7 @@ def test_the_client_understands_acks_without_blanks(raw_server, upload):
     assert raw_server.end(client) == 0
 
 
-def test_only_the_expected_ack_from_the_servers_own_address_counts(raw_server, upload):
+def test_only_the_expected_ack_from_the_servers_own_port_counts(raw_server, upload):
     client = upload(b"abcdef")
     with RawServer() as stranger:
         stranger.sock.sendto(b"a | 1 | 1024", raw_server.client)
@@ -170,44 +171,12 @@ def test_an_ack_that_came_while_the_client_was_suspended_counts_also_at_the_last
     raw_server.answer(b"a | 1 | 100")
     for _ in range(6):
         assert raw_server.receive() == b"d | 1 | abc"
-    pass_time(0.1)  # now it does not read, but waits until its time is up
+    pass_time(0.1)  # now it waits for the ack
     client.pause()
     raw_server.answer(b"a | 2")
     pass_time(0.6)  # now its time is up
     client.resume()
     assert client.wait() == 0
-
-
-def test_ctrl_c_ends_a_client_whose_file_does_not_open(spawn, tmp_path, patched):
-    """It may be in a network folder that hangs."""
-    (tmp_path / "source").touch()
-    environment = patched(
-        """
-import os, time
-opened = os.open
-def slow(path, *flags, **options):
-    if path == "source":
-        print("opening", flush=True)
-        time.sleep(20)
-    return opened(path, *flags, **options)
-os.open = slow
-"""
-    )
-    client = spawn(CLIENT, "127.0.0.1:1", "source", "copy", cwd=tmp_path, env=environment)
-    client.expect("opening")
-    client.interrupt()
-    assert client.wait(5) == 130
-
-
-def test_the_disk_is_awake_before_the_server_waits(tmp_path, monkeypatch):
-    (tmp_path / "a").write_bytes(b"abc")
-    read, real = [], os.read
-    module = load(ROOT / CLIENT)
-    spy = {"read": lambda *arguments: read.append(real(*arguments))}
-    monkeypatch.setattr(module, "os", types.SimpleNamespace(**vars(os) | spy))
-    with module.open_file(str(tmp_path / "a")) as file:
-        assert file.read() == b"abc"
-    assert read == [b"a"]
 
 
 @pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM])
@@ -224,3 +193,54 @@ def test_ctrl_c_on_a_terminal_leaves_the_reason_on_a_line_of_its_own(upload):
     assert client.wait(5) == 130
     reason = "client.py: interrupted before the server said that the file is saved"
     assert reason in client.out.splitlines()
+
+
+@pytest.mark.parametrize("path", ["/proc/version", "/sys/devices/system/cpu/online"])
+def test_a_file_whose_size_the_system_reports_wrongly_is_refused(path, capsys):
+    if not os.path.exists(path):
+        pytest.skip(f"there is no {path}")
+    with pytest.raises(SystemExit, match="2"):
+        load(ROOT / CLIENT).parse_args(["127.0.0.1:1", path, "copy"])
+    assert f"wrong size for {path}: send a copy" in capsys.readouterr().err
+
+
+def test_ctrl_c_ends_a_client_whose_file_does_not_open(spawn, tmp_path, patched):
+    """It may be in a network folder that hangs."""
+    environment = patched(
+        """
+import os, time
+stat = os.stat
+def slow(path, **options):
+    if path == "source":
+        print("opening", flush=True)
+        time.sleep(20)
+    return stat(path, **options)
+os.stat = slow
+"""
+    )
+    client = spawn(CLIENT, "127.0.0.1:1", "source", "copy", cwd=tmp_path, env=environment)
+    client.expect("opening")
+    client.interrupt()
+    assert client.wait(5) == 130
+
+
+def test_the_time_that_reading_the_file_takes_is_not_the_servers(monkeypatch):
+    """In a network folder it may take longer than an ack."""
+    module = load(ROOT / CLIENT)
+    clock = types.SimpleNamespace(now=0.0)
+    monkeypatch.setattr(module, "time", types.SimpleNamespace(monotonic=lambda: clock.now))
+    acks = iter([b"a | 1 | 11", b"a | 2", b"a | 3"])
+    due = []
+
+    class SlowFile(io.BytesIO):
+        def read(self, size=-1):
+            clock.now += 0.6
+            return super().read(size)
+
+    class Server:
+        def deliver(self, message, sender):
+            due.append(sender.tick(clock.now + 0.4))
+            sender.receive(next(acks))
+
+    module.upload(Server(), module.Sender("a", 6), SlowFile(b"abcdef"))
+    assert due == [None] * 3

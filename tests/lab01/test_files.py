@@ -27,15 +27,15 @@ def test_the_file_is_on_disk_before_it_gets_its_name(tmp_path, monkeypatch):
             return real(*args, **options)
 
         monkeypatch.setattr(os, name, noted)
-    upload = module.Folder(tmp_path, lambda *file: saved.append(file)).create("a", 5 << 20)
-    for _ in range(5):
+    upload = module.Folder(tmp_path, lambda *file: saved.append(file)).create("a", 10 << 20)
+    for _ in range(10):
         upload.write(bytes(1 << 20))
     assert set(done) == {"fsync"}  # so that little is left to do before the last ack
     assert not saved
     done.clear()
     upload.save()
     assert done == ["fsync", "replace", "fsync"]  # the file, its name, the folder it is in
-    assert saved == [("a", 5 << 20)]
+    assert saved == [("a", 10 << 20)]
 
 
 @pytest.mark.parametrize("after", [0.0, 0.002, 0.01, 0.03, 0.1])
@@ -53,10 +53,11 @@ def test_kill_at_any_moment_leaves_no_file_or_the_whole_file(spawn, tmp_path, fo
     assert not unfinished(folder)
 
 
-def test_ctrl_c_removes_unfinished_files(server, tmp_path, client):
+@pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+def test_a_stop_removes_unfinished_files(server, tmp_path, client, signum):
     client.start(b"a", 4)
     client.ask(b"d | 1 | ab")
-    server.interrupt()
+    server.signal(signum)
     assert server.wait(5) == 0
     assert list(tmp_path.iterdir()) == []
 
@@ -71,14 +72,6 @@ def test_a_folder_that_is_removed_during_an_upload_does_not_stop_the_server(spaw
         assert client.is_refused(b"s | 0 | b | 4", server, "b: the folder .* was removed")
 
 
-def test_uploads_are_refused_if_the_current_directory_is_removed(spawn_after):
-    leave = "os.mkdir('gone'); os.chdir('gone'); os.rmdir('../gone')"
-    server = spawn_after(leave, SERVER, 0)
-    with RawClient(server.port()) as client:
-        assert client.ask(b"s | 0 | a | 4", timeout=0.1) is None
-        server.expect_err("refused: a: the folder '.' was removed")
-
-
 @pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_while_a_file_is_created_leaves_no_file(spawn, folder, patched, signum):
     """One signal comes within the call that creates the temporary file, another after it."""
@@ -88,7 +81,7 @@ import os
 open_ = os.open
 def interrupted(name, flags, *args, **options):
     fd = open_(name, flags, *args, **options)
-    if flags & os.O_CREAT:
+    if ".upload-" in str(name):
         os.kill(os.getpid(), {signum:d})
     return fd
 os.open = interrupted
@@ -123,26 +116,6 @@ def test_a_name_may_have_any_printable_ascii_characters(server, spawn, tmp_path)
     clients = [spawn(CLIENT, target, "--", "source", name, cwd=tmp_path) for name in names]
     assert [client.wait() for client in clients] == [0] * len(names)
     assert [(tmp_path / name).read_bytes() for name in names] == [b"abc"] * len(names)
-
-
-@pytest.mark.parametrize("path", ["/proc/version", "/sys/devices/system/cpu/online"])
-def test_a_file_whose_size_the_system_reports_wrongly_arrives_complete(spawn, folder, path):
-    if not os.path.exists(path):
-        pytest.skip(f"there is no {path}")
-    server = spawn(SERVER, 0, "--dir", folder)
-    assert spawn(CLIENT, f"127.0.0.1:{server.port()}", path, "copy").wait() == 0
-    with open(path, "rb") as file:
-        assert (folder / "copy").read_bytes() == file.read()
-
-
-def test_a_file_without_a_size_is_read_up_to_a_limit(tmp_path, monkeypatch):
-    module = load(ROOT / "lab01_udp/client.py")
-    monkeypatch.setattr(module, "MAX_UNSIZED", 10)
-    (tmp_path / "file").write_bytes(b"x" * 10)
-    assert module.read_whole((tmp_path / "file").open("rb")).read() == b"x" * 10
-    (tmp_path / "file").write_bytes(b"x" * 11)
-    with pytest.raises(OSError, match="how long"):
-        module.read_whole((tmp_path / "file").open("rb"))
 
 
 # As an ordinary user, even if the tests run as root.
@@ -213,3 +186,10 @@ def test_a_folder_that_fails_to_sync_refuses_the_upload(tmp_path, monkeypatch):
     with pytest.raises(OSError, match="Input/output error"):
         upload.save()
     upload.discard()
+
+
+def test_a_current_directory_that_is_removed_is_one_line_at_the_start(spawn_after):
+    leave = "os.mkdir('gone'); os.chdir('gone'); os.rmdir('../gone')"
+    server = spawn_after(leave, SERVER, 0)
+    assert server.wait() == 2
+    assert server.err == "server.py: cannot use the folder '.': No such file or directory\n"

@@ -47,13 +47,6 @@ def test_garbage_does_not_stop_the_server_or_fill_its_memory(server, tmp_path):
     assert {path.name for path in tmp_path.iterdir()} == {"warm", "good"}
 
 
-def test_the_server_goes_on_if_nothing_reads_its_log(spawn, tmp_path):
-    with RawClient(spawn(SERVER, 0, "--dir", tmp_path, deaf=True).port()) as client:
-        for _ in range(3000):
-            client.sock.send(b"x" * 60)
-        client.start(b"good", 0)
-
-
 @pytest.mark.linux
 def test_memory_does_not_grow_with_the_file(spawn, tmp_path):
     need("psutil")
@@ -92,10 +85,10 @@ def test_a_full_disk_fails_the_upload_and_leaves_nothing(server, tmp_path):
     port = server.port()
     resource.prlimit(server.pid, resource.RLIMIT_FSIZE, (100_000, 100_000))
     with RawClient(port) as client:
-        client.start(b"big", 200_000)
+        client.start(b"big", 600_000)
         acks = iter(lambda: client.ask(b"d | %d | " % next(seqnos) + bytes(900), 3.0), None)
-        seqnos = iter(range(1, 223))
-        assert 50 < len(list(acks)) < 150
+        seqnos = iter(range(1, 667))
+        assert 50 < len(list(acks)) < 300  # The write buffer takes 291 of them.
         server.expect_err("refused: big: File too large")
         assert not unfinished(tmp_path) and not (tmp_path / "big").exists()
         client.start(b"small", 900)

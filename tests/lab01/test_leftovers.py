@@ -5,7 +5,7 @@ import fcntl
 import os
 
 from labtools.catalog import ROOT
-from tests.lab01.peers import CLIENT, CONTENT, SERVER, saved, unfinished
+from tests.lab01.peers import SERVER, unfinished
 from tests.support.harness import load
 
 
@@ -49,27 +49,3 @@ def test_the_start_removes_unfinished_files_from_nfs(tmp_path, monkeypatch):
     monkeypatch.setattr(fcntl, "flock", nfs_flock)
     load(ROOT / "lab01_udp/files.py").Folder(tmp_path, print)
     assert not left.exists()
-
-
-def test_a_second_server_that_starts_before_the_lock_costs_no_upload(
-    spawn, source, folder, patched
-):
-    """The second server removes the file, because it is not locked yet."""
-    environment = patched(
-        f"""
-import fcntl, subprocess, sys
-lock = fcntl.flock
-def flock(fd, operation):
-    if fcntl.flock is not lock and not operation & fcntl.LOCK_NB:
-        fcntl.flock = lock
-        command = [sys.executable, "-S", {str(ROOT / SERVER)!r}, "0", "--dir", {str(folder)!r}]
-        with subprocess.Popen(command, stdout=subprocess.PIPE) as second:
-            second.stdout.readline()
-            second.kill()
-    lock(fd, operation)
-fcntl.flock = flock
-"""
-    )
-    server = spawn(SERVER, 0, "--dir", folder, env=environment)
-    assert spawn(CLIENT, f"127.0.0.1:{server.port()}", source, "copy").wait() == 0
-    assert saved(folder / "copy") == CONTENT and not unfinished(folder)

@@ -1,19 +1,14 @@
 """Lab 1's scripts and the network: addresses, path MTUs, and routes that come and go."""
 
 import re
-import socket
-import sys
 import time
 
 import pytest
 
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
+from tests.lab01.peers import CLIENT, CONTENT, SERVER
 from tests.support.machine import needs_ipv6, needs_second_loopback
-from tests.support.namespaces import with_file
 from tests.support.patches import LOCALHOST_IS_BOTH
-
-IP_TRANSPARENT = 19  # of <linux/in.h>
 
 # --- Addresses ---
 
@@ -21,9 +16,7 @@ IP_TRANSPARENT = 19  # of <linux/in.h>
 @pytest.mark.parametrize("host", ["0.0.0.0", pytest.param("::", marks=needs_ipv6)])
 @pytest.mark.linux
 @needs_second_loopback
-def test_a_server_answers_from_the_address_to_which_the_client_has_sent(
-    spawn, source, folder, host
-):
+def test_a_server_on_a_wildcard_address_takes_uploads_at_each_address(spawn, source, folder, host):
     port = spawn(SERVER, 0, "--host", host, "--dir", folder).port()
     for address in ("127.0.0.1", "127.0.0.2"):
         client = spawn(CLIENT, f"{address}:{port}", source, address)
@@ -31,7 +24,7 @@ def test_a_server_answers_from_the_address_to_which_the_client_has_sent(
         assert (folder / address).read_bytes() == CONTENT
 
 
-def test_a_server_answers_from_each_ipv6_address_of_an_interface(network, spawn, source, folder):
+def test_a_server_takes_uploads_at_each_ipv6_address(network, spawn, source, folder):
     client, server = network.host(), network.router
     client.ip("-6 address add fd00::2/64 dev eth0 nodad")
     for address in ("fd00::1", "fd00::9"):
@@ -90,37 +83,6 @@ def test_a_path_on_which_no_router_says_that_a_datagram_is_too_long_carries_an_u
     assert (folder / "copy").read_bytes() == CONTENT
 
 
-def test_a_name_with_an_address_that_cannot_be_reached_is_used_by_the_other(
-    network, spawn, tmp_path, source, folder
-):
-    client, server = network.host(), network.router
-    client.ip("address flush dev eth0")
-    client.ip("-6 address add fd00::2/64 dev eth0 nodad")
-    server.ip("-6 address add fd00::1/64 dev port1 nodad")
-    (tmp_path / "hosts").write_text("10.0.1.1 both\nfd00::1 both\n")
-    mounted = (*client.enter, *with_file(tmp_path / "hosts", "/etc/hosts"), sys.executable)
-    spawn(SERVER, 5555, "--host", "::", "--dir", folder, host=server).port()
-    script = spawn(CLIENT, "both:5555", source, "copy", interpreter=mounted)
-    assert script.wait() == 0, script.transcript()
-
-
-@pytest.mark.linux
-def test_a_system_that_does_not_tell_the_path_mtu_receives_files(spawn, source, folder, patched):
-    environment = patched(
-        """
-import errno, socket
-get = socket.socket.getsockopt
-def getsockopt(self, level, option, *size):
-    if (level, option) == (socket.IPPROTO_IP, 14):
-        raise OSError(errno.ENOPROTOOPT, "Protocol not available")
-    return get(self, level, option, *size)
-socket.socket.getsockopt = getsockopt
-"""
-    )
-    port = spawn(SERVER, 0, "--dir", folder, env=environment).port()
-    assert spawn(CLIENT, f"127.0.0.1:{port}", source, "copy").wait() == 0
-
-
 @pytest.mark.parametrize("side", ["client", "server"])
 def test_an_upload_goes_on_after_an_interface_was_down_for_a_moment(
     network, spawn, tmp_path, folder, side
@@ -162,32 +124,3 @@ def test_without_a_route_the_client_ends_with_one_line_after_all_retries(network
     assert time.monotonic() - begun > 2.9
     assert script.err.count("\n") == 1
     assert "malfunctioning" in script.err and "Network is unreachable" in script.err
-
-
-def test_answers_to_machines_that_are_not_there_do_not_stop_the_server(
-    network, spawn, folder, patched
-):
-    """Each of them waits in the send buffer for about 3 s, until the system gives up."""
-    environment = patched(
-        """
-import socket
-set = socket.socket.setsockopt
-def setsockopt(self, level, option, value):  # as where the system allows no larger buffer
-    set(self, level, option, min(value, 20_000) if option == socket.SO_SNDBUF else value)
-socket.socket.setsockopt = setsockopt
-"""
-    )
-    client, server = network.host(), network.host()
-    options = ["--host", "0.0.0.0", "--dir", folder]
-    spawn(SERVER, 5555, *options, host=server, env=environment).port()
-
-    def send_from(address):
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-            sock.setsockopt(socket.SOL_IP, IP_TRANSPARENT, 1)  # any source address
-            sock.bind((address, 5555))
-            sock.sendto(b"s | 0 | a | 1", (server.address, 5555))
-
-    network.router.call(lambda: [send_from(f"10.0.2.{k}") for k in range(10, 250)])
-    with client.call(lambda: RawClient(5555, server.address)) as honest:
-        honest.sock.send(b"s | 0 | empty | 0")
-        wait_until((folder / "empty").exists, timeout=2)

@@ -41,9 +41,9 @@ def test_a_replaced_file_keeps_its_permissions_and_is_private_until_then(old, mo
     assert (old.read_text(), mode_of(old)) == ("new", mode & 0o777)
 
 
-@pytest.mark.parametrize("mode", [0o600, 0o640, 0o755], ids=oct)
+@pytest.mark.parametrize("mode", [0o600, 0o644], ids=oct)
 @pytest.mark.parametrize("is_moved", [False, True])
-def test_a_file_that_goes_during_the_upload_still_gives_its_permissions(old, mode, is_moved):
+def test_an_upload_stays_private_if_the_older_file_goes_meanwhile(old, mode, is_moved):
     old.chmod(mode)
     upload = upload_to(old)
     if is_moved:
@@ -51,7 +51,7 @@ def test_a_file_that_goes_during_the_upload_still_gives_its_permissions(old, mod
     else:
         old.unlink()
     upload.save()
-    assert (old.read_text(), mode_of(old)) == ("new", mode)
+    assert (old.read_text(), mode_of(old)) == ("new", 0o600)
 
 
 @pytest.mark.parametrize("before, after", [(0o644, 0o600), (0o600, 0o664)], ids=oct)
@@ -87,12 +87,10 @@ def in_another_group(monkeypatch):
 
 @pytest.mark.parametrize(
     "before, after",
-    [(0o660, 0o600), (0o644, 0o644), (0o664, 0o644), (0o604, 0o600), (0o755, 0o755)],
+    [(0o660, 0o600), (0o644, 0o600), (0o604, 0o600), (0o755, 0o700)],
     ids=oct,
 )
-def test_in_another_group_all_get_what_both_group_and_others_had(
-    old, in_another_group, before, after
-):
+def test_in_another_group_only_the_owner_keeps_access(old, in_another_group, before, after):
     old.chmod(before)
     upload_to(old).save()
     assert mode_of(old) == after
@@ -113,15 +111,6 @@ def set_access_list(path, kind=ACCESS, *, user_1, group=0, others=0):
 def test_a_replaced_file_keeps_its_access_list(old):
     stored = set_access_list(old, user_1=6)
     upload_to(old).save()
-    assert os.getxattr(old, ACCESS) == stored
-
-
-@pytest.mark.linux
-def test_a_file_that_goes_during_the_upload_still_gives_its_access_list(old):
-    stored = set_access_list(old, user_1=6)
-    upload = upload_to(old)
-    old.unlink()
-    upload.save()
     assert os.getxattr(old, ACCESS) == stored
 
 

@@ -1,15 +1,11 @@
 """Lab 1's complete uploads: sizes of files and datagrams, many clients, IPv6."""
 
 import re
-import socket
 
-import pytest
-
-from labtools.catalog import ROOT
 from labtools.common.relay import UP, UdpRelay
 from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER
-from tests.support.harness import LOSSY, load
+from tests.support.harness import LOSSY
 from tests.support.machine import needs_ipv6
 
 
@@ -41,39 +37,6 @@ def test_no_datagram_is_longer_than_the_buf_size_and_all_but_the_last_fill_it(
         assert client.wait() == 0
     _, *full, last = sizes.values()
     assert set(full) == {1000} and last <= 1000
-
-
-@pytest.mark.parametrize(
-    "address, level, option, mtu, offer",
-    [  # the numbers are from ip(7) and ipv6(7), which Python does not name
-        (("192.0.2.1", 9), socket.IPPROTO_IP, 14, 1500, 1472),
-        (("192.0.2.1", 9), socket.IPPROTO_IP, 14, 9000, 8972),
-        (("192.0.2.1", 9), socket.IPPROTO_IP, 14, 65536, 65507),
-        (("2001:db8::1", 9, 0, 0), socket.IPPROTO_IPV6, 24, 1500, 1452),
-    ],
-)
-@pytest.mark.linux
-def test_the_buf_size_is_the_largest_that_needs_no_fragments(
-    monkeypatch, address, level, option, mtu, offer
-):
-    module = load(ROOT / "lab01_udp/endpoint.py")
-    asked = []
-
-    class Probe(socket.socket):
-        def connect(self, address):
-            asked.append(address)
-
-        def getsockopt(self, *what):
-            assert what == (level, option)
-            return mtu
-
-    monkeypatch.setattr(module.socket, "socket", Probe)
-    assert module.path_buf_size(address) == offer
-    assert asked == [address]
-    monkeypatch.setattr(module.sys, "platform", "somewhere else")
-    assert module.path_buf_size(address) in (1472, 1452)  # not to be known there
-    for loopback in (("127.0.0.1", 9), ("127.1.2.3", 9), ("::1", 9, 0, 0)):
-        assert module.path_buf_size(loopback) == 9216
 
 
 def test_a_server_that_was_suspended_continues_the_upload(server, client):

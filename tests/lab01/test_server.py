@@ -15,16 +15,15 @@ def module():
     return load(ROOT / "lab01_udp/server.py")
 
 
-class Endpoint:
+class Network:
     """A network that delivers `datagrams`: (time, client, datagram) of each; it ends at `end`."""
 
     def __init__(self, datagrams, end=0.0):
         self.datagrams, self.end = datagrams, end
         self.now = 0.0
-        self.sizes, self.acks = [], []
+        self.acks = []
 
-    def receive(self, size):
-        self.sizes.append(size)
+    def recvfrom(self, size):
         due = self.datagrams[0][0] if self.datagrams else self.end
         if due > self.now + 0.1:
             self.now += 0.1
@@ -33,9 +32,11 @@ class Endpoint:
         if not self.datagrams:
             raise BlockingIOError
         _, client, datagram = self.datagrams.pop(0)
-        return datagram, client, b""
+        if isinstance(datagram, OSError):
+            raise datagram
+        return datagram, client
 
-    def send(self, datagram, client, pktinfo):
+    def sendto(self, datagram, client):
         if client == ("unreachable", 1):
             raise OSError(22, "Invalid argument")
         self.acks.append((client, datagram))
@@ -46,14 +47,14 @@ class Endpoint:
 
 @pytest.fixture
 def serve(module, receiver, monkeypatch):
-    """Have the server serve these datagrams; return the endpoint."""
+    """Have the server serve these datagrams; return the network."""
 
     def serve(*datagrams, end=0.0):
-        endpoint = Endpoint(list(datagrams), end)
-        clock = types.SimpleNamespace(monotonic=lambda: endpoint.now)
+        network = Network(list(datagrams), end)
+        clock = types.SimpleNamespace(monotonic=lambda: network.now)
         monkeypatch.setattr(module, "time", clock)
-        module.serve(endpoint, receiver, endpoint.ended)
-        return endpoint
+        module.serve(network, receiver, types.SimpleNamespace(is_set=network.ended))
+        return network
 
     return serve
 
@@ -63,26 +64,19 @@ CLIENT = "::1", 5555, 0, 0  # an address of IPv6 has two more parts
 
 def test_a_client_that_cannot_be_answered_does_not_stop_the_server(serve):
     start = b"s | 0 | a | 3"
-    endpoint = serve((0.0, ("unreachable", 1), start), (0.0, CLIENT, start))
-    assert endpoint.acks == [(CLIENT, b"a | 1 | 100")]
+    network = serve((0.0, ("unreachable", 1), start), (0.0, CLIENT, start))
+    assert network.acks == [(CLIENT, b"a | 1 | 100")]
 
 
-def test_the_server_reads_one_byte_more_than_a_client_may_send(serve, receiver):
-    """So it notices a datagram that is too long, and does not take it for a whole one."""
-    receiver._buf_size = lambda address: 1000
-    endpoint = serve(*[(0.0, CLIENT, b"s | 0 | a | 3")] * 2)
-    assert endpoint.sizes[0] > 4 + 18 + 3 + 255 + 3 + 18  # the longest start message
-    assert endpoint.sizes[1] == 1001
+def test_an_icmp_error_that_windows_reports_does_not_stop_the_server(serve):
+    network = serve((0.0, CLIENT, ConnectionResetError()), (0.0, CLIENT, b"s | 0 | a | 3"))
+    assert network.acks == [(CLIENT, b"a | 1 | 100")]
 
 
 @pytest.mark.parametrize("end, abandoned", [(3.0, False), (3.35, True)])
 def test_a_client_is_silent_for_three_seconds_until_its_file_goes(serve, uploads, end, abandoned):
     serve((0.0, CLIENT, b"s | 0 | a | 3"), end=end)
     assert uploads.open == [] if abandoned else len(uploads.open) == 1
-
-
-def test_a_datagram_that_cannot_be_answered_saves_no_file(serve, uploads):
-    assert serve((0.0, ("127.0.0.1", 0), b"s | 0 | a | 0")).acks == [] and not uploads
 
 
 @pytest.mark.parametrize("size, fits", [(0, False), (1, True), (65507, True), (65508, False)])
@@ -102,3 +96,22 @@ def test_many_datagrams_cause_no_more_looks_for_silent_clients(serve, receiver, 
     monkeypatch.setattr(receiver, "expire", lambda now: looks.append(now) or [])
     serve(*((k / 1000, CLIENT, b"nonsense") for k in range(1000)))
     assert 8 <= len(looks) <= 10
+
+
+@pytest.mark.parametrize(
+    "host, uploads, size",
+    [
+        ("192.0.2.1", 1, 1232),
+        ("2001:db8::1", 1, 1232),
+        ("127.0.0.1", 1, 65507),
+        ("::1", 2, 53248),
+        ("::ffff:127.0.0.1", 20, 5324),
+        ("127.0.1.1", 500, 1232),
+    ],
+)
+@pytest.mark.linux
+def test_only_clients_on_loopback_get_large_datagrams_and_share_the_buffer(
+    module, host, uploads, size
+):
+    sock = types.SimpleNamespace(getsockopt=lambda *option: 425_984)  # Linux's usual limit
+    assert module.default_buf_size(sock, (host, 9), uploads) == size

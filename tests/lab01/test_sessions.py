@@ -200,16 +200,6 @@ def test_a_full_disk_ends_the_session_without_an_ack(receiver, uploads, when):
     assert uploads == {} and not uploads.open and not receiver.sessions
 
 
-def test_a_client_without_a_route_is_refused_and_leaves_no_file(uploads):
-    def no_way(address):
-        raise OSError(101, "Network is unreachable")
-
-    receiver = core.Receiver(uploads.create, no_way)
-    with pytest.raises(core.Refused, match="^a: Network is unreachable$"):
-        receiver.receive(b"s | 0 | a | 3", "client", 0.0)
-    assert not uploads.open and not receiver.sessions
-
-
 def test_a_session_beyond_the_limit_must_wait_until_another_is_silent_for_a_second(receiver):
     for k in range(500):
         receiver.receive(b"s | 0 | f | 3", k, 0.001 * k)

@@ -67,12 +67,6 @@ def test_the_sources_are_safe_behind_a_link_to_their_folder(spawn, lab, tmp_path
     assert_refused(server, server.port(), lab, ["server.py"])
 
 
-def test_the_sources_are_safe_after_their_folder_is_renamed(server, lab):
-    port = server.port()
-    moved = lab.rename(lab.with_name("moved"))
-    assert_refused(server, port, moved, ["server.py"])
-
-
 def test_other_files_beside_the_sources_are_stored_and_replaced(server, lab):
     names = ["homework.py", "test.py", "server.txt", "server.py.old", "server", "README.md"]
     assert_stored(server.port(), lab, names)

@@ -102,7 +102,7 @@ def flood(scale: float) -> str:
     """Random datagrams for server.py from many addresses, during one upload after the other."""
     datagrams, rng, uploads = int(200_000 * scale), random.Random(2), 0
     with folders() as (here, there), spawning() as spawn, contextlib.ExitStack() as stack:
-        server = spawn(SERVER, 0, "--dir", there, deaf=True)
+        server = spawn(SERVER, 0, "--dir", there)
         port = server.port()
         (here / "source").write_bytes(random.Random(1).randbytes(1_000_000))
         others = [stack.enter_context(RawClient(port)) for _ in range(50)]
