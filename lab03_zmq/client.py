@@ -37,12 +37,12 @@ class Client(shell.Shell):
         "anything else that a worker takes": "lcm 4 6",
     }
 
-    def __init__(self, context: zmq.Context[zmq.Socket[bytes]], inputs: str, outputs: str) -> None:
+    def __init__(self, context: zmq.Context, inputs: str, outputs: str) -> None:
         super().__init__()
         self.context = context
         self.inputs_address = inputs
         self.lock = threading.Lock()
-        self.requests: zmq.Socket[bytes] | None = None
+        self.requests: zmq.Socket | None = None
         self.answers = context.socket(zmq.SUB)
         self.answers.subscribe(b"")
         self.connection = sockets.Connection(

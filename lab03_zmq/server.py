@@ -42,7 +42,7 @@ class Request(NamedTuple):
 class Broker:
     """The four sockets, and what goes between them."""
 
-    def __init__(self, context: zmq.Context[zmq.Socket[bytes]]) -> None:
+    def __init__(self, context: zmq.Context) -> None:
         self.client_inputs = context.socket(zmq.ROUTER)
         self.client_outputs = context.socket(zmq.PUB)
         self.worker_inputs = context.socket(zmq.XPUB)
@@ -133,7 +133,7 @@ def begins_with(line: str, topic: str) -> bool:
     return line.startswith(topic) and line.split()[: len(words)] == words
 
 
-def bind(socket: zmq.Socket[bytes], host: str, port: int) -> str:
+def bind(socket: zmq.Socket, host: str, port: int) -> str:
     """Bind a socket, and return its "host:port"."""
     address = host if ":" in host else gethostbyname(host)  # ZeroMQ binds to no host name.
     socket.maxmsgsize = MAX_FRAME

@@ -29,7 +29,7 @@ OPTIONS = {
 }
 
 
-def open_context(host: str) -> zmq.Context[zmq.Socket[bytes]]:
+def open_context(host: str) -> zmq.Context:
     """Return a context whose sockets have these options, and can reach this host."""
     context = zmq.Context()
     for option, value in OPTIONS.items():
@@ -43,7 +43,7 @@ def decode(message: bytes) -> str:
     return message.decode("utf-8", "replace")
 
 
-def wait_for_message(socket: zmq.Socket[bytes], deadline: float) -> bool:
+def wait_for_message(socket: zmq.Socket, deadline: float) -> bool:
     """Wait until a socket has a message, or until the deadline; tell whether it has one."""
     while (milliseconds := (deadline - time.monotonic()) * 1000) > 0:
         if socket.poll(min(TICK, int(milliseconds) + 1)):
@@ -59,18 +59,14 @@ class Connection:
     """
 
     def __init__(
-        self,
-        socket: zmq.Socket[bytes],
-        address: str,
-        name: str,
-        on_change: Callable[[Connection], None],
+        self, socket: zmq.Socket, address: str, name: str, on_change: Callable[[Connection], None]
     ) -> None:
         self.socket = socket
         self.address = address
         self.name = name
         self.on_change = on_change
         self.monitor = socket.get_monitor_socket()
-        self.last_event = zmq.EVENT_CLOSED
+        self.last_event: int = zmq.EVENT_CLOSED
         socket.connect(f"tcp://{address}")
 
     @property
@@ -90,7 +86,7 @@ class Connection:
         deadline = time.monotonic() + timeout
         while wait_for_message(self.monitor, 0 if self.is_open else deadline):
             was_open = self.is_open
-            self.last_event = zmq.Event(recv_monitor_message(self.monitor)["event"])
+            self.last_event = recv_monitor_message(self.monitor)["event"]
             if self.is_open != was_open:
                 self.on_change(self)
         return self.is_open

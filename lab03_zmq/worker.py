@@ -41,7 +41,7 @@ class Task(NamedTuple):
 class Worker:
     """The two sockets of a worker, and the loop."""
 
-    def __init__(self, task: Task, context: zmq.Context[zmq.Socket[bytes]]) -> None:
+    def __init__(self, task: Task, context: zmq.Context) -> None:
         self.task = task
         self.inputs = context.socket(zmq.SUB)
         self.inputs.subscribe(task.keyword)
@@ -54,7 +54,7 @@ class Worker:
         self.connections: list[sockets.Connection] = []
         self.has_subscriber = False
 
-    def connect(self, socket: zmq.Socket[bytes], address: str, name: str) -> None:
+    def connect(self, socket: zmq.Socket, address: str, name: str) -> None:
         """Connect a socket to the server's socket `name`; return when that has succeeded."""
         connection = sockets.Connection(socket, address, name, log_change)
         self.connections.append(connection)
@@ -80,7 +80,7 @@ class Worker:
             self.has_subscriber = self.receive(self.outputs).startswith(sockets.SUBSCRIBED)
         self.outputs.send(answer)
 
-    def receive(self, socket: zmq.Socket[bytes]) -> bytes:
+    def receive(self, socket: zmq.Socket) -> bytes:
         """Return the next message of a socket. While none comes, follow the connections."""
         while True:
             try:

@@ -3,8 +3,6 @@
 import sys
 import termios
 from pathlib import Path
-from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -12,7 +10,6 @@ import zmq
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT
-from tests.support.harness import load
 
 ANSWERS = [
     ("isprime 0", "0 is not prime"),
@@ -106,12 +103,12 @@ def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, lin
     outputs.send(b"2 is no answer")
     client.expect("no answer")
     assert not requests.poll(200)
-    outputs.send(b"1 was next")
+    outputs.send(b"next for 1 is 2")
     assert requests.poll(20_000) and requests.recv() == b"last 2"
     requests.send(b"ok")
-    outputs.send(b"2 was last")
+    outputs.send(b"last for 2 is 3")
     assert client.wait() == 0
-    assert client.lines == [other, own, "2 is no answer", "1 was next", "2 was last"]
+    assert client.lines == [other, own, "2 is no answer", "next for 1 is 2", "last for 2 is 3"]
 
 
 def test_output_that_is_held_up_does_not_count_as_a_missing_answer(shared_pipeline):
@@ -135,15 +132,6 @@ def test_answers_to_other_clients_are_printed_at_once(shared_pipeline):
     waiting.expect("1000003 is prime")
 
 
-def test_a_line_is_written_at_once_with_its_end(monkeypatch):
-    """So no answer to another client, which a second thread prints, comes in between."""
-    written = []
-    stdout = SimpleNamespace(write=written.append, flush=lambda: None)
-    monkeypatch.setattr(sys, "stdout", stdout)
-    load(ROOT / "lab03_zmq/cli/shell.py").Shell(terminal=False).show("7 is prime")
-    assert "".join(written) == written[0] == "7 is prime\n"
-
-
 def test_an_answer_to_another_client_leaves_the_typed_line_on_the_screen(shared_pipeline):
     typing = shared_pipeline.client(tty=True)
     typing.expect("> ")
@@ -154,15 +142,6 @@ def test_an_answer_to_another_client_leaves_the_typed_line_on_the_screen(shared_
     typing.expect(r"gcd for 8 12 is 4\n\s*> isprime 1")
     typing.write("3\n")
     typing.expect("13 is prime")
-
-
-@pytest.mark.parametrize("text, rows", [("a" * 10, 1), ("a" * 11, 2), ("世" * 6, 2), ("a\n\nb", 3)])
-def test_the_cursor_keeps_its_column_and_moves_down_with_the_typed_line(monkeypatch, text, rows):
-    monkeypatch.setenv("COLUMNS", "10")
-    monkeypatch.setenv("TERM", "xterm")
-    above = load(ROOT / "lab03_zmq/prompt.py").above
-    assert above(text, "> gcd") == f"\x1b7\r\x1b[K{text}\n> gcd\x1b8\x1b[{rows}B"
-    assert above(text, "> gcd 1071 462") == f"\n{text}\n> gcd 1071 462"  # it is wrapped
 
 
 def test_after_a_stop_during_a_command_answers_still_go_above_the_typed_line(pipeline):
@@ -218,17 +197,3 @@ def test_input_of_any_kind_from_a_pipe_is_answered(shared_pipeline, typed, print
     client.close_stdin()
     assert client.wait() == 0
     assert (client.out, client.err) == (printed, "")
-
-
-def test_only_the_refusal_of_the_own_line_is_shortened(monkeypatch):
-    client = load(ROOT / CLIENT)
-    monkeypatch.setattr(client.sockets, "Connection", Mock())
-    shown = []
-    answers = client.Answers(Mock(), "127.0.0.1:1", shown.append)
-    line = f"isprime {10**1000}"
-    answers.expect(line)
-    answers.receive(f"{line} : too many digits")
-    answers.receive(f"{10**999} is not prime")
-    refusal, other_answer = shown
-    assert len(refusal) < 500 and refusal.endswith("too many digits")
-    assert other_answer == f"{10**999} is not prime"

@@ -1,28 +1,29 @@
 """Lab 3 without a network: its timeouts in virtual time, and what the events of sockets mean."""
 
-from types import SimpleNamespace
+import random
+import sys
 
 import pytest
 import zmq
 
 from labtools.catalog import ROOT
-from tests.lab03.virtual import Event, Socket, World
+from tests.lab03.virtual import World
 from tests.support.harness import load
+from tests.support.seeds import seeds
 
-client, gcd, prime, server = (
-    load(ROOT / f"lab03_zmq/{name}.py") for name in ("client", "gcd", "prime", "server")
-)
-worker, sockets, descriptors = gcd.worker, server.sockets, server.descriptors
-OPEN, NO_DETAIL = zmq.EVENT_HANDSHAKE_SUCCEEDED, zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL
-LOST, NOTHING = zmq.EVENT_DISCONNECTED, zmq.EVENT_CLOSED
+client, gcd, server = (load(ROOT / f"lab03_zmq/{name}.py") for name in ("client", "gcd", "server"))
+worker, sockets = gcd.worker, server.sockets
+ACCEPTED, OPEN = zmq.EVENT_CONNECTED, zmq.EVENT_HANDSHAKE_SUCCEEDED
+LOST, RETRY = zmq.EVENT_DISCONNECTED, zmq.EVENT_CONNECT_RETRIED
 
 
 @pytest.fixture
 def world(monkeypatch):
     world = World()
-    for module in (server, worker, sockets):
+    for module in (client, server, sockets):
         monkeypatch.setattr(module, "time", world)
     monkeypatch.setattr(zmq, "Poller", lambda: world)
+    monkeypatch.setattr(sockets, "recv_monitor_message", lambda monitor: {"event": monitor.recv()})
     return world
 
 
@@ -30,280 +31,260 @@ def world(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    "events, state, attempts",
+    "events, changes, is_rejected",
     [
-        ([], "closed", 0),
-        ([OPEN], "open", 0),
-        ([OPEN, LOST], "closed", 0),
-        ([NOTHING], "closed", 0),
-        ([NO_DETAIL, LOST], "closed", 0),
-        ([LOST], "wrong type", 1),
-        ([LOST, LOST], "wrong type", 2),
-        ([NO_DETAIL, LOST, LOST], "wrong type", 1),
-        ([LOST, OPEN], "open", 1),
-        ([LOST, OPEN, LOST], "closed", 1),
-        ([LOST, NOTHING], "closed", 1),
+        ([], [], False),
+        ([ACCEPTED], [], False),
+        ([ACCEPTED, OPEN], [True], False),
+        ([OPEN, LOST, RETRY], [True, False], False),
+        ([OPEN, LOST, RETRY, OPEN], [True, False, True], False),
+        ([ACCEPTED, LOST, RETRY], [], False),
+        ([ACCEPTED, LOST], [], True),
+        ([OPEN, LOST, RETRY, ACCEPTED, LOST], [True, False], True),
     ],
 )
-def test_a_connection_that_only_ends_has_reached_a_socket_of_the_wrong_type(
-    world, monkeypatch, events, state, attempts
+def test_a_connection_that_zeromq_does_not_retry_has_reached_a_socket_of_the_wrong_type(
+    world, events, changes, is_rejected
 ):
-    coming = iter(events)
-    monkeypatch.setattr(sockets, "recv_monitor_message", lambda monitor: {"event": next(coming)})
-    connection = sockets.Connection(Socket(world), "host:1", "worker_inputs")
-    for _ in events:
-        connection.update()
-    problem = connection.problem("closed")
-    assert connection.is_open == (state == "open")
-    assert problem.startswith("host:1 is not the server's") == (state == "wrong type")
-    assert world.now == pytest.approx(0.1 * attempts)  # from one attempt to the next
-    assert connection.socket.calls.count(("connect", connection.endpoint)) == 1 + attempts
+    socket, seen = world.socket(zmq.SUB), []
+    connection = sockets.Connection(socket, "host:1", "name", lambda it: seen.append(it.is_open))
+    socket.monitor.inbox.extend((0.0, event) for event in events)
+    assert connection.wait() == (events[-1:] == [OPEN])
+    assert seen == changes
+    assert connection.problem("closed").startswith("host:1 is not the server's") == is_rejected
+    connection.wait()
+    assert socket.calls == ["connect", *["disconnect", "connect"] * is_rejected]
+
+
+def test_a_connection_that_zeromq_retries_keeps_its_queue(world):
+    """disconnect() would drop it."""
+    socket = world.socket(zmq.SUB)
+    connection = sockets.Connection(socket, "host:1", "name", lambda it: None)
+    socket.monitor.inbox.extend([(0.0, OPEN), (0.0, LOST), (0.001, RETRY)])
+    connection.wait()
+    world.now = 0.05
+    connection.wait()
+    assert socket.calls == ["connect"]
 
 
 # --- The server ---
 
+REFUSED = b"no worker takes such a line"
+
 
 @pytest.fixture
-def broker(world, monkeypatch):
-    monkeypatch.setattr(descriptors, "keep_spare", lambda bound: None)
-    return server.Broker(SimpleNamespace(socket=lambda kind: Socket(world)), "127.0.0.1", [0] * 4)
+def broker(world):
+    return server.Broker(world)
 
 
-def run(broker, world, *events):
-    """Run a broker until no more event comes; return its confirmations with their times."""
-    world.coming.extend(events)
+def run(broker, lines, notices=()):
+    """Run a broker on (time, line) and (time, notice); return (time, confirmation)."""
+    broker.client_inputs.inbox.extend((at, [b"client", b"", line]) for at, line in lines)
+    broker.worker_inputs.inbox.extend(notices)
     with pytest.raises(EOFError):
         broker.run()
-    return [(at, message[-1].partition(b";")[0]) for at, message in broker.client_inputs.sent]
+    return [(at, frames[-1].partition(b";")[0]) for at, frames in broker.client_inputs.sent]
 
 
-def test_a_line_waits_for_a_worker_until_2_s_after_the_start(world, broker):
-    refused, line = b"no worker takes such a line", [b"client", b"", b"gcd 4 6"]
-    confirmations = run(
-        *(broker, world),
-        *((at, broker.client_inputs, line) for at in (0.5, 1.5, 2.0)),
-        (3.0, broker.worker_inputs, b"\x01gcd"),
-        (4.0, broker.client_inputs, line),
-    )
-    assert confirmations == [(2.0, refused)] * 2 + [(2.2, refused), (4.0, b"accepted")]
-    assert world.timeouts[:4] == [None, 1500, 500, pytest.approx(200)]  # ms: it sleeps until then
+def soon_after(seconds):
+    """Return what equals a time from `seconds` to one tick later."""
+    return pytest.approx(seconds + 0.05, abs=0.0501)
 
 
-def test_a_later_line_waits_for_200_ms_as_its_worker_may_just_have_come(world, broker):
-    confirmations = run(
-        *(broker, world),
-        (5.0, broker.client_inputs, [b"client", b"", b"gcd 4 6"]),
-        (5.1, broker.client_inputs, [b"client", b"", b"isprime 7"]),
-        (5.19, broker.worker_inputs, b"\x01gcd"),
-    )
-    assert [(round(at, 3), text[:9]) for at, text in confirmations] == [
-        (5.19, b"accepted"),
-        (5.3, b"no worker"),
+def test_a_line_waits_for_a_worker_until_2_s_after_the_start(broker):
+    lines = [(at, b"gcd 4 6") for at in (0.5, 1.5, 2.0, 4.0)]
+    assert run(broker, lines, [(3.0, b"\x01gcd")]) == [
+        (soon_after(2.0), REFUSED),
+        (soon_after(2.0), REFUSED),
+        (soon_after(2.2), REFUSED),
+        (4.0, b"accepted"),
     ]
 
 
-def test_a_line_that_waits_is_passed_on_when_its_worker_comes(world, broker):
-    confirmations = run(
-        *(broker, world),
-        (0.5, broker.client_inputs, [b"client", b"", b"gcd 4 6"]),
-        (1.0, broker.worker_inputs, b"\x01isprime"),
-        (1.5, broker.worker_inputs, b"\x01gcd"),
+def test_a_later_line_waits_for_200_ms_as_its_worker_may_just_have_come(broker):
+    confirmations = run(broker, [(5.0, b"gcd 4 6"), (5.1, b"isprime 7")], [(5.19, b"\x01gcd")])
+    assert confirmations == [(5.19, b"accepted"), (soon_after(5.3), REFUSED)]
+
+
+@pytest.mark.parametrize("seed", seeds(50))
+def test_each_line_is_published_and_confirmed_once_and_in_time_while_workers_come_and_go(
+    broker, seed
+):
+    """It is accepted if and only if its worker is there at that moment."""
+    chance, keywords = random.Random(seed), [b"gcd", b"gcds", b"lcm"]
+    notices = sorted(
+        (chance.uniform(0, 6), chance.choice([b"\x00", b"\x01"]) + chance.choice(keywords))
+        for _ in range(20)
     )
-    assert confirmations == [(1.5, b"accepted")]
-    assert broker.worker_inputs.sent == [(1.5, b"gcd 4 6")]
+    arrivals = {b"%s %d" % (chance.choice(keywords), n): chance.uniform(0, 6) for n in range(200)}
+    messages = sorted((at, [line, b"", line]) for line, at in arrivals.items())
+    broker.client_inputs.inbox.extend(messages)  # Each line is its own envelope.
+    run(broker, [], notices)
 
+    def has_worker(line, now):
+        own = [notice for at, notice in notices if at <= now and notice[1:] == line.split()[0]]
+        return bool(own and own[-1][0])
 
-def test_a_line_whose_time_has_passed_unnoticed_is_refused_at_once(world, broker):
-    broker.receive([b"client", b"", b"gcd 4 6"])
-    world.now = 5.0  # as on a busy machine
-    assert run(broker, world) == [(5.0, b"no worker takes such a line")]
-    assert world.timeouts == [0, None]
+    assert sorted(line for _, line in broker.worker_inputs.sent) == sorted(arrivals)
+    assert sorted(frames[0] for _, frames in broker.client_inputs.sent) == sorted(arrivals)
+    for at, (line, _, confirmation) in broker.client_inputs.sent:
+        deadline = max(2.0, arrivals[line] + 0.2)
+        assert (confirmation == b"accepted") == has_worker(line, at)
+        assert confirmation == b"accepted" or at >= deadline
+        assert at <= deadline + 0.1001
 
 
 @pytest.mark.parametrize("frames", [[b"x" * 65_536], [b"x" * 65_536, b""], [b"x" * 65_537]])
 def test_a_line_may_have_64_kb_with_the_spaces_between_its_frames(broker, frames):
-    broker.topics = {b""}
+    broker.topics = {""}
     broker.receive([b"client", b"", *frames])
     _, confirmation = broker.client_inputs.sent[0]
     too_long = b"no worker takes a line of more than 65536 bytes"
     expected = b"accepted" if frames == [b"x" * 65_536] else too_long
     assert confirmation == [b"client", b"", expected]
+    assert len(broker.worker_inputs.sent) == (expected == b"accepted")
 
 
-def test_the_arguments_of_a_line_are_no_keyword(broker):
-    broker.topics = {b"gcd"}
-    assert broker.has_worker(b"gcd foo") and not broker.has_worker(b"foo gcd")
+def test_a_refusal_is_short_however_long_the_keywords_are(broker):
+    broker.topics = {"x" * 4000, "gcd"}
+    refusal = broker.forward(b"foo", has_worker=False)
+    assert refusal.startswith("no worker takes such a line; now taken: gcd, xxx")
+    assert len(refusal) < 500
 
 
 # --- Workers ---
 
 
 @pytest.fixture
-def busy(world):
-    """A worker whose server has subscribed to answers that begin with "gcd"."""
-    task = worker.Task("gcd", gcd.answer, "gcd A B")
-    busy = worker.Worker(task, SimpleNamespace(socket=lambda kind: Socket(world)), "host", 1, 2)
-    busy.outputs.inbox.append(b"\x01gcd")
-    return busy
+def gcd_worker(world):
+    return worker.Worker(gcd.TASK, world)
 
 
-def test_a_worker_says_once_after_1_s_what_it_waits_for(world, busy, monkeypatch):
+def test_a_worker_says_once_after_1_s_what_it_waits_for(world, gcd_worker, monkeypatch):
     said = []
     monkeypatch.setattr(worker.cli, "complain", lambda reason: said.append((world.now, reason)))
-    is_open = property(lambda connection: world.now >= 4, lambda connection, value: None)
-    monkeypatch.setattr(worker.sockets.Connection, "is_open", is_open, raising=False)
-    busy.open(Socket(world), "host:1", "worker_outputs")
-    assert said == [(1.0, "waiting for a server at host:1")]
-    assert len(world.timeouts) == 4  # it sleeps in between
+    with pytest.raises(EOFError):
+        gcd_worker.connect(gcd_worker.outputs, "host:1", "worker_outputs")
+    assert said == [(pytest.approx(1.0, abs=0.01), "waiting for a server at host:1")]
 
 
-def test_a_thousand_lines_wait_for_a_worker_and_the_next_is_told_that_it_is_busy(busy):
-    for number in range(1001):
-        busy.receive(b"gcd 7 %d" % number)
-    assert len(busy.backlog) == 1000
-    assert [answer for _, answer in busy.outputs.sent] == [
-        b"gcd 7 1000 : gcd is busy, ask again later"
+def test_a_worker_sends_an_answer_only_while_the_server_is_subscribed(gcd_worker):
+    gcd_worker.inputs.inbox.extend([(1.0, b"gcd 4 6"), (3.0, b"gcd 6 9"), (5.0, b"gcd 5 5\r\n")])
+    gcd_worker.outputs.inbox.extend([(2.0, b"\x01"), (4.0, b"\x00"), (6.0, b"\x01")])
+    with pytest.raises(EOFError):
+        gcd_worker.run()
+    assert gcd_worker.outputs.sent == [
+        (2.0, b"gcd for 4 6 is 2"),
+        (3.0, b"gcd for 6 9 is 3"),
+        (6.0, b"gcd for 5 5 is 5"),
     ]
-
-
-def test_in_a_flood_half_of_the_time_of_a_worker_is_for_answers(world, busy, monkeypatch):
-    """An answer takes 4 ms, and 1 ms to take a line in."""
-    events = []
-
-    def take(seconds, event):
-        world.now += seconds
-        events.append(event)
-        if len(events) == 1000:
-            raise StopIteration
-
-    monkeypatch.setattr(worker, "has_message", lambda socket: True)
-    busy.next_line = lambda: take(0.001, "line") or b"gcd 4 6"
-    busy.send = lambda answer: take(0.004, "answer")
-    busy.backlog.extend(["gcd 4 6"] * 1000)
-    busy.receive = lambda line: None  # "busy"
-    with pytest.raises(StopIteration):
-        busy.run()
-    assert 150 < events.count("answer") < 250
 
 
 # --- The client ---
 
 
 @pytest.fixture
-def asking(world, monkeypatch):
-    """A client that has no thread; what it asks is confirmed and answered at once."""
-    opened = []
-
-    def new_socket(kind):
-        opened.append(Socket(world))
-        return opened[-1]
-
-    monkeypatch.setattr(client.threading, "Event", lambda: Event(world))
-    context = SimpleNamespace(socket=new_socket)
-    asking = client.Client(context, "host", 1, 2, terminal=False)
-    asking.opened, asking.shown = opened, []
-    asking.show = asking.answers.show = asking.shown.append
-    asking.answers.start = lambda: None
+def asking(world):
+    """A client that has no second thread, and no server yet."""
+    asking = client.Client(world, "host:1", "host:2")
+    asking.shown = []
+    asking.show = asking.shown.append
     return asking
 
 
-@pytest.mark.parametrize("seconds, shown", [(2.999, []), (3.001, ["host:2 is not reachable"])])
-def test_a_client_waits_3_s_for_its_first_connection(asking, seconds, shown):
-    asking.answers.connected.at = seconds
-    asking.run(["exit"])
-    assert asking.shown == [f"The server {text}" for text in shown]
+def serve(asking, connected=0.0, confirmed=0.0, answers=((0.001, b"gcd for 4 6 is 2"),)):
+    """Have the client's connection open, its lines confirmed, and answers come at these times."""
+    world = asking.context
+    new_socket = world.socket
+
+    def confirming_socket(kind):
+        socket = new_socket(kind)
+        socket.inbox.extend([(confirmed, [b"accepted"])] * 10)
+        return socket
+
+    world.socket = confirming_socket
+    asking.answers.monitor.inbox.append((connected, OPEN))
+    asking.answers.inbox.extend(answers)
 
 
 @pytest.mark.parametrize(
-    "step, timeout, problem",
+    "events, is_reached, is_slow",
     [
-        ("connected", 0.5, "The server host:2 is not reachable"),
-        ("confirmed", 3.0, "The server host:1 does not confirm: gcd 4 6"),
-        ("answered", 2.0, "No answer within 2 s to: gcd 4 6"),
+        ([(2.99, OPEN)], True, False),
+        ([(3.01, OPEN)], False, False),
+        ([(0.0, ACCEPTED), (12.99, OPEN)], True, True),
+        ([(0.0, ACCEPTED), (13.01, OPEN)], False, True),
     ],
 )
-def test_each_step_of_a_line_has_a_timeout(world, asking, step, timeout, problem):
-    asking.answers.is_subscribed = True
-    waits = {
-        "connected": asking.answers.connected,
-        "confirmed": asking.requests,
-        "answered": asking.answers.answered,
-    }
-    for seconds, expected in ((timeout - 0.001, None), (timeout + 0.001, problem)):
-        world.now, waits[step].at = 0.0, seconds
-        assert asking.ask("gcd 4 6") == expected
-
-
-@pytest.mark.parametrize(
-    "before, seconds, times",
-    [
-        (["connection"], 1.999, [0.0]),
-        (["connection"], 2.001, [0.0, 2.0]),
-        (["connection", "answer"], 2.001, [0.0]),
-        (["connection", "answer", "connection"], 2.001, [0.0, 2.0]),
-    ],
-)
-def test_a_line_goes_out_twice_if_no_answer_has_come_over_its_connection(
-    asking, before, seconds, times
+def test_a_client_waits_3_s_for_a_server_and_13_s_for_one_that_has_accepted(
+    asking, capsys, events, is_reached, is_slow
 ):
-    """A packet may be lost: then the subscription reaches the server later than the answer."""
-    answers = asking.answers
-    answers.connection = SimpleNamespace(update=lambda: None, is_open=True)
-    for event in before:
-        answers.note_connection() if event == "connection" else answers.receive("7 is prime")
-    answers.answered.at = seconds
-    is_answered = asking.ask("gcd 4 6") is None
-    assert is_answered == (before[-1] == "connection")
-    assert asking.requests.sent == [(time, "gcd 4 6") for time in times]
+    asking.answers.monitor.inbox.extend(events)
+    asking.connect()
+    assert asking.shown == ([] if is_reached else ["The server host:2 is not reachable"])
+    assert ("host:2 is slow to answer" in capsys.readouterr().err) == is_slow
 
 
-@pytest.mark.parametrize("next_line, copies", [("isprime 7", 1), ("gcd 4 6", 2)])
-def test_the_answer_to_a_line_that_went_out_twice_is_printed_once(asking, next_line, copies):
-    """Unless the user repeats the line: the first copy may have been lost."""
-    asking.answers.answered.at = 2.5
-    asking.ask("gcd 4 6")
-    asking.answers.receive("gcd for 4 6 is 2")
-    asking.answers.expect(next_line)
-    asking.answers.receive("gcd for 4 6 is 2")
-    assert asking.shown == ["gcd for 4 6 is 2"] * copies
-    asking.answers.receive("gcd for 4 6 is 2")  # to another client
-    assert len(asking.shown) == copies + 1
+@pytest.mark.parametrize(
+    "connected, confirmed, answered, shown",
+    [
+        (0.49, 3.48, 5.47, "gcd for 4 6 is 2"),
+        (0.51, 0.6, 0.7, "The server host:2 is not reachable"),
+        (0.0, 3.01, 3.1, "The server host:1 does not confirm: gcd 4 6"),
+        (0.0, 0.0, 2.01, "No answer within 2 s to: gcd 4 6"),
+    ],
+)
+def test_each_step_of_a_line_has_a_timeout(asking, connected, confirmed, answered, shown):
+    serve(asking, connected, confirmed, [(answered, b"gcd for 4 6 is 2")])
+    asking.default("gcd 4 6")
+    assert asking.shown == [shown]
+    assert asking.failed == (shown != "gcd for 4 6 is 2")
+
+
+def test_neither_an_older_answer_nor_one_to_another_client_ends_the_wait(world, asking):
+    own = b"gcd for 4 6 is 2"
+    serve(asking, answers=[(0.0, own), (0.5, b"gcd for 8 4 is 4"), (1.0, own), (1.5, own)])
+    asking.default("gcd 4 6")
+    assert world.now == 1.0 and len(asking.shown) == 3
+
+
+def test_an_answer_behind_output_that_is_held_up_is_no_missing_one(world, asking):
+    serve(asking, answers=[(0.1, b"7 is prime"), (0.2, b"gcd for 4 6 is 2")])
+    asking.show = lambda text: world.sleep(10)
+    asking.default("gcd 4 6")
+    assert not asking.failed and not asking.answers.inbox
 
 
 def test_a_line_may_have_60_000_bytes(asking):
-    assert asking.ask("é" * 30_000) is None
-    assert asking.ask("é" * 30_000 + "e") == "The line is longer than 60000 bytes"
+    serve(asking)
+    asking.default("é" * 30_000 + "e")
+    assert asking.shown == ["The line is longer than 60000 bytes"]
+    asking.default("é" * 30_000)
+    assert asking.requests.sent == [(0.0, "é" * 30_000)]
 
 
-def test_an_answer_that_is_still_being_printed_is_no_missing_one(asking):
-    answers, printing = asking.answers, []
-    answers.show = lambda text: printing.append(answers.printing)
-    answers.receive("7 is prime")
-    assert printing == [True] and not answers.printing
-    answers.printing, answers.answered.at = True, 60.0
-    assert asking.ask("gcd 4 6") is None
-
-
-def test_answers_that_have_come_together_are_shown_together(asking):
-    waiting, answers = [b"%d is prime" % n for n in range(250)], asking.answers
-
-    def recv(flags=0):
-        if not waiting:
-            raise client.zmq.Again
-        return waiting.pop(0)
-
-    answers.socket = SimpleNamespace(recv=recv)
-    while waiting:
-        answers.receive(*answers.take_waiting())
-    assert [text.count("\n") + 1 for text in asking.shown] == [100, 100, 50]
-
-
-def test_a_client_opens_a_new_socket_for_lines_only_after_a_new_connection(asking):
-    asking.answers.requests_are_stale = True
+def test_a_client_opens_a_new_socket_for_lines_only_after_a_new_connection(world, asking):
+    serve(asking)
     for _ in range(3):
-        assert asking.ask("gcd 4 6") is None
-    asking.answers.requests_are_stale = True
-    assert asking.ask("gcd 4 6") is None
-    _, *for_lines = asking.opened
-    assert [len(each.sent) for each in for_lines] == [0, 3, 1]
-    assert [("close",) in each.calls for each in for_lines] == [True, True, False]
+        asking.default("gcd 4 6")
+    asking.answers.monitor.inbox.extend((0.0, event) for event in (LOST, RETRY, OPEN))
+    asking.default("gcd 4 6")
+    _, *for_lines = world.sockets
+    assert [len(each.sent) for each in for_lines] == [3, 1]
+    assert ["close" in each.calls for each in for_lines] == [True, False]
+
+
+def test_an_answer_at_the_prompt_takes_its_row_and_the_typed_text_follows(
+    asking, capsys, monkeypatch
+):
+    editing = load(ROOT / "lab03_zmq/cli/editing.py")
+    monkeypatch.setitem(sys.modules, "cli", client.cli)
+    monkeypatch.setattr(editing, "typed", lambda: "gcd 1")
+    asking.at_prompt = True
+    asking.answers.inbox.append((0.0, b"7 is \x1b[2J"))
+    asking.show_answers()
+    assert capsys.readouterr().out == "\r\x1b[K7 is \\x1b[2J\n> gcd 1"
+
+
+def test_tab_completes_the_keywords(asking):
+    assert asking.completenames("") == ["isprime ", "gcd ", "help ", "exit "]

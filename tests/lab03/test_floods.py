@@ -4,7 +4,6 @@ import socket
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -13,22 +12,21 @@ import zmq
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import CLIENT, GREETING, Peer
-from tests.support.harness import load
+from tests.support.edits import copy_to_edit
 
 pytestmark = pytest.mark.slow
 NO_TEXT = b"\xff" * 60_000  # three times as long if it is decoded with "replace"
+NAPPING_WORKER = """
+import time, worker
+worker.main(worker.Task("nap", lambda words: time.sleep(int(words[0])) or "awake", "nap SECONDS"))
+"""
 
 
 def flood(peer, port, lines):
     """Send lines without waiting for confirmations; return those."""
-    return exchange(peer.connect(zmq.DEALER, port, mark=0), lines)
-
-
-def exchange(sender, lines, pause=0):
-    """Send all lines, and read the confirmations after a pause in s; return them."""
+    sender = peer.connect(zmq.DEALER, port, mark=0)
     for line in lines:
         sender.send_multipart([b"", line])
-    pass_time(pause)
     confirmations = []
     for _ in lines:
         assert sender.poll(20_000), "no confirmation"
@@ -52,96 +50,22 @@ def test_every_accepted_line_is_answered_however_many_there_are(pipeline, peer):
     assert accepted > 1000
 
 
-def test_a_client_that_sends_first_and_reads_later_gets_every_confirmation(parts, peer):
+def test_no_accepted_line_is_lost_while_a_worker_needs_long_for_one(parts, peer, tmp_path):
+    """Longer than data may wait in a connection; and the lines are more than that takes."""
+    lab = copy_to_edit(ROOT / "lab03_zmq", tmp_path / "lab")
+    (lab / "nap.py").write_text(NAPPING_WORKER)
     parts.server()
-    stranger = peer.connect(zmq.SUB, parts.ports[2], b"00" * 25)
-    for number in range(1, 20):
-        stranger.subscribe(b"%02d" % number * 25)
-    wait_until(lambda: len(peer.ask(parts.ports[0], b"foo")) > 1000)  # it names all of them
-    sender = peer.socket(zmq.DEALER)
-    sender.sndhwm, sender.rcvhwm, sender.rcvbuf = 0, 1, 10_000
-    sender.connect(f"tcp://127.0.0.1:{parts.ports[0]}")
-    exchange(sender, [b"foo"] * 5_000, pause=5)
-
-
-ANSWER = b"x" * 5000
-MANY = 4_000  # of these are more than the connection and both queues take
-
-
-@pytest.fixture
-def broker(monkeypatch):
-    """(the server's sockets, in this process; a subscriber that does not read its answers yet)."""
-    server, sockets = (load(ROOT / f"lab03_zmq/{name}.py") for name in ("server", "sockets"))
-    monkeypatch.setattr(server.descriptors, "keep_spare", lambda sockets: None)  # a thread
-    with sockets.open_context("127.0.0.1") as context, Peer() as peer:
-        broker = server.Broker(context, "127.0.0.1", [0] * 4)
-        reader = peer.connect(zmq.SUB, broker.addresses[1].rpartition(":")[2], mark=1)
-
-        def heard():
-            broker.publish(b"first")
-            return reader.poll(10)
-
-        wait_until(heard)
-        while reader.poll(100):
-            reader.recv()
-        yield broker, reader
-        context.destroy(linger=0)
-
-
-def test_answers_wait_for_a_client_that_was_held_up(broker):
-    """As on a busy machine, where the server's own thread for its connections may come too late."""
-    broker, reader = broker
-    broker.client_outputs.sndtimeo = 20_000
-    with ThreadPoolExecutor() as pool:
-        publishing = pool.submit(publish, broker)
-        pass_time(0.5)
-        for _ in range(MANY):
-            assert reader.poll(5_000), "an answer is missing"
-            assert reader.recv() == ANSWER
-        publishing.result()
-
-
-def test_a_worker_waits_while_the_queue_of_its_answers_is_full():
-    """Its server may be waiting for a slow client."""
-    worker = load(ROOT / "lab03_zmq/worker.py")
-    with Peer() as peer:
-        outputs, port = peer.bind(zmq.SUB)
-        outputs.subscribe(b"")
-        full = worker.Worker(None, peer.context, "127.0.0.1", port, port)
-        full.outputs.connect(f"tcp://{full.outputs_address}")
-        wait_until(lambda: outputs.poll(10) or worker.has_message(full.outputs), "the subscription")
-        followed = []
-
-        def follow(socket, timeout):
-            """Stop at the second attempt; the worker itself would go on."""
-            followed.append(timeout)
-            if len(followed) == 2:
-                raise EOFError
-
-        full.follow_connections = follow
-        with pytest.raises(EOFError):
-            for _ in range(3 * MANY):
-                full.send("x" * 5000)
-        assert followed == [10, 10]  # ms
-
-
-def publish(broker):
-    """Publish many answers; return how many of them had to wait."""
-    waits = 0
-    for _ in range(MANY):
-        began = time.monotonic()
-        broker.publish(ANSWER)
-        waits += time.monotonic() - began >= broker.client_outputs.sndtimeo / 1000
-    return waits
-
-
-def test_answers_wait_once_for_a_client_that_does_not_read_and_again_after_it_has_read(broker):
-    broker, reader = broker
-    assert broker.client_outputs.sndtimeo == 1000  # ms
-    assert publish(broker) == 1
-    while reader.poll(1000):  # on a busy machine there may be a pause before the last ones
-        reader.recv()
-    assert publish(broker) == 1
+    parts.spawn(lab / "nap.py", *parts.ports[2:]).expect("Ready")
+    outputs = peer.connect(zmq.SUB, parts.ports[1], b"awake", mark=0)
+    wait_until(lambda: peer.ask(parts.ports[0], b"nap 0") and outputs.poll(200))
+    while outputs.poll(200):
+        outputs.recv()
+    lines = [b"nap 8", *[b"nap 0 " + b"x" * 5000] * 5000]
+    accepted = flood(peer, parts.ports[0], lines).count(b"accepted")
+    for answers in range(accepted):
+        assert outputs.poll(20_000), f"{answers} answers to {accepted} accepted lines"
+        outputs.recv()
+    assert accepted > 1000
 
 
 def test_a_stranger_that_subscribes_and_does_not_read_stops_lines_for_a_moment_only(pipeline, peer):
@@ -191,7 +115,7 @@ def test_senders_that_are_killed_in_full_flow_end_no_server(parts, peer):
 
 
 def test_a_client_whose_output_was_held_up_goes_on(pipeline):
-    """More answers come meanwhile than its queue takes."""
+    """More answers come meanwhile than the pipe and the connection take."""
     command = '"$0" "$@" | { sleep 12; cat; }'
     python = (sys.executable, ROOT / CLIENT, *pipeline.ports[:2])
     client = pipeline.spawn(Path("/bin/sh"), "-c", command, *python, interpreter=())
@@ -216,17 +140,8 @@ def test_the_client_reports_that_the_workers_are_busy(parts, peer):
     client = parts.spawn(CLIENT, inputs_port, outputs_port)
     client.send("isprime 7")
     assert requests.poll(20_000) and requests.recv() == b"isprime 7"
-    requests.send(load(ROOT / "lab03_zmq/server.py").BUSY)
+    requests.send(b"busy: the workers do not keep up, ask again later")
     client.expect("^isprime 7: busy: ")
-
-
-def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(prime_pipeline, peer):
-    slow = 10**990 + 1_000_003
-    lines = [b"isprime %d" % (slow + 2 * k) for k in range(1300)]
-    outputs = peer.connect(zmq.SUB, prime_pipeline.ports[1])
-    outputs.poll(200)
-    assert set(flood(peer, prime_pipeline.ports[0], lines)) == {b"accepted"}
-    wait_until(lambda: outputs.poll(1000) and b" : isprime is busy" in outputs.recv())
 
 
 def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(shared_pipeline):

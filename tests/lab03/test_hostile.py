@@ -24,7 +24,7 @@ def test_garbage_on_every_socket_does_not_stop_the_pipeline(pipeline):
             requests.send_multipart([b"isprime", b"7"])
             assert requests.recv() == b"accepted"
         with peer.connect(zmq.REQ, pipeline.ports[0]) as requests:
-            requests.send(b"isprime " + b"1" * 100_000)  # too long: the connection ends
+            requests.send(b"isprime " + b"1" * 200_000)  # too long: the connection ends
             assert not requests.poll(200)
     client = pipeline.client()
     client.send("isprime 7")

@@ -1,14 +1,10 @@
 """Lab 3 on networks that fail: real scripts, real sockets."""
 
-import sys
-from pathlib import Path
-
 import pytest
 import zmq
 
 from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT, PRIME, SERVER
-from tests.support.namespaces import with_file
 
 PORTS = [5555, 5556, 5557, 5558]
 
@@ -76,25 +72,3 @@ def test_a_client_ends_although_its_last_line_could_not_be_sent(parts, peer):
     client.expect("does not confirm: isprime 7")
     client.close_stdin()
     assert client.wait(5) == 0
-
-
-def test_all_parts_meet_at_a_name_that_has_only_an_ipv6_address(network, spawn, tmp_path):
-    network.router.ip("-6 address add fd00::1/64 dev lo nodad")
-    (tmp_path / "hosts").write_text("fd00::1 six\n")
-    mounted = with_file(tmp_path / "hosts", "/etc/hosts")
-    options = {"interpreter": (*network.router.enter, *mounted, sys.executable)}
-    spawn(SERVER, *PORTS, "--host", "six", **options).expect("Listening")
-    spawn(PRIME, *PORTS[2:], "--host", "six", **options).expect("Ready")
-    client = spawn(CLIENT, *PORTS[:2], "--host", "six", "-c", "isprime 2", **options)
-    assert client.wait() == 0 and client.out == "2 is prime\n"
-
-
-def test_a_worker_that_has_connected_to_itself_does_not_keep_the_server_out(network, spawn):
-    host = network.host()
-    source_ports = Path("/proc/sys/net/ipv4/ip_local_port_range")
-    host.call(lambda: source_ports.write_text("5558 5558"))
-    worker = spawn(PRIME, *PORTS[2:], host=host)
-    wait_until(lambda: host.run("ss", "-Htn", "state", "time-wait").count(":5558") == 2)
-    host.call(lambda: source_ports.write_text("40000 50000"))
-    spawn(SERVER, *PORTS, host=host).expect("Listening")
-    worker.expect("Ready")

@@ -7,9 +7,11 @@ import socket
 import pytest
 import zmq
 
+from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE, pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, PRIME, SERVER
+from tests.support.edits import copy_to_edit
 from tests.support.machine import needs_ipv6
 
 
@@ -110,6 +112,7 @@ def test_every_part_stops_cleanly_while_the_others_run(pipeline, signum):
     client = pipeline.client()
     client.send("isprime 7")
     client.expect("7 is prime")
+    pass_time(0.1)  # Python handles a signal that comes just before a read() only after it.
     for script in (client, pipeline.prime_worker, pipeline.broker, pipeline.gcd_worker):
         script.signal(signum)
         assert script.wait(5) == 0
@@ -194,15 +197,34 @@ def test_a_client_with_a_wrong_first_port_answers_every_command(parts):
     client.expect("does not confirm: isprime 11")
 
 
-def test_an_answer_of_an_unknown_worker_need_not_repeat_the_line(parts, peer):
+def test_an_answer_that_does_not_repeat_the_line_is_shown_but_does_not_count(parts, peer):
     parts.server()
     lines = peer.connect(zmq.SUB, parts.ports[2], b"upper")
     answers = peer.connect(zmq.PUB, parts.ports[3])
     client = parts.spawn(CLIENT, *parts.ports[:2], "-c", "upper abc")
     assert lines.poll(20_000) and lines.recv() == b"upper abc"
     answers.send(b"ABC")
+    assert client.wait() == 1
+    assert client.out == "ABC\nNo answer within 2 s to: upper abc\n"
+
+
+def test_a_copy_of_gcd_py_with_another_function_is_a_new_worker(parts, tmp_path):
+    lab = copy_to_edit(ROOT / "lab03_zmq", tmp_path / "lab")
+    (lab / "lcm.py").write_text((lab / "gcd.py").read_text().replace("gcd", "lcm"))
+    parts.server()
+    parts.spawn(lab / "lcm.py", *parts.ports[2:]).expect("Ready for lcm")
+    client = parts.spawn(CLIENT, *parts.ports[:2], "-c", "lcm 4 6")
     assert client.wait() == 0
-    assert client.out == "ABC\n"
+    assert client.out == "lcm for 4 6 is 12\n"
+
+
+def test_all_parts_meet_at_localhost(parts):
+    host = ("--host", "localhost")
+    parts.spawn(SERVER, *parts.ports, *host).expect("Listening on client_inputs 127.0.0.1")
+    parts.spawn(GCD, *parts.ports[2:], *host).expect("Ready")
+    client = parts.spawn(CLIENT, *parts.ports[:2], *host, "-c", "gcd 4 6")
+    assert client.wait() == 0
+    assert client.out == "gcd for 4 6 is 2\n"
 
 
 def test_a_worker_names_the_first_port_if_it_is_not_the_servers(spawn, shared_ports):

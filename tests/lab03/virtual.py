@@ -1,6 +1,5 @@
-"""Virtual time for lab 3: a clock, a poller, sockets and events that wait in it."""
+"""Virtual time for lab 3: a clock, a poller and sockets that wait in it."""
 
-import math
 from collections import deque
 from types import SimpleNamespace
 
@@ -8,90 +7,79 @@ import zmq
 
 from tests.support.harness import VirtualTime
 
+END = 60.0  # s, after which a script that still waits is stopped by EOFError
+
 
 class World(VirtualTime):
-    """Virtual time, and a poller that lets it pass: the `time` and the zmq.Poller of a lab."""
+    """The `time`, the zmq.Context and the zmq.Poller of a lab."""
 
     def __init__(self):
         super().__init__()
-        self.coming = deque()  # (time, socket, message)
-        self.timeouts = []  # ms, of poll()
+        self.sockets = []
+        self.registered = []
 
-    def wait_for(self, at, timeout):
-        """Let time pass until `at`, for `timeout` seconds at most; return whether it has come."""
-        come = at <= self.now + timeout
-        self.now = max(self.now, at) if come else self.now + timeout
-        return come
+    def socket(self, kind):
+        self.sockets.append(Socket(self))
+        return self.sockets[-1]
 
     def register(self, socket, flags):
-        pass
+        self.registered.append(socket)
 
-    def poll(self, timeout=None):
-        self.timeouts.append(timeout)
-        patience = math.inf if timeout is None or timeout < 0 else timeout / 1000
-        at = self.coming[0][0] if self.coming else math.inf
-        if at == patience == math.inf:
-            raise EOFError("no event will come any more")
-        if not self.wait_for(at, patience):
-            return []
-        _, socket, message = self.coming.popleft()
-        socket.inbox.append(message)
-        return [(socket, zmq.POLLIN)]
+    def poll(self, timeout):
+        return [(socket, zmq.POLLIN) for socket in self.wait(self.registered, timeout)]
+
+    def wait(self, sockets, timeout):
+        """Let up to `timeout` ms pass, until some of these sockets have a message; return them."""
+        assert 0 <= timeout <= 100, "on Windows, Ctrl-C would have to wait"
+        if self.now > END:
+            raise EOFError
+        arrivals = [socket.inbox[0][0] for socket in sockets if socket.inbox]
+        self.now = max(self.now, min([self.now + timeout / 1000, *arrivals]))
+        return [socket for socket in sockets if socket.inbox and socket.inbox[0][0] <= self.now]
 
 
 class Socket:
-    """A socket that keeps what is sent, with the time."""
-
-    last_endpoint = b"tcp://127.0.0.1:1"
+    """A socket that has its messages in advance, and keeps what is sent; both with their times."""
 
     def __init__(self, world):
         self.world = world
-        self.inbox, self.sent, self.calls = deque(), [], []
+        self.inbox = deque()  # (time, message or list of frames)
+        self.sent = []
+        self.calls = []  # the names of all other methods that were called
         self.envelope = []  # the frames of a message that is not complete yet
-        self.at = 0.0  # when poll() finds a message
+        self.monitor = None
 
     def __getattr__(self, name):
-        return lambda *arguments: self.calls.append((name, *arguments))
+        return lambda *arguments: self.calls.append(name)
+
+    def get_monitor_socket(self):
+        self.monitor = Socket(self.world)
+        return self.monitor
 
     def send(self, message, flags=0):
         if flags == zmq.SNDMORE:
             self.envelope.append(message)
-        else:
-            self.sent.append(
-                (self.world.now, [*self.envelope, message] if self.envelope else message)
-            )
-            self.envelope = []
+            return
+        self.sent.append((self.world.now, [*self.envelope, message] if self.envelope else message))
+        self.envelope = []
 
-    send_string = send
+    send_string = send_multipart = send
 
     def recv(self, copy=True):
+        if not self.poll(100):
+            raise zmq.Again
+        at, message = self.inbox.popleft()
         if copy:
-            return self.inbox.popleft()
-        first, *rest = self.inbox.popleft()
+            return message
+        first, *rest = message
         if rest:
-            self.inbox.appendleft(rest)
+            self.inbox.appendleft((at, rest))
         return SimpleNamespace(bytes=first, more=bool(rest))
 
-    def recv_multipart(self):
-        return self.inbox.popleft() if self.inbox else [b"accepted"]
+    recv_multipart = recv
 
     def get(self, option):
-        return zmq.POLLIN if self.inbox else 0
+        return self.poll(0)
 
     def poll(self, timeout):
-        return self.world.wait_for(self.at, timeout / 1000)
-
-
-class Event:
-    """A threading.Event that is set at a certain time."""
-
-    def __init__(self, world):
-        self.world, self.at = world, 0.0
-
-    def wait(self, timeout):
-        return self.world.wait_for(self.at, timeout)
-
-    def clear(self):
-        """Do nothing, since `at` alone says when it is set."""
-
-    set = clear
+        return zmq.POLLIN if self.world.wait([self], timeout) else 0
