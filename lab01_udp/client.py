@@ -7,6 +7,7 @@ The protocol is in stop_and_wait.py; this script has the socket, the clock and t
 import argparse
 import contextlib
 import os
+import select
 import stat
 import sys
 import time
@@ -17,7 +18,7 @@ import sockets
 from messages import is_plain_name
 from stop_and_wait import Sender, TransferFailed
 
-TICK = 0.01  # s between two looks at the clock, while no datagram comes
+RECEIVE_TIMEOUT = 0.05  # s: longer than most acks take
 PROGRESS_EVERY = 0.2  # s
 
 
@@ -28,7 +29,7 @@ class Server:
         self._name = cli.join_address(host, port)
         self._port = port
         try:
-            self._sock, self._address = sockets.open_socket(host, port, TICK)
+            self._sock, self._address = sockets.open_socket(host, port, RECEIVE_TIMEOUT)
         except (OSError, UnicodeError) as error:  # UnicodeError: a name such as "a..b"
             raise TransferFailed(f"{self._name}: {getattr(error, 'strerror', error)}") from error
         self._send_error: OSError | None = None  # of the last datagram
@@ -37,6 +38,9 @@ class Server:
         """Send a message, and again each time it is due, until the expected ack comes."""
         self._send(message)
         while not sender.receive(self._receive()):
+            readable, _, _ = select.select([self._sock], [], [], sender.timeout(time.monotonic()))
+            if readable:  # Look at it first: the ack may have come while this process was stopped.
+                continue
             try:
                 again = sender.tick(time.monotonic())
             except TransferFailed as failure:
@@ -52,7 +56,7 @@ class Server:
             self._send_error = error
 
     def _receive(self) -> bytes:
-        """Return a datagram from the server, or b"" if none comes for one TICK."""
+        """Return a datagram from the server, or b"" if none comes within RECEIVE_TIMEOUT."""
         try:
             datagram, source = self._sock.recvfrom(sockets.ANY_DATAGRAM)
         except OSError:
@@ -97,28 +101,25 @@ def draw(line: str) -> None:
             print(f"\r{line:70}\r", end="", file=sys.stderr, flush=True)
 
 
-def open_file(path: str) -> tuple[BinaryIO, int]:
-    """Return an open regular file and its size in bytes, or raise ArgumentTypeError."""
+def parse_file(path: str) -> str:
+    """Return the path of a file that can be sent; raise ArgumentTypeError if it is none."""
     try:
         if not stat.S_ISREG(os.stat(path).st_mode):  # To open a named pipe would wait for a writer.
             raise argparse.ArgumentTypeError(f"cannot read {path}: not a regular file")
-        file = open(path, "rb")  # noqa: SIM115
-        size = os.fstat(file.fileno()).st_size
-        if is_true_size(file, size):
-            return file, size
+        if not has_true_size(path):
+            raise argparse.ArgumentTypeError(f"{path} reports a wrong size: send a copy")
     except OSError as error:
         raise argparse.ArgumentTypeError(f"cannot read {path}: {error.strerror}") from error
-    file.close()
-    raise argparse.ArgumentTypeError(f"the system gives a wrong size for {path}: send a copy")
+    return path
 
 
-def is_true_size(file: BinaryIO, size: int) -> bool:
+def has_true_size(path: str) -> bool:
     """Tell whether a file ends where its size says. Those in /proc and /sys do not."""
-    file.seek(max(0, size - 1))
-    ends_there = len(file.read(2)) == min(size, 1)
-    has_just_grown = os.fstat(file.fileno()).st_size > size  # as a log does
-    file.seek(0)
-    return ends_there or has_just_grown
+    size = os.path.getsize(path)
+    with open(path, "rb") as file:
+        file.seek(max(0, size - 1))
+        ends_there = len(file.read(2)) == min(size, 1)
+    return ends_there or os.path.getsize(path) > size  # It may just have grown, as a log does.
 
 
 def parse_name(text: str) -> str:
@@ -136,21 +137,22 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "Send a file over UDP, reliably.", "localhost:12300 notes.txt copy-of-notes.txt"
     )
     parser.add_argument("server", type=cli.parse_address, help="host:port of the server")
-    parser.add_argument("file", type=open_file, help="the file to send")
+    parser.add_argument("file", type=parse_file, help="the file to send")
     parser.add_argument("name", type=parse_name, help="its name on the server")
     return parser.parse_args(argv)
 
 
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
-    file, size = args.file
-    sender = Sender(args.name, size)
     started = time.perf_counter()
     try:
-        try:
-            upload(Server(*args.server), sender, file)
-        finally:
-            draw("")
+        with open(args.file, "rb") as file:
+            size = os.fstat(file.fileno()).st_size
+            sender = Sender(args.name, size)
+            try:
+                upload(Server(*args.server), sender, file)
+            finally:
+                draw("")
     except TransferFailed as failure:
         return cli.complain(str(failure))
     except OSError as error:

@@ -29,6 +29,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from messages import (
+    DELIMITERS,
     MAX_DATAGRAM,
     Refused,
     Start,
@@ -101,10 +102,13 @@ class Sender:
 
         Raise TransferFailed if the server's buf_size leaves no room for data.
         """
-        try:
-            next_seqno, buf_size = decode_ack(datagram)
-        except Refused:
-            return False
+        next_seqno = self.seqno + 1
+        buf_size = None
+        if datagram != encode_ack(next_seqno, DELIMITERS[0]):  # Comparing is faster than decoding.
+            try:
+                next_seqno, buf_size = decode_ack(datagram)
+            except Refused:
+                return False
         if self._in_flight is None or next_seqno != self.seqno + 1:
             return False
         if self.buf_size is None:
@@ -118,6 +122,10 @@ class Sender:
         if self.room < 1 and not self.finished:
             raise TransferFailed(f"the server's buf_size of {self.buf_size} is too small for data")
         return True
+
+    def timeout(self, now: float) -> float:
+        """Return the seconds until the message in flight is due to be sent again."""
+        return max(0.0, self._deadline - now)
 
     def tick(self, now: float) -> bytes | None:
         """Return the message in flight if it is due to be sent again, else None.

@@ -201,7 +201,7 @@ def test_a_file_whose_size_the_system_reports_wrongly_is_refused(path, capsys):
         pytest.skip(f"there is no {path}")
     with pytest.raises(SystemExit, match="2"):
         load(ROOT / CLIENT).parse_args(["127.0.0.1:1", path, "copy"])
-    assert f"wrong size for {path}: send a copy" in capsys.readouterr().err
+    assert f"{path} reports a wrong size: send a copy" in capsys.readouterr().err
 
 
 def test_ctrl_c_ends_a_client_whose_file_does_not_open(spawn, tmp_path, patched):
@@ -230,7 +230,7 @@ def test_the_time_that_reading_the_file_takes_is_not_the_servers(monkeypatch):
     clock = types.SimpleNamespace(now=0.0)
     monkeypatch.setattr(module, "time", types.SimpleNamespace(monotonic=lambda: clock.now))
     acks = iter([b"a | 1 | 11", b"a | 2", b"a | 3"])
-    due = []
+    timeouts = []
 
     class SlowFile(io.BytesIO):
         def read(self, size=-1):
@@ -239,8 +239,8 @@ def test_the_time_that_reading_the_file_takes_is_not_the_servers(monkeypatch):
 
     class Server:
         def deliver(self, message, sender):
-            due.append(sender.tick(clock.now + 0.4))
+            timeouts.append(sender.timeout(clock.now))
             sender.receive(next(acks))
 
     module.upload(Server(), module.Sender("a", 6), SlowFile(b"abcdef"))
-    assert due == [None] * 3
+    assert timeouts == pytest.approx([0.5] * 3)

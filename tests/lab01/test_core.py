@@ -112,8 +112,9 @@ def test_a_late_retry_delays_the_next_one():
     sender = core.Sender("a", 3)
     message = sender.start(10.0)
     assert sender.tick(10.8) == message
-    assert sender.tick(11.29) is None
+    assert sender.tick(11.29) is None and sender.timeout(11.0) == pytest.approx(0.3)
     assert sender.tick(11.3) == message
+    assert sender.timeout(12.0) == 0.0
 
 
 def test_every_message_has_its_own_five_retries():
