@@ -7,6 +7,8 @@ import socket
 import threading
 import time
 
+import psutil
+
 from labtools.catalog import ROOT
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
@@ -18,6 +20,7 @@ from tests.support.relays import TcpRelay, reset
 
 NUMBERS = [line.split()[0].encode() for line in ANSWERS.splitlines()]
 MEMORY = 8 << 20  # bytes by which the server may grow
+WORKER_MEMORY = 50_000  # bytes more for each worker that its pool gains
 
 
 # --- Many clients ---
@@ -96,6 +99,7 @@ def crowd(scale: float) -> str:
         server = spawn(SERVER, 0)
         port = server.port()
         asyncio.run(ask_all(port, clients))  # so that its memory has grown as much as it needs
+        threads = psutil.Process(server.pid).num_threads()
         before, ended = resident(server.pid), threading.Event()
         others = [
             threading.Thread(target=resets, args=(port, bad)),
@@ -119,7 +123,8 @@ def crowd(scale: float) -> str:
         gone = 4 * clients + bad + 1 + 3 + len(scripts)
         wait_until(lambda: server.out.count(" disconnected\n") == gone, "all clients to be gone")
         grown = resident(server.pid) - before
-        assert grown < MEMORY, f"{grown} bytes are kept"
+        gained = psutil.Process(server.pid).num_threads() - threads
+        assert grown < MEMORY + gained * WORKER_MEMORY, f"{grown} bytes for {gained} more workers"
         server.interrupt()
         assert (server.wait(5), server.err) == (0, ""), server.err
     return (
