@@ -32,12 +32,13 @@ class Server:
             self._sock, self._address = sockets.open_socket(host, port, RECEIVE_TIMEOUT)
         except (OSError, UnicodeError) as error:  # UnicodeError: a name such as "a..b"
             raise TransferFailed(f"{self._name}: {getattr(error, 'strerror', error)}") from error
+        self._answers_from: sockets.Address | None = None  # known after the first ack
         self._send_error: OSError | None = None  # of the last datagram
 
     def deliver(self, message: bytes, sender: Sender) -> None:
         """Send a message, and again each time it is due, until the expected ack comes."""
         self._send(message)
-        while not sender.receive(self._receive()):
+        while not self._receive_ack(sender):
             readable, _, _ = select.select([self._sock], [], [], sender.timeout(time.monotonic()))
             if readable:  # Look at it first: the ack may have come while this process was stopped.
                 continue
@@ -55,14 +56,18 @@ class Server:
         except OSError as error:  # It counts as a lost datagram: the network may come back.
             self._send_error = error
 
-    def _receive(self) -> bytes:
-        """Return a datagram from the server, or b"" if none comes within RECEIVE_TIMEOUT."""
+    def _receive_ack(self, sender: Sender) -> bool:
+        """Wait up to RECEIVE_TIMEOUT for a datagram; tell whether it is the expected ack."""
         try:
             datagram, source = self._sock.recvfrom(sockets.ANY_DATAGRAM)
         except OSError:
-            return b""
-        # Only the port is compared: a server with several addresses may answer from any of them.
-        return datagram if source[1] == self._port else b""
+            return False
+        # A server with several addresses may answer from another one. It must then keep to that.
+        is_server = source == self._answers_from if self._answers_from else source[1] == self._port
+        if not (is_server and sender.receive(datagram)):
+            return False
+        self._answers_from = source
+        return True
 
     def _hint(self) -> str:
         if self._send_error:

@@ -44,6 +44,17 @@ def test_only_the_expected_ack_from_the_servers_own_port_counts(raw_server, uplo
     assert client.err == ""  # no progress without a terminal, however long it takes
 
 
+@pytest.mark.linux
+def test_an_ack_from_the_same_port_of_another_host_is_no_proof_of_saving(raw_server, upload):
+    client = upload(b"abc")
+    raw_server.answer(b"a | 1 | 11")
+    assert raw_server.receive() == b"d | 1 | abc"
+    with socket.socket(type=socket.SOCK_DGRAM) as stranger:
+        stranger.bind(("127.0.0.2", raw_server.port))
+        stranger.sendto(b"a | 2", raw_server.client)
+    assert raw_server.receive() == b"d | 1 | abc" and client.running
+
+
 @pytest.mark.parametrize("name", ["a/b", "", "été"])
 def test_a_name_that_servers_refuse_is_one_line_and_nothing_is_sent(
     raw_server, spawn, tmp_path, name
