@@ -66,7 +66,7 @@ class Broker:
                 elif socket is self.worker_outputs:
                     self.publish(socket.recv())
                 else:
-                    self.receive(socket.recv_multipart())
+                    self.receive(receive_frames(socket))
             while self.waiting and self.waiting[0].deadline <= time.monotonic():
                 self.route(self.waiting.popleft())
 
@@ -111,7 +111,9 @@ class Broker:
             return
         confirmation = self.forward(request.line, has_worker)
         log.info("line: %s: %s", text, confirmation)
-        self.client_inputs.send_multipart([*request.envelope, confirmation.encode()])
+        for frame in request.envelope:  # send_multipart() is slower
+            self.client_inputs.send(frame, zmq.SNDMORE)
+        self.client_inputs.send(confirmation.encode())
 
     def forward(self, line: bytes, has_worker: bool) -> str:
         """Publish a line, as the task asks even if no worker takes it; return its confirmation."""
@@ -125,6 +127,14 @@ class Broker:
             return "accepted"
         keywords = ", ".join(sorted(self.topics)) or "none"
         return f"no worker takes such a line; now taken: {cli.shortened(keywords)}"
+
+
+def receive_frames(socket: zmq.Socket) -> list[bytes]:
+    """Return the frames of a message, as recv_multipart() does more slowly."""
+    frames = [socket.recv(copy=False)]
+    while frames[-1].more:
+        frames.append(socket.recv(copy=False))
+    return [frame.bytes for frame in frames]
 
 
 def begins_with(line: str, topic: str) -> bool:

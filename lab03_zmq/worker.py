@@ -76,7 +76,7 @@ class Worker:
 
     def send(self, answer: bytes) -> None:
         """Send an answer, as soon as the latest notice says that the server has subscribed."""
-        while not self.has_subscriber or self.outputs.poll(0):
+        while not self.has_subscriber or has_message(self.outputs):
             self.has_subscriber = self.receive(self.outputs).startswith(sockets.SUBSCRIBED)
         self.outputs.send(answer)
 
@@ -88,6 +88,11 @@ class Worker:
             except zmq.Again:
                 for connection in self.connections:
                     connection.wait()
+
+
+def has_message(socket: zmq.Socket) -> bool:
+    """Tell whether a socket has a message, as poll(0) does more slowly."""
+    return bool(int(socket.get(zmq.EVENTS)) & int(zmq.POLLIN))
 
 
 def log_change(connection: sockets.Connection) -> None:
