@@ -197,12 +197,12 @@ def test_the_client_keeps_its_connection_from_command_to_command(one, relay, cap
     client = load(ROOT / CLIENT).Client()
     between = relay(one.ports[0])
     with contextlib.closing(client):
-        client.run([f"connect 127.0.0.1 {between.port}", "setval kept 1"])
+        client.run_lines([f"connect 127.0.0.1 {between.port}", "setval kept 1"])
         first = set(between._carriers)
-        client.run(["getval kept", "getval kept"])
+        client.run_lines(["getval kept", "getval kept"])
         assert len(first) == 1 and between._carriers == first
         client.target = f"127.0.0.1:{free_port()}"  # as a program may do
-        client.run(["getval kept"])
+        client.run_lines(["getval kept"])
     assert capsys.readouterr().out == f"True\n1\n1\nThe server {client.target} is unavailable\n"
 
 
