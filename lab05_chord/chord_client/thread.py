@@ -10,7 +10,7 @@ that uses gRPC. To wake a thread costs about as much as an operation, so calls a
 batches.
 
 A signal handler may raise any exception at any point of a program's thread. So the code for that
-thread takes no lock, catches nothing, and leaves a valid state wherever it stops. That rules out
+thread takes no lock, swallows nothing, and leaves a valid state wherever it stops. That rules out
 Thread.start(), and loop.call_soon_threadsafe(), which would swallow a handler's TimeoutError.
 """
 
