@@ -19,7 +19,6 @@ import asyncio
 import concurrent.futures
 import contextlib
 import gc
-import logging
 import math
 import os
 import socket
@@ -141,7 +140,6 @@ class LibraryThread:
 
     def _serve(self) -> None:
         """Run an event loop until no client is in use."""
-        logging.getLogger("asyncio").addFilter(_is_worth_logging)
         self._loop = asyncio.SelectorEventLoop()  # The default loop of Windows has no add_reader().
         with contextlib.closing(self._loop):
             hold = self._loop.run_until_complete(_hold_grpc())
@@ -230,16 +228,6 @@ async def _hold_grpc() -> grpc.aio.Channel:
     """
     async with grpc.aio.insecure_channel("127.0.0.1:0") as channel:
         return channel
-
-
-def _is_worth_logging(record: logging.LogRecord) -> bool:
-    """Tell whether asyncio logs more than that gRPC has woken a loop for nothing.
-
-    Our loop waits on the same socket of gRPC's as a loop of the program or of the other library.
-    The one that reads it second gets an OSError, but no event is lost (grpc/grpc issue 25364).
-    """
-    is_os_error = record.exc_info and isinstance(record.exc_info[1], OSError)
-    return not (is_os_error and "PollerCompletionQueue._handle_events" in str(record.msg))
 
 
 _by_process: dict[int, LibraryThread] = {}  # also those of the parents, after a fork

@@ -173,16 +173,3 @@ def test_generators_use_and_close_their_clients_while_asyncio_run_ends(run):
     """)
         == ["x"] * 8
     )
-
-
-def test_asyncio_still_logs_the_errors_of_the_program(run):
-    assert run("""
-        import logging, os
-        logging.basicConfig(stream=sys.stdout)
-        client = library.AsyncClient(address)
-        async def work():
-            await client.get("key")
-            asyncio.get_running_loop().call_soon(os.close, -1)
-            await client.get("key")
-        asyncio.run(work())
-    """)[-1].startswith("OSError")

@@ -64,12 +64,11 @@ def test_a_fork_works_right_after_the_close_of_a_client_whose_call_has_timed_out
     assert run(program, first_line=f"import sys; sys.path.append({str(ROOT)!r})") == ["None"]
 
 
-def test_an_import_starts_no_thread_and_filters_no_log(run):
+def test_a_client_starts_no_thread_before_its_first_operation(run):
     assert run("""
-        import logging
         client = library.Client(address)
-        print(len(sys._current_frames()), logging.getLogger("asyncio").filters)
-    """) == ["1 []"]
+        print(len(sys._current_frames()))
+    """) == ["1"]
 
 
 def test_threads_make_their_first_clients_at_once(run):
