@@ -45,10 +45,12 @@ def _stopped_job() -> Iterator[None]:
 
     Meanwhile `kill %1` ends the job at once. A clean exit would use the terminal, and stop again.
     """
-    handler = signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    on_kill = signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    on_alarm = signal.signal(signal.SIGALRM, signal.SIG_IGN)  # It would interrupt the waiting call.
     with contextlib.suppress(OSError, termios.error):  # The terminal is closed.
         yield
-    signal.signal(signal.SIGTERM, handler)
+    signal.signal(signal.SIGALRM, on_alarm)
+    signal.signal(signal.SIGTERM, on_kill)
 
 
 def _read_history() -> Path | None:

@@ -6,6 +6,7 @@ import cmd
 import contextlib
 import io
 import os
+import signal
 import sys
 from collections.abc import Iterable, Iterator
 
@@ -29,6 +30,7 @@ class Shell(cmd.Cmd):
     def run(self, lines: list[str] | None = None) -> int:
         """Carry out these lines, or else those of stdin; return the exit status."""
         is_terminal = os.isatty(0) and os.isatty(1)
+        _check_signals_every(0.2)
         try:
             if is_terminal and not lines:
                 with self._line_editing():
@@ -41,6 +43,7 @@ class Shell(cmd.Cmd):
                 say("")  # The cursor is behind the prompt, or behind "^C".
             return 0
         finally:
+            _check_signals_every(0)
             if self.goodbye:
                 say(self.goodbye)
 
@@ -125,6 +128,16 @@ class Shell(cmd.Cmd):
     def completedefault(self, text: str, *ignored: object) -> list[str]:
         """Insert the Tab where there is nothing to complete: it may be part of pasted text."""
         return [f"{text}\t"]
+
+
+def _check_signals_every(seconds: float) -> None:
+    """Interrupt the wait for input at this interval; 0 ends that.
+
+    Otherwise Python misses a signal that comes just before the wait begins (CPython issue 112585).
+    """
+    if sys.platform != "win32":
+        signal.signal(signal.SIGALRM, lambda number, frame: None)
+        signal.setitimer(signal.ITIMER_REAL, seconds, seconds)
 
 
 def _piped_lines() -> Iterator[str]:

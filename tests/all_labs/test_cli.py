@@ -49,6 +49,16 @@ def test_the_first_signal_counts_and_then_each_later_one_that_is_no_hangup(monke
     assert acted == [moments[0], *repeated]
 
 
+def test_a_prompt_takes_a_signal_that_has_not_interrupted_its_wait(program):
+    """The signal goes to another thread, so it is missed like one just before the wait."""
+    script = program(
+        "import cli.shell, threading",
+        "threading.Timer(0.3, signal.raise_signal, [signal.SIGTERM]).start()",
+        "cli.shell.Shell().run()",
+    )
+    assert (script.wait(), script.err) == (0, "")
+
+
 def test_a_second_ctrl_c_does_not_interrupt_the_clean_up(program):
     script = program(
         "try: signal.raise_signal(signal.SIGTERM)",

@@ -26,7 +26,7 @@ def pipe(monkeypatch, capsys):
     def run(data):
         stdin = io.TextIOWrapper(io.BufferedReader(io.BytesIO(data)), newline="\n")
         monkeypatch.setattr(sys, "stdin", stdin)
-        Echo().run()
+        Echo().run_lines(shell._piped_lines())
         return capsys.readouterr().out.splitlines()
 
     return run

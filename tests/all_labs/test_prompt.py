@@ -4,13 +4,11 @@ import os
 import shutil
 import sys
 import termios
-from pathlib import Path
 
 import pytest
 
 from labtools.catalog import ROOT
 from tests.support.machine import needs_programs
-from tests.support.processes import wait_until_asleep
 
 CLIENT = """
 import sys
@@ -63,8 +61,6 @@ def bash(spawn, script, line_editor):
 
 
 def suspend(bash):
-    (client,) = Path(f"/proc/{bash.pid}/task/{bash.pid}/children").read_text().split()
-    wait_until_asleep(int(client))
     bash.write("\x1a")
     bash.expect("Stopped")
 
@@ -99,5 +95,5 @@ def test_kill_ends_a_client_that_is_a_stopped_job(bash, script, ending):
     else:
         bash.expect("> ")
         suspend(bash)
-    bash.send("kill %1")
-    bash.expect("Terminated")
+    bash.send("kill %1; while kill -0 %1; do sleep 0.1; done; echo $((6 * 7))")
+    bash.expect("42\\s")

@@ -13,7 +13,6 @@ from tests.all_labs.scripts import (
     SCRIPTS,
     SERVERS,
 )
-from tests.support.processes import wait_until_asleep
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGHUP])
@@ -46,7 +45,6 @@ def test_ctrl_c_on_a_terminal_stops_a_server(spawn):
 def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(spawn, key):
     process = spawn(*PROMPT, tty=True)
     process.expect("> ")
-    wait_until_asleep(process.pid)
     process.write(key)
     assert process.wait() == 0
     assert "Traceback" not in process.out

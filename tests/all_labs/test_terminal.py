@@ -9,7 +9,6 @@ import pytest
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import PROMPT
 from tests.support.harness import load
-from tests.support.processes import wait_until_asleep
 from tests.support.stubs import compile_proto
 
 # "Clear the screen" in both its forms, a new line, and a switch to writing from right to left.
@@ -37,7 +36,6 @@ def test_the_history_is_kept_for_the_next_session_and_for_its_owner_alone(spawn,
     first.expect("> ")
     first.send("help me")
     first.expect("commands: .*\n> ")
-    wait_until_asleep(first.pid)
     first.write("\x03")
     assert first.wait() == 0
     second = spawn(*PROMPT, **options)

@@ -67,9 +67,9 @@ def test_a_caller_that_gives_up_during_the_reply_is_no_programming_error(error, 
     assert load(ROOT / "lab06_raft/network/rpc.py").is_our_error(record) == is_ours
 
 
-def test_an_error_in_lab_3s_thread_for_answers_is_printed(spawn, broken):
+def test_an_error_in_lab_3s_client_is_printed(spawn, broken):
     parts = Parts(spawn)
     parts.server()
     parts.gcd().expect("Ready")
-    client = broken("lab03_zmq/client.py", "self.take_waiting")
+    client = broken("lab03_zmq/client.py", "self.answers.recv")
     expect_traceback(spawn(client, *parts.ports[:2], "-c", "gcd 4 6"))

@@ -10,8 +10,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.common.processes import MARK, Script, spawning
-from labtools.common.waiting import wait_until
-from tests.support.packages import need
 
 
 @contextlib.contextmanager
@@ -47,14 +45,3 @@ def processor_time(pid: int) -> float:
     psutil counts it in steps of 10 ms, which is too coarse for an idle server.
     """
     return time.clock_gettime(~pid << 3 | 2)  # the process's clock, as Linux numbers clocks
-
-
-def wait_until_asleep(pid: int) -> None:
-    """Wait until the main thread of a process waits, as for a key.
-
-    Python misses a signal that comes between its prompt and that wait (CPython issue 112585).
-    """
-    need("psutil")
-    import psutil
-
-    wait_until(lambda: psutil.Process(pid).status() == psutil.STATUS_SLEEPING, "it to wait")
