@@ -25,6 +25,8 @@ ANSWER_TIMEOUT = 2.0  # s
 LISTEN_INTERVAL = 0.05  # s between two looks for answers to other clients
 MAX_LINE = 60_000  # bytes; the server takes 64 KB
 REFUSALS = ("no worker takes", "busy")  # how the server's confirmation of a refused line begins
+BEGINNINGS = {"isprime": "{} is ", "gcd": "gcd for {} is "}  # of the answers, by keyword
+VERDICTS = (" is prime", " is not prime")
 CLEAR_ROW = "\r\x1b[K"  # an ANSI escape sequence
 
 
@@ -105,6 +107,7 @@ class Client(shell.Shell):
     def await_answer(self, line: str) -> None:
         """Print answers until the one to this line has come."""
         deadline = time.monotonic() + ANSWER_TIMEOUT
+        hint = ""
         while sockets.wait_for_message(self.answers, deadline):
             answer = self.show_next_answer()
             if is_refusal(answer, line):
@@ -112,7 +115,8 @@ class Client(shell.Shell):
                 return
             if is_answer(answer, line):
                 return
-        self.fail(f"No answer within {ANSWER_TIMEOUT:g} s to: {cli.printable(line)}")
+            hint = " (an answer must repeat the arguments)"
+        self.fail(f"No answer within {ANSWER_TIMEOUT:g} s to: {cli.printable(line)}{hint}")
 
     # --- Answers ---
 
@@ -153,13 +157,14 @@ class Client(shell.Shell):
 def is_answer(answer: str, line: str) -> bool:
     """Tell whether an answer is to this line, and not to a line of another client.
 
-    Answers carry no request id. But before its "is", an answer repeats the words of its line in
-    their order ("gcd for 4 6 is 2"), or just the arguments ("7 is prime").
+    Answers carry no request id, but they repeat the arguments of their line. The task says in which
+    form its two workers do that. Any other worker may choose.
     """
-    words = line.split()
-    repeated = answer.rsplit(" is ", 1)[0].split()
-    remaining = iter(repeated)  # `in` consumes it up to the word, which checks the order.
-    return repeated == words[1:] or all(word in remaining for word in words)
+    keyword, *arguments = line.split()
+    if keyword in BEGINNINGS:
+        return answer.startswith(BEGINNINGS[keyword].format(" ".join(arguments)))
+    is_of_those_two = answer.partition(" ")[0] in BEGINNINGS or answer.endswith(VERDICTS)
+    return not is_of_those_two and all(argument in answer for argument in arguments)
 
 
 def is_refusal(answer: str, line: str) -> bool:

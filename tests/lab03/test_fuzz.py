@@ -83,3 +83,14 @@ def test_the_server_confirms_every_message_that_has_an_envelope(frames, notices)
     assert broker.worker_inputs.sent == [(0.0, b" ".join(frames[body:]))]
     [(_, confirmation)] = broker.client_inputs.sent
     assert confirmation[:-1] == [b"client", *frames[:body]]
+
+
+@pytest.mark.parametrize("answer", ["lcm for 4 6 is 12", "lcm(4, 6) = 12", "4 and 6 give 12"])
+def test_a_worker_of_ones_own_may_repeat_the_arguments_in_any_form(answer):
+    assert client.is_answer(answer, "lcm 4 6") and not client.is_answer(answer, "lcm 4 7")
+
+
+@given(commands, st.lists(few, max_size=2))
+def test_no_answer_of_the_tasks_workers_counts_for_another_worker(command, arguments):
+    answer = prime.TASK.reply_to(command) or gcd.TASK.reply_to(command)
+    assert not client.is_answer(answer, " ".join(["lcm", *map(str, arguments)]))

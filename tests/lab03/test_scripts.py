@@ -112,7 +112,6 @@ def test_every_part_stops_cleanly_while_the_others_run(pipeline, signum):
     client = pipeline.client()
     client.send("isprime 7")
     client.expect("7 is prime")
-    pass_time(0.1)  # Python handles a signal that comes just before a read() only after it.
     for script in (client, pipeline.prime_worker, pipeline.broker, pipeline.gcd_worker):
         script.signal(signum)
         assert script.wait(5) == 0
@@ -205,7 +204,10 @@ def test_an_answer_that_does_not_repeat_the_line_is_shown_but_does_not_count(par
     assert lines.poll(20_000) and lines.recv() == b"upper abc"
     answers.send(b"ABC")
     assert client.wait() == 1
-    assert client.out == "ABC\nNo answer within 2 s to: upper abc\n"
+    assert client.lines == [
+        "ABC",
+        "No answer within 2 s to: upper abc (an answer must repeat the arguments)",
+    ]
 
 
 def test_a_copy_of_gcd_py_with_another_function_is_a_new_worker(parts, tmp_path):

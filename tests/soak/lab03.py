@@ -116,7 +116,7 @@ class Asker:
         found |= {f"gcd {line[2]} {line[3]}" for line in words if line[0] == "gcd" and "is" in line}
         answered = [command for command in self.commands if command in found]
         told = re.findall(
-            r"^(.*): no worker takes|(?:No answer.* to|confirm): (.*)$", self.client.out, re.M
+            r"^(.*): no worker takes|(?:No answer.* to|confirm): ([\w ]*\w)", self.client.out, re.M
         )
         named = ["".join(match) for match in told]
         assert len(set(named)) == len(named), "a command is reported twice"
