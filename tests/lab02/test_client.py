@@ -93,6 +93,7 @@ def test_control_characters_of_a_reply_are_escaped(ask, reply, line):
         ([b""], "the server has closed the connection", 0),
         ([b"Full\x1b", b""], r"the server has closed the connection after 'Full\x1b'", 0),
         ([b"error: the server is full\x1b\n", b""], r"the server is full\x1b", 0),
+        ([b"\xff\0\0\x7f"], "the server does not answer in text; is it another lab's?", 0),
         ([b"x" * 4097, b"\n"], "the server answers with an endless line", 0),
     ],
 )

@@ -44,7 +44,7 @@ def test_the_prompt_compares_deletes_and_lists(one, capsys):
         ("list a b", "usage: list [PREFIX]"),
     ]
     client = load(ROOT / CLIENT).Client()
-    client.run([f"connect 127.0.0.1 {one.ports[0]}", *(line for line, _ in session)])
+    client.run_lines([f"connect 127.0.0.1 {one.ports[0]}", *(line for line, _ in session)])
     client.close()
     assert capsys.readouterr().out.splitlines() == [answer for _, answer in session]
 
