@@ -19,6 +19,8 @@ def session(prompt: str, is_at_prompt: Callable[[], bool]) -> Iterator[None]:
 
     def suspend(number: int, frame: object) -> None:
         with _stopped_job():
+            # libedit's own handler for SIGCONT can run in two threads at once, and then crashes.
+            signal.signal(signal.SIGCONT, signal.SIG_DFL)
             signal.signal(signal.SIGTSTP, signal.SIG_DFL)
             signal.raise_signal(signal.SIGTSTP)  # It returns after `fg` or `bg`.
             signal.signal(signal.SIGTSTP, suspend)
@@ -45,12 +47,12 @@ def _stopped_job() -> Iterator[None]:
 
     Meanwhile `kill %1` ends the job at once. A clean exit would use the terminal, and stop again.
     """
-    on_kill = signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    on_alarm = signal.signal(signal.SIGALRM, signal.SIG_IGN)  # It would interrupt the waiting call.
+    handler = signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])  # It would interrupt the wait.
     with contextlib.suppress(OSError, termios.error):  # The terminal is closed.
         yield
-    signal.signal(signal.SIGALRM, on_alarm)
-    signal.signal(signal.SIGTERM, on_kill)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGALRM])
+    signal.signal(signal.SIGTERM, handler)
 
 
 def _read_history() -> Path | None:

@@ -147,12 +147,15 @@ def _piped_lines() -> Iterator[str]:
     with contextlib.suppress(OSError):  # Windows allows this only for a pipe.
         os.set_blocking(0, True)  # Else a pause in the input would look like its end.
     sys.stdin.reconfigure(encoding="utf-8-sig", errors="surrogateescape", newline=None)
-    while line := sys.stdin.readline(MAX_LINE + 1):
-        if len(line.removesuffix("\n")) > MAX_LINE:
-            sys.exit(complain(f"a line has more than {MAX_LINE} characters; the rest is not read"))
-        if "\0" in line[:4]:  # In UTF-16, each ASCII character has a zero byte.
-            sys.exit(complain("the input is probably in UTF-16; save it as UTF-8"))
-        yield line
+    try:
+        while line := sys.stdin.readline(MAX_LINE + 1):
+            if len(line.removesuffix("\n")) > MAX_LINE:
+                raise ValueError(f"a line has more than {MAX_LINE} characters")
+            if "\0" in line[:4]:  # In UTF-16, each ASCII character has a zero byte.
+                raise ValueError("the input is probably in UTF-16; save it as UTF-8")
+            yield line
+    except (OSError, ValueError) as error:  # OSError: nohup gives a stdin that cannot be read.
+        sys.exit(complain(f"cannot read further commands: {error}"))
 
 
 def add_commands(parser: argparse.ArgumentParser) -> None:

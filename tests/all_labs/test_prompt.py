@@ -11,7 +11,7 @@ from labtools.catalog import ROOT
 from tests.support.machine import needs_programs
 
 CLIENT = """
-import sys
+import sys, threading
 sys.path.insert(0, {folder!r})
 import cli
 from cli import shell
@@ -25,6 +25,8 @@ class Echo(shell.Shell):
         self.show(f"got {{line!a}}")
         return False
 
+for _ in range(8):  # as gRPC has; any of them may get a signal
+    threading.Thread(target=threading.Event().wait, daemon=True).start()
 cli.run(Echo().run)
 """
 TYPED = {
@@ -71,7 +73,7 @@ def suspend(bash):
 def test_after_ctrl_z_and_fg_the_user_goes_on_editing_the_line(bash, script, with_bg):
     bash.send(f"'{sys.executable}' {script.name}")
     bash.expect("> ")
-    for _ in range(2):
+    for _ in range(10):
         bash.write("get k")
         bash.expect("get k")
         suspend(bash)
@@ -83,6 +85,8 @@ def test_after_ctrl_z_and_fg_the_user_goes_on_editing_the_line(bash, script, wit
         assert not termios.tcgetattr(bash.out_stream.fd)[3] & termios.ICANON
         bash.send("ex\x7fy")
         bash.expect(r"got 'get key'\s+> ")
+    bash.write("\x03")
+    bash.expect("goodbye")
 
 
 @pytest.mark.linux

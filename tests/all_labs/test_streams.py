@@ -33,6 +33,12 @@ def test_closed_standard_files_are_as_good_as_dev_null(spawn, labs):
         assert ("commands: " in process.out) == (redirect == "2>&-"), redirect
 
 
+def test_a_stdin_that_cannot_be_read_is_one_line(spawn_after):
+    client = spawn_after("os.dup2(os.open(os.devnull, os.O_WRONLY), 0)", *PROMPT)  # as nohup does
+    assert client.wait() == 1
+    assert client.err.count("\n") == 1 and "cannot read further commands" in client.err
+
+
 def test_a_closed_stdout_stops_no_server_and_gives_no_traceback(spawn):
     process = spawn("lab02_tcp_threads/server.py", 0, head=1)  # It writes a line at its end.
     process.port()
