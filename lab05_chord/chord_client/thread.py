@@ -16,6 +16,7 @@ Thread.start(), and loop.call_soon_threadsafe(), which would swallow a handler's
 
 import _thread
 import asyncio
+import atexit
 import concurrent.futures
 import contextlib
 import gc
@@ -120,6 +121,10 @@ class LibraryThread:
     def cancel(self, call: Call[Any]) -> None:
         call.is_cancelled = True
         self.put([call])
+
+    def close(self) -> None:
+        self._sender.close()
+        self._receiver.close()
 
     # --- in the thread ---
 
@@ -242,3 +247,11 @@ def library_thread() -> LibraryThread:
             raise RuntimeError(_FORKED)
         _by_process.setdefault(pid, LibraryThread())
     return _by_process[pid]
+
+
+@atexit.register
+def _close_unused_sockets() -> None:
+    """Spare a program that has closed its clients a ResourceWarning at its exit."""
+    thread = _by_process.get(os.getpid())
+    if thread and not thread.is_in_use:
+        _by_process.pop(os.getpid()).close()
