@@ -40,7 +40,6 @@ class Script:
         tty: give it a terminal instead of three pipes; `out` then also has its stderr.
         env: variables to add to the inherited ones.
         host: a host of namespaces.py, on which it runs (default: this one).
-        deaf: read its stderr only after its end, so that the pipe fills up.
         head: close its stdout after so many lines: 1 as `| head -1` does, 0 as `| true` does.
         interpreter: the command that runs the script, () if it is a program of its own.
     """
@@ -53,7 +52,6 @@ class Script:
         env: dict[str, str] | None = None,
         host=None,
         tty: bool = False,
-        deaf: bool = False,
         head: int | None = None,
         interpreter: Sequence[str] = PYTHON,
     ):
@@ -91,7 +89,7 @@ class Script:
             self.out_stream = Stream(self._adopt(self.process.stdout), head)
             self.err_stream = Stream(self._adopt(self.process.stderr))
         self.out_stream.thread.start()
-        if not tty and not deaf:
+        if not tty:
             self.err_stream.thread.start()
 
     @staticmethod

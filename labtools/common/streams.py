@@ -26,8 +26,6 @@ class Stream:
 
     def join(self, timeout: float) -> None:
         """Return when the process has closed its side and all of it is read."""
-        if self.thread.ident is None:
-            self.thread.start()
         self.thread.join(timeout)
 
     def _read(self) -> None:

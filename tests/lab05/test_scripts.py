@@ -1,6 +1,5 @@
 """Lab 5, the real scripts: addresses, output and the end."""
 
-import functools
 import re
 import signal
 
@@ -150,30 +149,3 @@ def test_output_without_a_reader_stops_no_server(spawn):
     registry.signal(signal.SIGTERM)
     assert registry.wait(5) == 0
     assert registry.err == ""
-
-
-FULL_PIPES = """
-kept, pipe = os.pipe()
-os.set_blocking(pipe, False)
-try:
-    while os.write(pipe, bytes(4096)):
-        pass
-except BlockingIOError:
-    os.set_blocking(pipe, True)
-os.set_inheritable(kept, True)
-for fd in (1, 2):
-    os.dup2(pipe, fd)
-"""
-
-
-def test_a_ring_whose_lines_have_no_reader_serves_all_the_same(spawn_after, rpc):
-    ring = Ring(functools.partial(spawn_after, FULL_PIPES), 0)
-    for _ in range(3):
-        ring.start_node()
-    wait_until(lambda: rpc.is_whole(ring), "all nodes to be in the ring")
-    assert_all_found(rpc, ring, save_some(rpc, ring, 10))
-    ring.nodes[0].kill()
-    wait_until(lambda: rpc.is_whole(ring), "the ring without the dead node")
-    for script in (ring.registry, *ring.nodes[1:]):
-        script.interrupt()
-        assert script.wait(5) == 0

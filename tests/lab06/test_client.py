@@ -170,7 +170,7 @@ def test_a_server_has_2_s_for_an_answer_and_4_s_for_a_commit(monkeypatch, capsys
     module, timeouts = load(ROOT / "lab06_raft/client.py"), []
     client = module.Client()
     monkeypatch.setattr(module, "time", VirtualTime())
-    monkeypatch.setattr(rpc, "insist", answer)
+    monkeypatch.setattr(module.contact, "insist", answer)
     for line in ("connect 127.0.0.1 1", "suspend 1", "setval a 1"):
         client.onecmd(line)
     assert timeouts == [2.0, 4.0]

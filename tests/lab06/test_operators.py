@@ -108,9 +108,11 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     await_catch_up(other)
     stop(ours, 0, 1, 2)
     move(ours, 0, other.ports[0])
+    other.servers[0].pause()  # With other ids, it would make our servers exit while they are new.
     ours.start(1)
     ours.start(2)
-    wait_until(lambda: ours.answers(1) and ours.answers(2))
+    ours.write("key", "value", through=[1, 2])
+    other.servers[0].resume()
     code, lines = status(ours, 1)
     assert code == 1 and ["another cluster" in line for line in lines] == [True, False, False]
 
