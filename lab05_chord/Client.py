@@ -63,8 +63,6 @@ class Client(pipeline.Shell):
         except grpc.RpcError as error:
             self.fail(describe(error, self.address))
             self.open(self.address, is_registry=bool(self.registry))  # the old one may be dead
-        except UnicodeEncodeError:
-            self.fail("That is not valid Unicode")
         return False
 
     def do_connect(self, text: str) -> None:

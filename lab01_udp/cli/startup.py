@@ -63,10 +63,9 @@ def run(main: Callable[[], int], interrupted: str = "") -> NoReturn:
     gc.freeze()  # The modules stay to the end, so the garbage collector need not visit them.
     try:
         on_stop(interrupt)
-        status = main()
+        os._exit(main())  # sys.exit() would wait for threads that compute, or wait for a peer.
     except KeyboardInterrupt:
-        status = complain(interrupted, 130) if interrupted else 0
-    os._exit(status)  # sys.exit() would wait for threads that still compute, or wait for a peer.
+        os._exit(complain(interrupted, 130) if interrupted else 0)
 
 
 def on_stop(act: Callable[[], object]) -> None:

@@ -45,7 +45,7 @@ def chord(*arguments: str) -> int:
         return "done"
 
     take_lines(Node.Servicer, operate)
-    return Node.main(list(arguments))
+    return Node.cli.run(lambda: Node.main(list(arguments)))
 
 
 def raft(*arguments: str) -> int:
@@ -66,7 +66,7 @@ def raft(*arguments: str) -> int:
         return f"in {time.perf_counter() - begun:.6f} s" if is_done else "not the leader"
 
     take_lines(server.RaftServicer, write)
-    return server.main(list(arguments))
+    return server.cli.run(lambda: server.main(list(arguments)))
 
 
 if __name__ == "__main__":

@@ -18,4 +18,4 @@ if snapshot_after == "0":
 
 import server  # noqa: E402
 
-sys.exit(server.main([node_id, *options]))
+server.cli.run(lambda: server.main([node_id, *options]))

@@ -35,4 +35,4 @@ if __name__ == "__main__":
     storage.Disk.save = slow_save
     limits = Limits(snapshot_after=int(read("snapshot_after", Limits().snapshot_after)))
     server.Raft = functools.partial(server.Raft, limits=limits)
-    sys.exit(server.main())
+    server.cli.run(server.main)
