@@ -245,7 +245,9 @@ def library_thread() -> LibraryThread:
         of_parents = [thread for other, thread in _by_process.copy().items() if other != pid]
         if any(thread.is_in_use for thread in of_parents):
             raise RuntimeError(_FORKED)
-        _by_process.setdefault(pid, LibraryThread())
+        new_thread = LibraryThread()
+        if _by_process.setdefault(pid, new_thread) is not new_thread:  # Another caller was faster.
+            new_thread.close()
     return _by_process[pid]
 
 
