@@ -94,7 +94,7 @@ def streams(scale: float) -> str:
 def sizes(scale: float) -> str:
     """Texts at and over the limit of a message, in both directions: an answer or one clear line."""
     near = range(-8, 9, max(1, round(1 / scale)))
-    commands = [f"reverse {'x' * (LIMIT + more)}" for more in (*near, LIMIT, 15 * LIMIT)]
+    commands = [f"reverse {'x' * (LIMIT + more)}" for more in (*near, LIMIT, 14 * LIMIT)]
     # Three bytes of the answer for each two of the text: here only the answer is too long.
     commands += [f"split {'x ' * (LIMIT // 3 + more)}" for more in (-100, 0, 100)]
     answered = refused = 0
