@@ -31,4 +31,6 @@ def pytest_configure(config: pytest.Config) -> None:
         if has_own_package:
             # In no other mode can two packages have the same name.
             config.option.importmode = "importlib"
-        config.args[:0] = tests_of(folder)
+        # Lab by lab: ours unload the last lab's modules, so users' files may share a name.
+        position = config.args.index(argument)
+        config.args[position:position] = tests_of(folder)
