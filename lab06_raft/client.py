@@ -19,8 +19,7 @@ from cli import pipeline, shell
 from network import contact, proto_stubs, rpc
 from network.rpc import grpc
 from raft_client import AsyncClient, OutcomeUnknown
-from raft_client.contract import HAS_TO_WAIT
-from raft_client.leader import TUNNEL_ADVICE, has_to_wait
+from raft_client.leader import is_put_off
 from raft_client.status import ServerStatus
 
 with proto_stubs.up_to_date("raft.proto"):
@@ -28,6 +27,7 @@ with proto_stubs.up_to_date("raft.proto"):
     import raft_pb2_grpc as services
 
 ANSWER_TIMEOUT = 2.0  # s for a server to answer
+GETVAL_TIMEOUT = 3.0  # s; a distant leader has to ask a majority first
 SETVAL_TIMEOUT = 4.0  # s; a server gives up on a majority after 2.4
 _PIPELINE_TIMEOUT = 10.0  # s; many such clients at once may overload a cluster
 _MAX_BEGUN = 10_000  # keys that --pipeline remembers
@@ -118,14 +118,20 @@ class Client(pipeline.Shell):
             self.fail("usage: getval KEY")
         elif self.pipeline and self.target:
             self._begin("get", *words)
-        elif reply := self.call("GetVal", messages.GetValRequest(key=words[0])):
+        elif reply := self.call("GetVal", messages.GetValRequest(key=words[0]), GETVAL_TIMEOUT):
             self.show(cli.printable(reply.value) if reply.success else "None")
-            if reply.asked_as_leader and not reply.confirmed:
-                self.failed = True
-                cli.complain(
+            if reply.wait:
+                self._warn(f"the value may be stale: {reply.wait}")
+            elif reply.asked_as_leader and not reply.confirmed:
+                self._warn(
                     f"the value may be stale: no majority has confirmed that {self.target}"
                     " still leads; ask again, or ask another server"
                 )
+
+    def _warn(self, line: str) -> None:
+        """Say on stderr what is wrong with an answer that is printed all the same."""
+        self.failed = True
+        cli.complain(cli.printable(line))
 
     def do_cas(self, line: str) -> None:
         words = line.split()
@@ -162,12 +168,23 @@ class Client(pipeline.Shell):
             self.fail(_NOT_CONNECTED)
         else:
             try:
-                values = self._submit("list", *words).result()
+                values = self._list(*words)
             except (ConnectionError, ValueError) as error:
                 self.fail(cli.printable(f"Cannot list: {error}"))
                 return
             for key, value in values.items():
                 self.show(cli.printable(f"{key} {value}"))
+
+    def _list(self, prefix: str = "") -> dict[str, str]:
+        """Return the cluster's values, or the connected server's if no leader confirms them."""
+        try:
+            return self._submit("list", prefix).result()
+        except ConnectionError as error:
+            own_values = self._submit("list_at", self.target, prefix)
+            if own_values.exception():
+                raise
+            self._warn(f"these are the values of {self.target} alone, and may be stale: {error}")
+            return own_values.result()
 
     def do_status(self, line: str) -> None:
         if line or self.target is None:
@@ -211,10 +228,11 @@ class Client(pipeline.Shell):
             self.show(without_value if value is None else cli.printable(value))
 
     def _why_failed(self, error: Exception) -> str:
-        """Return the line for an error of the library, which names gRPC's last status."""
-        if TUNNEL_ADVICE in str(error) or HAS_TO_WAIT in str(error):
+        """Return the line for an error of the library, whose cause is the last call that failed."""
+        cause = error.__cause__
+        if not isinstance(cause, grpc.RpcError) or is_put_off(cause):
             return cli.printable(str(error))
-        if grpc.StatusCode.UNIMPLEMENTED.name in str(error):
+        if cause.code() is grpc.StatusCode.UNIMPLEMENTED:
             return rpc.lacks_call(self.target, "raft.proto")
         return f"The server {self.target} is unavailable"
 
@@ -232,7 +250,7 @@ class Client(pipeline.Shell):
                 return self.attempt(method, request, deadline)
             except grpc.RpcError as error:
                 errors.append(error)
-                if error.code() is not grpc.StatusCode.UNAVAILABLE or has_to_wait(error):
+                if error.code() is not grpc.StatusCode.UNAVAILABLE or is_put_off(error):
                     break
         is_swap, code = method in ("CompareAndSet", "Delete"), errors[-1].code()
         if is_swap and any(map(_may_have_run, errors)):
@@ -241,7 +259,7 @@ class Client(pipeline.Shell):
             self.fail(rpc.lacks_call(self.target, "raft.proto"))
         elif code in REFUSALS:
             self.fail(cli.printable(errors[-1].details()))
-        elif has_to_wait(errors[-1]):
+        elif is_put_off(errors[-1]):
             self.fail("False" if method == "SetVal" else f"The server {self.target} is unavailable")
             cli.complain(cli.printable(errors[-1].details()))
         else:
@@ -263,7 +281,7 @@ class Client(pipeline.Shell):
 def _may_have_run(error: grpc.RpcError) -> bool:
     """Tell whether a server may have carried out a failed call; only gRPC's text shows that."""
     was_not_sent = any(it in (error.details() or "") for it in ("failed to connect", "resol"))
-    is_refused = has_to_wait(error) or error.code() in (*REFUSALS, grpc.StatusCode.UNIMPLEMENTED)
+    is_refused = is_put_off(error) or error.code() in (*REFUSALS, grpc.StatusCode.UNIMPLEMENTED)
     return not (was_not_sent or is_refused)
 
 
@@ -274,7 +292,8 @@ def _describe(server: ServerStatus) -> str:
     if not server.answers:
         return f"{name} does not answer"
     progress = "follows no leader" if server.behind is None else f"{server.behind} behind"
-    return f"{name} {server.role}, term {server.term}, {progress}"
+    role = "caretaker" if server.is_caretaker else server.role
+    return f"{name} {role}, term {server.term}, {progress}"
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:

@@ -23,7 +23,7 @@ import contextlib
 import itertools
 import logging
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable
 from typing import Any, NoReturn
 
 import grpc
@@ -31,6 +31,7 @@ from google.protobuf import message_factory
 from google.protobuf.descriptor import FileDescriptor, MethodDescriptor
 
 type Message = Any  # of a .proto, whose classes exist only at run time
+type Metadata = Iterable[Any]  # pairs of a key and a value
 type Timeout = float | Callable[[], float]  # s; a function is asked again when they are over
 
 LARGE_REQUEST = 8_000  # bytes; a larger one would hold up the calls behind it on a slow link
@@ -54,9 +55,12 @@ def path_of(method: MethodDescriptor) -> str:
     return f"/{method.containing_service.full_name}/{method.name}"
 
 
-def failure(code: grpc.StatusCode, details: str) -> grpc.aio.AioRpcError:
+def failure(
+    code: grpc.StatusCode, details: str, trailing_metadata: Metadata = ()
+) -> grpc.aio.AioRpcError:
     """Return the exception with which a unary call would fail."""
-    return grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details)
+    trailers = grpc.aio.Metadata(*trailing_metadata)
+    return grpc.aio.AioRpcError(code, grpc.aio.Metadata(), trailers, details)
 
 
 def _seconds(timeout: Timeout) -> float:
@@ -176,7 +180,7 @@ class Stream:
         finally:
             self._opening -= 1
         if not (self._is_open or self.is_missing):
-            raise _copy(self._error)
+            raise copy_of(self._error)
 
     async def close(self) -> None:
         """End the stream; its calls fail as UNAVAILABLE."""
@@ -207,7 +211,8 @@ class Stream:
         if reply.HasField(method):
             return getattr(reply, method)
         if not reply.large:
-            raise failure(_CODES.get(reply.code, grpc.StatusCode.UNKNOWN), reply.details)
+            code = _CODES.get(reply.code, grpc.StatusCode.UNKNOWN)
+            raise failure(code, reply.details, reply.trailing_metadata.items())
         return await alone(reply.large)
 
     async def _send(self, method: str, request: Message, size: int, timeout: Timeout) -> Message:
@@ -267,11 +272,11 @@ class Stream:
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
             self._missing_until = time.monotonic() + RECHECK_INTERVAL
         self._task = None
-        self._error = _copy(error)
+        self._error = copy_of(error)
         self._greeted.set()
         for waiting in self._waiting.values():
             if not waiting.done():
-                waiting.set_exception(_copy(error))
+                waiting.set_exception(copy_of(error))
 
     async def _write(self, stream: Any) -> None:
         # If a write fails, the stream has ended, and the next read says why.
@@ -289,9 +294,9 @@ class Stream:
             self._task.cancel()
 
 
-def _copy(error: grpc.aio.AioRpcError) -> grpc.aio.AioRpcError:
+def copy_of(error: grpc.aio.AioRpcError) -> grpc.aio.AioRpcError:
     """Return a copy of an error: one that many callers raise would collect all their tracebacks."""
-    return failure(error.code(), error.details() or "")
+    return failure(error.code(), error.details() or "", error.trailing_metadata() or ())
 
 
 # --- the server's side ---
@@ -329,7 +334,7 @@ def is_streamed(context: object) -> bool:
 
 
 class _Aborted(Exception):
-    """A method has refused its call; the arguments are the status code and the details."""
+    """A method has refused its call; the arguments are those of `abort`."""
 
 
 class _ServerStream:
@@ -348,8 +353,10 @@ class _ServerStream:
         self._sent = asyncio.Event()
         self.peer = context.peer
 
-    async def abort(self, code: grpc.StatusCode, details: str = "") -> NoReturn:
-        raise _Aborted(code, details)
+    async def abort(
+        self, code: grpc.StatusCode, details: str = "", trailing_metadata: Metadata = ()
+    ) -> NoReturn:
+        raise _Aborted(code, details, dict(trailing_metadata))
 
     async def run(
         self, batches: AsyncIterator[Message], paced: Collection[str], turn: asyncio.Lock
@@ -407,9 +414,9 @@ class _ServerStream:
             else:
                 fields = {method: reply}
         except _Aborted as error:
-            code, details = error.args
+            code, details, metadata = error.args
             size = len(details)
-            fields = {"code": code.value[0], "details": details}
+            fields = {"code": code.value[0], "details": details, "trailing_metadata": metadata}
         except Exception as error:
             _log.exception(
                 "one call of a batch has failed because of a bug; its caller gets the status"

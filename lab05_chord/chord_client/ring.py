@@ -172,7 +172,8 @@ class _Operation:
         if not self._connections.is_closed:
             ring.refresh()
         await attempts.pause()
-        attempts.problem = ring.problem or attempts.problem
+        if ring.problem:
+            attempts.note_problem(ring.problem)
         return None
 
     async def _ask(self, address: str, attempts: Attempts) -> Message:
@@ -222,7 +223,7 @@ class _Operation:
             raise
         if outcome.status == NEXT or outcome.untouched:
             attempts.may_be_done = not request.fresh
-        attempts.problem = f"{address}: it cannot serve the key now"
+        attempts.note_problem(f"{address}: it cannot serve the key now")
         return outcome
 
     def _is_from_another_node(self, address: str, outcome: Message) -> bool:

@@ -4,9 +4,9 @@ Elections are Raft's: every server votes, and a majority makes a leader. But the
 write that a voter has forgotten (memories.py). So it appends entries only if its election shows:
   1. A majority that remembers has voted for it, as in Raft. Or:
   2. Every peer is gone, or has answered and has no better log. Or:
-  3. It has waited for the silent peers in vain, and has heard of no commit. That is what a first
-     start looks like while a machine is off. A majority that has restarted looks the same, so the
-     winner begins a new history.
+  3. It has waited for the silent peers in vain, has heard of no commit, and none of them shows that
+     it lives (network/checked_link.py). That is what a first start looks like while a machine is
+     off. A majority that has restarted looks the same, so the winner begins a new history.
 
 The replies that show this may come just after the deciding vote. So the election lasts until its
 calls have timed out, and an ordinary first start needs no second term.
@@ -17,18 +17,16 @@ leader, so once the election is over, it never writes in this term. It resigns w
 hold in a new election.
 """
 
-import math
-from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from .memories import Memories
-from .memory_reports import History, Report
+from .memory_reports import Report
 from .protocol import Call, RequestVoteReply, RequestVoteRequest
 from .raft import Raft, Role
-from .timer import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL
+from .timer import CALL_TIMEOUT, HEARTBEAT_INTERVAL
 
-FIRST_START_WAIT = 2.5  # s from the first caretaker until rule 3 applies, if no leader writes
-_ELECTION_TIME = ELECTION_TIMEOUT_RANGE[1] + HEARTBEAT_INTERVAL  # s until its calls have ended
+FIRST_START_WAIT = 3.5  # s from the first caretaker until rule 3 applies, if no leader writes
+_ELECTION_TIME = CALL_TIMEOUT + HEARTBEAT_INTERVAL  # s until its calls have ended
 
 
 @dataclass
@@ -42,25 +40,21 @@ class _Election:
 
 
 class Caretaker:
-    """Follows the elections of one server, and lets it write or resign when it has won.
+    """Follows the elections of one server, and lets it write or resign when it has won."""
 
-    Args:
-        raft: the core. time_of_day: in microseconds; it names a history.
-    """
-
-    def __init__(self, raft: Raft, memories: Memories, time_of_day: Callable[[], int]) -> None:
+    def __init__(self, raft: Raft, memories: Memories) -> None:
         raft.wins_as_caretaker = True
         self._raft = raft
         self._memories = memories
-        self._time_of_day = time_of_day
+        self._living: set[int] = set()
         self._election: _Election | None = None  # the latest, until it is over
-        self._waits_since = math.inf
 
-    def tick(self, now: float) -> None:
-        """Do as Raft.tick."""
+    def tick(self, now: float, living: set[int]) -> None:
+        """Do as Guard.tick."""
         raft = self._raft
-        if raft.is_caretaker:
-            self.note_wait(now)
+        self._living = living
+        if raft.role is Role.CARETAKER:
+            self._memories.note_wait(now)
             self._end_election_if_due(now)
             self._resign_if_useful(now)
         stands = raft.role is Role.FOLLOWER and now >= raft.deadline
@@ -68,15 +62,6 @@ class Caretaker:
         if stands:
             self._election = _Election(raft.current_term, now, rivals=set(raft.peers))
         self.begin_writing_if_safe(now)
-
-    def note_wait(self, now: float) -> None:
-        """Note that this server is a caretaker, or follows one. Any of them may win next."""
-        self._waits_since = min(self._waits_since, now)
-
-    def end_wait(self) -> None:
-        """Note that this server writes, or follows one that does. A later wait begins anew."""
-        self._waits_since = math.inf
-        self._memories.end_wait()
 
     # The election
 
@@ -99,7 +84,7 @@ class Caretaker:
 
     def begin_writing_if_safe(self, now: float) -> None:
         election = self._election
-        if not (self._raft.is_caretaker and election):
+        if self._raft.role is not Role.CARETAKER or not election:
             return
         if self._are_majority(election.remembering_voters) or not election.rivals:
             self._begin_writing(now, is_new_history=not self._memories.history.name)
@@ -108,13 +93,7 @@ class Caretaker:
             self._begin_writing(now, is_new_history=True)
 
     def _begin_writing(self, now: float, is_new_history: bool) -> None:
-        memories = self._memories
-        if is_new_history:
-            # Later than the old one, even if this machine's clock is behind.
-            name = max(self._time_of_day(), memories.history.name + 1)
-            memories.join(History(name=name))
-        memories.remembers = True
-        self.end_wait()
+        self._memories.note_writing(is_new_history)
         self._raft.begin_writing(now)
 
     def _end_election_if_due(self, now: float) -> None:
@@ -131,7 +110,7 @@ class Caretaker:
         voters = memories.remembering_peers - memories.silent
         if self._are_majority(voters) or not memories.silent or self._is_first_start(now):
             self._raft.resign(now)
-        elif memories.knows_of_commit:
+        elif not self._may_be_new():
             memories.warn_of_wait(now)
 
     # The rules
@@ -142,5 +121,10 @@ class Caretaker:
 
     def _is_first_start(self, began: float) -> bool:
         """Tell whether rule 3 holds for an election that began at this time."""
-        has_waited = began >= self._waits_since + FIRST_START_WAIT
-        return has_waited and not self._memories.knows_of_commit
+        has_waited = began >= self._memories.waits_since + FIRST_START_WAIT
+        return has_waited and self._may_be_new()
+
+    def _may_be_new(self) -> bool:
+        """Tell whether nothing shows that the cluster has run before."""
+        is_any_living = not self._living.isdisjoint(self._memories.silent)
+        return not (self._memories.knows_of_commit or is_any_living)

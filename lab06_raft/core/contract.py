@@ -7,6 +7,6 @@ PAGE_SIZE = 32_000  # bytes after which a page of a listing ends
 
 NEEDS_UPGRADE = "this command needs an upgrade of all servers"
 UNKNOWN_COMMAND = f"{NEEDS_UPGRADE}: this one is older, or has another .proto"
-NOT_ANSWERED = ", or has not answered yet"  # By these words, clients know to retry a refusal.
-# So begins the reason of an UNAVAILABLE from a server that runs. The command has had no effect.
-HAS_TO_WAIT = "try again later"
+# In the trailing metadata of a failed call: a running server has put the command off. It has had no
+# effect, and a retry may succeed.
+PUT_OFF = "raft-put-off", "1"

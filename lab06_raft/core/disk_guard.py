@@ -156,7 +156,7 @@ class DiskGuard:
     def begin_writing_if_safe(self, now: float) -> None:
         """Do nothing: with disks, every winner writes at once."""
 
-    def tick(self, now: float) -> None:
+    def tick(self, now: float, living: set[int]) -> None:
         """Do as Raft.tick; but while recovering, ask for terms in place of an election."""
         if not self.is_recovering:
             self._raft.tick(now)

@@ -69,8 +69,8 @@ class Guard(Protocol):
     def start(self) -> None:
         """Apply what is known to be committed."""
 
-    def tick(self, now: float) -> None:
-        """Do as Raft.tick, as far as this server may."""
+    def tick(self, now: float, living: set[int]) -> None:
+        """Do as Raft.tick, as far as this server may; the `living` peers show signs of life."""
 
     def reconcile_request(self, request: Request, headers: Headers, now: float) -> None:
         """Compare the sender's data with this server's, and act on a difference.

@@ -16,8 +16,10 @@ A plain solution reports nothing. It counts as one that remembers, and so does a
 one, since waiting would make such a cluster no safer.
 """
 
+import math
 from collections.abc import Callable
 
+from .guard import LeaderRequest, has_caught_up, has_committed_as_leader
 from .memory_reports import PLAIN, History, Report
 from .raft import Raft
 
@@ -38,19 +40,19 @@ _STARTING_OVER = (
 
 
 class Memories:
-    """The state that memory_guard.py and caretaker.py share.
+    """The state that memory_guard.py and caretaker.py read. Only its own methods change it."""
 
-    Args:
-        raft: the core. warn: prints a line.
-    """
-
-    def __init__(self, raft: Raft, warn: Callable[[str], None]) -> None:
+    def __init__(
+        self, raft: Raft, time_of_day: Callable[[], int], warn: Callable[[str], None]
+    ) -> None:
         self._raft = raft
+        self._time_of_day = time_of_day
         self._warn = warn
         self.remembers = False
         self.has_caught_up = False  # see guard.py
         self.remembering_peers: set[int] = set()  # by their latest reports in this history
         self.silent = set(raft.peers)  # not heard in this history, or not since a call has failed
+        self.waits_since = math.inf  # when it first was a caretaker, or followed one
         self._history = History()  # as it was when this server joined it
         self._knows_of_commit = False
         self._warn_at: float | None = None  # while it waits for silent peers
@@ -76,7 +78,32 @@ class Memories:
     def is_of_other_history(self, report: Report) -> bool:
         return report.history.name not in (0, self._history.name)
 
+    def has_voted_for(self, request: LeaderRequest) -> bool:
+        """Tell whether that leader was elected after this start, and so knew every earlier term."""
+        return (self._raft.current_term, self._raft.voted_for) == (request.term, request.leader_id)
+
     # Changes
+
+    def note_copied(self, request: LeaderRequest) -> None:
+        """Note that the core has answered the leader of its term, which is no caretaker."""
+        self._end_wait()
+        if self.has_caught_up:
+            return
+        has_first_entry = self.has_voted_for(request) and self._raft.log.last_term == request.term
+        self.has_caught_up = has_caught_up(self._raft, request)
+        self.remembers |= has_first_entry or self.has_caught_up
+
+    def note_writing(self, is_new_history: bool) -> None:
+        """Note that this server begins to write as the leader."""
+        self._end_wait()
+        if is_new_history:
+            # Later than the old one, even if this machine's clock is behind.
+            name = max(self._time_of_day(), self._history.name + 1)
+            self.join(History(name=name))
+        self.remembers = True
+
+    def note_own_commits(self) -> None:
+        self.has_caught_up |= has_committed_as_leader(self._raft)
 
     def reconcile(self, peer: int, report: Report, now: float) -> None:
         """Take in a peer's report; if its history is the greater one, start over in that."""
@@ -120,7 +147,11 @@ class Memories:
         else:
             self.silent.add(peer)
 
-    # Saying for which peers this server waits
+    # The wait for silent peers
+
+    def note_wait(self, now: float) -> None:
+        """Note that this server is a caretaker, or follows one. Any of them may win next."""
+        self.waits_since = min(self.waits_since, now)
 
     def silent_servers(self) -> str:
         return " and ".join(f"server {peer}" for peer in sorted(self.silent))
@@ -137,5 +168,6 @@ class Memories:
         if self.silent:
             self._warn(_NEW_HISTORY.format(servers=self.silent_servers()))
 
-    def end_wait(self) -> None:
+    def _end_wait(self) -> None:
+        self.waits_since = math.inf
         self._warn_at = None

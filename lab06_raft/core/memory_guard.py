@@ -16,9 +16,9 @@ from collections.abc import Callable
 
 from . import histories
 from .caretaker import Caretaker
-from .guard import LeaderRequest, has_caught_up, has_committed_as_leader
+from .guard import LeaderRequest
 from .memories import Memories
-from .memory_reports import PLAIN, Report, decode_report, encode_report
+from .memory_reports import Report
 from .protocol import Call, Headers, Reply, Request, RequestVoteReply, RequestVoteRequest, Unsaved
 from .raft import Raft, Role
 
@@ -42,9 +42,9 @@ class MemoryGuard:
         self, raft: Raft, time_of_day: Callable[[], int], warn: Callable[[str], None]
     ) -> None:
         self._raft = raft
-        self._memories = Memories(raft, warn)
-        self._caretaker = Caretaker(raft, self._memories, time_of_day)
-        self._caretaker_term: int | None = None  # if the latest heartbeat was a caretaker's
+        self._memories = Memories(raft, time_of_day, warn)
+        self._caretaker = Caretaker(raft, self._memories)
+        self._awaited = ""  # the servers that a caretaker's latest heartbeat has named
 
     # Questions
 
@@ -54,7 +54,7 @@ class MemoryGuard:
 
     @property
     def is_recovering(self) -> bool:
-        if self.has_caught_up or self._raft.role is Role.LEADER:
+        if self.has_caught_up or self._raft.role.leads:
             return False
         return self._memories.knows_of_commit or self._raft.leader_id is not None
 
@@ -63,39 +63,34 @@ class MemoryGuard:
         raft = self._raft
         if raft.leadership and not (self._memories.knows_of_commit or self.has_caught_up):
             return _FIRST_COMMIT
-        follows_caretaker = raft.leader_id is not None and raft.current_term == self._caretaker_term
-        if not (raft.is_caretaker or follows_caretaker):
+        if raft.leader_id is None or raft.leader_role is Role.LEADER:
             return ""
-        servers = self._memories.silent_servers() if raft.is_caretaker else ""
+        servers = self._memories.silent_servers() if raft.role.leads else self._awaited
         return _LEADER_WAITS.format(id=raft.leader_id, servers=servers or "a silent server")
 
     def headers(self, request: Request | None) -> Headers:
-        memory = encode_report(self._memories.own_report())
-        return Headers(digest=histories.digest(self._raft.log, request), memory=memory)
+        digest = histories.digest(self._raft.log, request)
+        awaited = self._memories.silent_servers() if self._raft.role is Role.CARETAKER else ""
+        return Headers(digest=digest, memory=self._memories.own_report(), awaited=awaited)
 
     def admits_request(self, request: Request, headers: Headers) -> bool:
         if isinstance(request, RequestVoteRequest):
             return True  # The report in the reply tells the candidate what the vote is worth.
         if request.term < self._raft.current_term:
             return True  # The core refuses it, and tells the term.
-        leader = decode_report(headers.memory)
-        if self._is_outdone(leader, request):
+        if self._is_outdone(headers.memory, request):
             return False
-        if self._memories.remembers or _is_caretaker(leader, request):
+        if self._memories.remembers or request.is_caretaker:
             return True
-        return self._has_voted_for(request) or self._knows_terms()
+        return self._memories.has_voted_for(request) or self._knows_terms()
 
     def admits_reply(self, call: Call, headers: Headers) -> bool:
         return True
 
     def _is_outdone(self, leader: Report, request: LeaderRequest) -> bool:
         """Tell whether this server, having reconciled a request, has more than its leader."""
-        has_worse_log = _is_caretaker(leader, request) and leader.log_end < self._memories.log_end
+        has_worse_log = request.is_caretaker and leader.log_end < self._memories.log_end
         return has_worse_log or self._memories.is_of_other_history(leader)
-
-    def _has_voted_for(self, request: LeaderRequest) -> bool:
-        """Tell whether that leader was elected after this start, and so knew every earlier term."""
-        return (self._raft.current_term, self._raft.voted_for) == (request.term, request.leader_id)
 
     def _knows_terms(self) -> bool:
         """Tell whether enough peers have told their terms."""
@@ -109,7 +104,7 @@ class MemoryGuard:
 
     def reconcile_request(self, request: Request, headers: Headers, now: float) -> None:
         raft = self._raft
-        sender = decode_report(headers.memory)
+        sender = headers.memory
         if isinstance(request, RequestVoteRequest):
             self._memories.reconcile(request.candidate_id, sender, now)
             return
@@ -122,45 +117,36 @@ class MemoryGuard:
             self._memories.reconcile(request.leader_id, sender, now)
 
     def note_answered(self, request: Request, headers: Headers, now: float) -> None:
-        raft = self._raft
-        if isinstance(request, RequestVoteRequest) or request.term != raft.current_term:
+        if isinstance(request, RequestVoteRequest) or request.term != self._raft.current_term:
             return
-        if _is_caretaker(decode_report(headers.memory), request):
-            self._caretaker_term = request.term
-            self._caretaker.note_wait(now)
-            return
-        self._caretaker_term = None
-        self._caretaker.end_wait()
-        memories = self._memories
-        if not memories.has_caught_up:
-            has_first_entry = self._has_voted_for(request) and raft.log.last_term == request.term
-            memories.has_caught_up = has_caught_up(raft, request)
-            memories.remembers |= has_first_entry or memories.has_caught_up
+        if request.is_caretaker:
+            self._awaited = headers.awaited
+            self._memories.note_wait(now)
+        else:
+            self._memories.note_copied(request)
 
     def turn_away(self, request: Request, headers: Headers, now: float) -> None:
         """Follow a leader whose entries have to wait, and ask the peers for their terms."""
         raft = self._raft
         assert not isinstance(request, RequestVoteRequest)  # All of these are admitted.
         raft.observe(request.term, now)
-        leader = decode_report(headers.memory)
-        if self._memories.is_of_other_history(leader):
+        if self._memories.is_of_other_history(headers.memory):
             raft.ask_for_terms([request.leader_id])  # The report with it makes that start over.
-        elif not self._is_outdone(leader, request):
+        elif not self._is_outdone(headers.memory, request):
             raft.follow(request, now)
             raft.ask_for_terms(self._peers_to_ask())
             self._memories.warn_of_wait(now)
 
     # This server's own calls
 
-    def tick(self, now: float) -> None:
-        self._caretaker.tick(now)
-        self._memories.has_caught_up |= has_committed_as_leader(self._raft)
+    def tick(self, now: float, living: set[int]) -> None:
+        self._caretaker.tick(now, living)
+        self._memories.note_own_commits()
 
     def reconcile_reply(self, call: Call, reply: Reply, headers: Headers, now: float) -> None:
-        report = decode_report(headers.memory)
-        self._memories.reconcile(call.peer, report, now)
+        self._memories.reconcile(call.peer, headers.memory, now)
         if isinstance(reply, RequestVoteReply):
-            self._caretaker.note_reply(call, reply, report)
+            self._caretaker.note_reply(call, reply, headers.memory)
 
     def note_failure(self, call: Call, is_refused: bool) -> None:
         self._memories.note_failure(call.peer, is_refused)
@@ -180,9 +166,3 @@ class MemoryGuard:
 
     def add_record(self, unsaved: Unsaved) -> Unsaved:
         return unsaved
-
-
-def _is_caretaker(leader: Report, request: LeaderRequest) -> bool:
-    """A leader that writes has an entry of its own term: the no-op."""
-    last_term, _ = leader.log_end
-    return leader is not PLAIN and last_term < request.term

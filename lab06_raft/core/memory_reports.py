@@ -29,15 +29,19 @@ PLAIN = Report(True, False, History(), (0, 0))  # stands for a plain solution, w
 
 
 def encode_report(report: Report) -> bytes:
+    if report is PLAIN:
+        return b""
     numbers = report.remembers, report.knows_of_commit, *report.history, *report.log_end
     return b"%d %d %d %d %d %d" % numbers
 
 
 def decode_report(memory: bytes) -> Report:
-    """Undo `encode_report`; return PLAIN for anything else."""
+    """Undo `encode_report`; raise ValueError for anything else."""
+    if not memory:
+        return PLAIN
     match = _REPORT.fullmatch(memory)
     if not match:
-        return PLAIN
+        raise ValueError("the report of the sender's memory is unreadable")
     remembers, knows_of_commit, has_write, name, last_term, last_index = map(int, match.groups())
     history = History(bool(has_write), name)
     return Report(bool(remembers), bool(knows_of_commit), history, (last_term, last_index))

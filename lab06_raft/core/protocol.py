@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .commands import Entry
+from .memory_reports import PLAIN, Report
 
 _ID = re.compile(r"([0-9]{1,9}):([0-9a-f]{1,8})")
 _VERSION = re.compile(r"\b([0-9]{1,9})(?::([0-9]{1,9}))?\b")
@@ -24,6 +25,7 @@ class RequestVoteRequest(NamedTuple):
     candidate_id: int
     last_log_index: int
     last_log_term: int
+    round_trip: float = 0.0  # s that the candidate expects to wait for a majority, see timer.py
 
     @property
     def is_question(self) -> bool:
@@ -43,6 +45,7 @@ class AppendEntriesRequest(NamedTuple):
     prev_log_term: int
     entries: tuple[Entry, ...]
     leader_commit: int
+    is_caretaker: bool = False  # the sender's role, see caretaker.py
 
 
 class AppendEntriesReply(NamedTuple):
@@ -64,6 +67,11 @@ class InstallSnapshotRequest(NamedTuple):
     sessions: tuple[tuple[int, int] | tuple[int, int, bytes], ...]
     done: bool
 
+    @property
+    def is_caretaker(self) -> bool:
+        """Only a leader sends snapshots."""
+        return False
+
 
 class InstallSnapshotReply(NamedTuple):
     term: int
@@ -80,7 +88,8 @@ class Headers(NamedTuple):
 
     directories: str = ""  # the ids of the data directories, see disk_guard.py
     digest: str = ""  # of the entry that a request continues, see histories.py
-    memory: bytes = b""  # what a sender without a data directory has, see memory_reports.py
+    memory: Report = PLAIN  # what a sender without a data directory has, see memory_reports.py
+    awaited: str = ""  # the servers that a caretaker waits for, in words for its followers' clients
     versions: str = ""  # all that the sender knows, see versions.py
     older: str = ""  # those of a leader's older followers, likewise
 

@@ -23,7 +23,7 @@ The rules that make it safe:
     all entries before it (leader.py, §5.4.2); a committed entry is never lost, and all servers
     apply it in log order.
 They assume that no server forgets its vote or its log. guard.py deals with those that do. It may
-let a winner lead as a caretaker, which adds nothing to the log (caretaker.py).
+keep a winner in a fourth role, as a CARETAKER, which adds nothing to the log (caretaker.py).
 
 How to drive it (serving/node.py does):
   1. Call a receiver when a message arrives, and `tick` at `deadline`. Times are in seconds.
@@ -62,6 +62,12 @@ class Role(enum.Enum):
     FOLLOWER = "follower"
     CANDIDATE = "candidate"
     LEADER = "leader"
+    CARETAKER = "caretaker"  # a winner that sends heartbeats, but takes no commands
+
+    @property
+    def leads(self) -> bool:
+        """Whether the server has won its term, and so is what the assignment calls a leader."""
+        return self in (Role.LEADER, Role.CARETAKER)
 
 
 class Raft:
@@ -94,9 +100,10 @@ class Raft:
         # Volatile state. The commit index, which is also the paper's lastApplied, is in `replica`.
         self.role = Role.FOLLOWER
         self.leader_id: int | None = None
+        self.leader_role = Role.LEADER  # of that server: LEADER or CARETAKER
         self.votes: set[int] = set()  # of a candidate
-        self.leadership: Leadership | None = None  # of a leader, unless it is a caretaker
-        self.wins_as_caretaker = False  # Then a leader writes only after `begin_writing`.
+        self.leadership: Leadership | None = None  # of a leader
+        self.wins_as_caretaker = False  # Then only `begin_writing` makes it a leader.
         self._incoming: Incoming | None = None  # of a follower: the snapshot that is being received
         # For the driver.
         self._outbox: list[Call] = []
@@ -114,10 +121,6 @@ class Raft:
     @property
     def values(self) -> dict[str, str]:
         return self.replica.machine.values
-
-    @property
-    def is_caretaker(self) -> bool:
-        return self.role is Role.LEADER and not self.leadership
 
     # For the driver: what to send, what to save
 
@@ -158,8 +161,9 @@ class Raft:
             return
         if self.leadership:
             self.leadership.broadcast()
-        elif self.is_caretaker:
-            heartbeat = AppendEntriesRequest(self.current_term, self.node_id, 0, 0, (), 0)
+        elif self.role is Role.CARETAKER:
+            term = self.current_term
+            heartbeat = AppendEntriesRequest(term, self.node_id, 0, 0, (), 0, is_caretaker=True)
             self._outbox += [Call(peer, heartbeat) for peer in self.peers]
         elif self.role is Role.FOLLOWER:
             self._become_candidate(now)
@@ -170,7 +174,13 @@ class Raft:
 
     def restart_timer(self, now: float) -> None:
         """Start the election timeout again, or a leader's time to its next heartbeat."""
-        self.timer.restart(now, leads=self.role is Role.LEADER)
+        round_trip = self._round_trip if self.leader_id is None else 0.0
+        self.timer.restart(now, self.role.leads, round_trip)
+
+    @property
+    def _round_trip(self) -> float:
+        """How long this server has to wait for the votes of a majority."""
+        return self.timer.round_trip_to(self.quorum - 1)
 
     # Receivers of requests
 
@@ -180,7 +190,7 @@ class Raft:
         granted = self._may_vote(request) and self._is_up_to_date(request)
         if granted:
             self.voted_for = request.candidate_id
-            self.restart_timer(now)
+            self.timer.restart(now, round_trip=request.round_trip)
         return RequestVoteReply(self.current_term, granted)
 
     def append_entries(self, request: AppendEntriesRequest, now: float) -> AppendEntriesReply:
@@ -217,6 +227,7 @@ class Raft:
             return False
         self._become_follower(now)  # also a leader: a server may have forgotten its vote
         self.leader_id = request.leader_id
+        self.leader_role = Role.CARETAKER if request.is_caretaker else Role.LEADER
         self.restart_timer(now)
         return True
 
@@ -308,7 +319,7 @@ class Raft:
         self.leader_id = None
 
     def _become_follower(self, now: float) -> None:
-        was_leader = self.role is Role.LEADER
+        was_leader = self.role.leads
         self.role, self.leadership = Role.FOLLOWER, None
         if was_leader:  # it had no election timeout; that of the other roles goes on
             self.restart_timer(now)
@@ -320,7 +331,11 @@ class Raft:
         self.voted_for, self.leader_id, self._incoming = self.node_id, None, None
         self.votes = {self.node_id}
         request = RequestVoteRequest(
-            self.current_term, self.node_id, self.log.last_index, self.log.last_term
+            self.current_term,
+            self.node_id,
+            self.log.last_index,
+            self.log.last_term,
+            self._round_trip,
         )
         self._outbox += [Call(peer, request) for peer in self.peers]
         self._become_leader_if_elected(now)
@@ -328,14 +343,16 @@ class Raft:
     def _become_leader_if_elected(self, now: float) -> None:
         if len(self.votes) < self.quorum:
             return
-        self.role, self.leader_id = Role.LEADER, self.node_id
+        self.leader_id = self.node_id
         if self.wins_as_caretaker:
+            self.role = self.leader_role = Role.CARETAKER
             self.restart_timer(now)
         else:
             self.begin_writing(now)
 
     def begin_writing(self, now: float) -> None:
         """As the winner of this term, append its no-op, and take commands from now on."""
+        self.role = self.leader_role = Role.LEADER
         self.leadership = Leadership(
             self.current_term, self.node_id, self.peers, self.quorum, self.replica, self._outbox
         )

@@ -106,6 +106,14 @@ class Replica:
         coming = self.log.entries[self.commit_index - self.log.snapshot_index :]
         return any(map(changes_empty_store, coming))
 
+    def state_after_log(self) -> StateMachine:
+        """Return a copy of the state as it will be if the whole log is committed."""
+        snapshot = self.snapshot()
+        machine = StateMachine(snapshot.values, snapshot.sessions, snapshot.results)
+        for index in range(self.commit_index + 1, self.log.last_index + 1):
+            machine.apply(index, self.log[index])
+        return machine
+
     def last_place(self) -> Place:
         """Return the place of the last committed entry."""
         return Place(self.commit_index, self.log.term(self.commit_index))

@@ -8,6 +8,11 @@ A silent leader need not be dead, so three things put an election off:
   * After a stall of this process, heartbeats may still wait in its sockets (`note_lateness`).
   * A leader checks an address before it sends heartbeats there (`restart_for_check`).
 A second stall or check in a row does not, or these could prevent every election.
+
+A distant voter is not dead either, but its vote may need longer than an election timeout. So a
+candidate measures how soon a majority answers, and tells its voters. Until there is a leader, both
+stretch their timeouts to fit that round trip (`restart`). A leader's heartbeats arrive evenly from
+any distance, so the wait for the next heartbeat is never stretched for this.
 """
 
 from collections import deque
@@ -15,6 +20,8 @@ from collections.abc import Callable
 
 HEARTBEAT_INTERVAL = 0.050  # s between a leader's AppendEntries
 ELECTION_TIMEOUT_RANGE = (0.150, 0.300)  # s: a server draws its election timeout from it
+LONGEST_ROUND_TRIP = 0.6  # s between two servers, up to which a cluster works
+CALL_TIMEOUT = LONGEST_ROUND_TRIP + 0.2  # s for a small message to a peer, and its reply
 STALL_TIMEOUT = 0.02  # s: a wake-up that is so late shows that this process was not running
 _MAX_SLOWDOWN = 10.0
 _SAMPLES = 20  # wake-ups, about those of a second
@@ -31,6 +38,7 @@ class Timer:
         self._new_timeout = new_timeout
         self.timeout = new_timeout()
         self.slowdown = 1.0  # the factor by which overload slows this process
+        self.round_trips: dict[str, float] = {}  # by address: of the last call for a vote, if any
         self._lateness = deque([0.0] * _SAMPLES, maxlen=_SAMPLES)
         self._quiet_until = 0.0  # after a stall, no election begins before this time
         self.restart(now)
@@ -47,10 +55,24 @@ class Timer:
         """What overload adds to the election timeout."""
         return (self.slowdown - 1) * self.timeout
 
-    def restart(self, now: float, leads: bool = False) -> None:
-        """Start the election timeout again, or a leader's time to its next heartbeat."""
-        self.ends_at = now + (HEARTBEAT_INTERVAL if leads else self.timeout)  # if not put off
+    def round_trip_to(self, voters: int) -> float:
+        """Return the time in which so many peers have answered the last calls for their votes."""
+        quickest = sorted(self.round_trips.values())[:voters]
+        return max(quickest, default=0.0)
+
+    def restart(self, now: float, leads: bool = False, round_trip: float = 0.0) -> None:
+        """Start the election timeout again, or a leader's time to its next heartbeat.
+
+        Args:
+            round_trip: that the present election needs. A factor lets even the shortest timeout
+                outlast it. A sum would leave the timeouts so close that the votes always split.
+        """
+        shortest, _ = ELECTION_TIMEOUT_RANGE
+        needed = min(round_trip, CALL_TIMEOUT) + HEARTBEAT_INTERVAL
+        timeout = self.timeout * max(1.0, needed / shortest)
+        self.ends_at = now + (HEARTBEAT_INTERVAL if leads else timeout)  # if not put off
         self._leads = leads
+        self._round_trip = round_trip
         self._has_stalled = False
         self._runs_from_check = False
 
@@ -63,14 +85,14 @@ class Timer:
         """Restart as for a heartbeat; but return False if the last restart was for a check too."""
         if self._leads or self._runs_from_check:
             return False
-        self.restart(now)
+        self.restart(now, round_trip=self._round_trip)
         self._runs_from_check = True
         return True
 
     def restart_after_check(self, now: float) -> None:
         """Restart once more when that check has passed: the heartbeat is a round trip away."""
         if self._runs_from_check:
-            self.restart(now)
+            self.restart(now, round_trip=self._round_trip)
             self._runs_from_check = True
 
     # A process that does not get the processor

@@ -24,10 +24,18 @@ committed the leader offers it a snapshot.
 """
 
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from .commands import FULL_VERSION, OWN_VERSION, PLAIN_VERSION, AnyEntry, version_of
-from .contract import NEEDS_UPGRADE, NOT_ANSWERED
+from .contract import NEEDS_UPGRADE
 from .raft import Raft
+
+
+class Refusal(NamedTuple):
+    """Why the cluster cannot take a command."""
+
+    reason: str
+    may_pass: bool  # without an upgrade, since a server has only not answered yet
 
 
 class Versions:
@@ -44,14 +52,14 @@ class Versions:
 
     # Commands
 
-    def refusal(self, entries: Sequence[AnyEntry]) -> str:
-        """Return why the cluster cannot take these commands; "" if it can, or has no leader."""
+    def refusal(self, entries: Sequence[AnyEntry]) -> Refusal | None:
+        """Return why the cluster cannot take these commands; None if it can, or has no leader."""
         needed = max(version_of(entry) for entry in entries)
         lacking = [peer for peer in self._raft.peers if self._version_of(peer) < needed]
         if not lacking:
-            return ""
+            return None
         if self._raft.leader_id is None:  # Nothing can be appended now; a later leader checks.
-            return ""
+            return None
         if plain := [peer for peer in lacking if self._version_of(peer) == PLAIN_VERSION]:
             return _advise_upgrade(plain, "a plain solution")
         # A server that is down may have been upgraded, so only a running one is surely too old.
@@ -112,13 +120,14 @@ class Versions:
         self._replica.peer_versions = versions
 
 
-def _advise_upgrade(servers: list[int], kind: str) -> str:
+def _advise_upgrade(servers: list[int], kind: str) -> Refusal:
     """Return the refusal of a command that these servers do not know."""
     reasons = [f"server {server} is {kind}" for server in servers]
-    return f"{NEEDS_UPGRADE}: {'; '.join(reasons)}"
+    return Refusal(f"{NEEDS_UPGRADE}: {'; '.join(reasons)}", may_pass=False)
 
 
-def _advise_start(servers: list[int]) -> str:
+def _advise_start(servers: list[int]) -> Refusal:
     """Return the refusal of a command that has to wait until these servers tell their versions."""
-    steps = [f"start server {server} once: it is down{NOT_ANSWERED}" for server in servers]
-    return f"this command works only after every server has answered a leader; {'; '.join(steps)}"
+    steps = [f"start server {peer} once: it is down, or has not answered yet" for peer in servers]
+    rule = "this command works only after every server has answered a leader"
+    return Refusal("; ".join([rule, *steps]), may_pass=True)

@@ -1,4 +1,10 @@
-"""Carries calls only to the process that counts as a certain peer; trust.py has the rules."""
+"""Carries calls only to the process that counts as a certain peer; trust.py has the rules.
+
+The checks also tell a silent peer that lives from a machine that is off (core/caretaker.py). A peer
+shows that it lives if it answers "suspended", if it accepts a connection, or if a check in either
+direction says that it has entries. That holds until a check finds its port closed, its log empty,
+or another server there. Mere silence ends nothing: a paused process takes only so many connections.
+"""
 
 import asyncio
 import math
@@ -6,16 +12,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import cli.tasks
-from core.raft import Raft, Role
+from core.raft import Raft
+from core.timer import CALL_TIMEOUT
 
 from .codec import messages
-from .link import DISCONNECTED, CallFailed, Failure, Link
+from .link import CONNECT_TIMEOUT, DISCONNECTED, CallFailed, Failure, Link
 from .peer_warnings import Warnings
-from .setups import Setups
+from .setups import Setups, Standing
 from .trust import Message, StatusReply, Trust, Verdict, has_other_id, name_of
 
-_CALL_BACK_TIMEOUT = 1.0  # s for each of two attempts
-_CHECK_TIMEOUT = 2.5  # s; it covers the call back
+_CALL_BACK_TIMEOUT = CONNECT_TIMEOUT + CALL_TIMEOUT  # s for each of two attempts
+_CHECK_TIMEOUT = 3 * _CALL_BACK_TIMEOUT  # s: as long for the check itself as for each of those
 _OVERDUE = 0.5  # s after which a check may have been lost
 _WITH_SENDER = "RequestVote", "AppendEntries", "InstallSnapshot"  # in request and reply
 
@@ -28,6 +35,7 @@ class Caller:
     trust: Trust
     warnings: Warnings
     setups: Setups
+    address: str  # as in its own config.conf
     is_suspended: Callable[[], bool]  # then no call goes out
 
 
@@ -45,9 +53,21 @@ class CheckedLink:
         self._last_begun = -math.inf  # and when
         self._last_judged = -math.inf  # when that check began whose result counts
         self.address = link.address
+        self.sender = caller.trust.name  # this process, as its messages name it
         self.finding = caller.trust.findings[peer_id]
         self.checked_at = -math.inf  # when the last check ended
-        self._is_refused = False  # and whether the port had refused it
+        self._refused_at = -math.inf  # when the port last refused one
+        self._has_shown_life = False
+
+    @property
+    def shows_life(self) -> bool:
+        # A distant peer is connected long before its check ends.
+        is_being_checked = self.finding.verdict is Verdict.UNKNOWN and self._link.is_connected
+        return self._has_shown_life or is_being_checked
+
+    def note_caller(self, setup: Message) -> None:
+        """Note a check in this peer's name. Its sender is not proven, so it takes nothing back."""
+        self._has_shown_life |= setup.standing > Standing.EMPTY
 
     async def call(
         self, method: str, message: Message, timeout: float, is_large: bool = False
@@ -60,7 +80,7 @@ class CheckedLink:
             raise CallFailed(Failure.NOT_SENT)
         message.addressee = self.finding.name
         if method in _WITH_SENDER:
-            message.sender = self._trust.name
+            message.sender = self.sender
         try:
             reply = await self._link.call(method, message, timeout, is_large)
             self._check_sender(method, message, reply)
@@ -74,7 +94,7 @@ class CheckedLink:
         begun = self._now()
         self.begin_check()
         await asyncio.wait(self._running, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
-        if self._is_refused and self.checked_at >= begun:
+        if self._refused_at >= begun:
             raise CallFailed(Failure.REFUSED)
         left = begun + timeout - self._now()
         if left <= 0:
@@ -121,7 +141,6 @@ class CheckedLink:
         if status is Failure.NOT_SENT:
             return
         if begun == self._last_begun:  # An earlier one that times out must not put the next off.
-            self._is_refused = status is Failure.REFUSED
             self.checked_at = self._now()
         if status is Failure.TIMED_OUT or begun < self._last_judged:
             return  # A slow peer is still the same process, and a later check knows better.
@@ -135,7 +154,8 @@ class CheckedLink:
             peer_id=raft.node_id,
             process=self._trust.process,
             ids=[raft.node_id, *raft.peers],
-            leader_term=raft.current_term if raft.role is Role.LEADER else 0,
+            address=self._caller.address,
+            leader_term=raft.current_term if raft.role.leads else 0,
             setup=self._caller.setups.own(),
             addressee=name_of(self._peer_id, 0),
         )
@@ -145,6 +165,11 @@ class CheckedLink:
             self._trust.note_declined(self._peer_id)
         elif isinstance(status, Failure):
             self._trust.doubt(self._peer_id)
+            if status is Failure.ASLEEP:
+                self._has_shown_life = True
+            elif status is Failure.REFUSED:
+                self._has_shown_life = False
+                self._refused_at = self._now()
         else:
             setups = self._caller.setups
             difference = setups.difference(self._peer_id, status.addresses, status)
@@ -152,6 +177,7 @@ class CheckedLink:
             if self.finding.verdict is Verdict.OTHER_SETUP:
                 setups.exit_or_warn(difference, status.setup)
             self._caller.warnings.about_peer(self._peer_id, self.address, status)
+            self._has_shown_life = self.finding.counts and status.setup.standing > Standing.EMPTY
             if not self.finding.counts:
                 await self._link.abandon()
 

@@ -4,6 +4,7 @@ import functools
 from typing import Any
 
 from core import protocol
+from core.memory_reports import decode_report, encode_report
 from core.protocol import Headers, Reply, Request
 
 from . import proto_stubs, rpc  # noqa: F401  (rpc sets gRPC's variables before the stubs import it)
@@ -17,12 +18,12 @@ type Message = Any  # of raft.proto, whose classes exist only at run time
 
 # For each kind of message, the headers that it carries, and in which of its fields. The fields of
 # the versions have other names. In a reply, `upgraded` is only a flag, which peer_service.py sets.
-_GUARDS = {"directories": "directories", "memory": "memory"}
+_GUARDS = {"directories": "directories"}  # All kinds also carry `memory`, which is encoded.
 _HEADER_FIELDS = {
     "RequestVoteRequest": _GUARDS,
     "RequestVoteReply": _GUARDS,
     "AppendEntriesRequest": _GUARDS
-    | {"digest": "digest", "versions": "upgraded", "older": "older"},
+    | {"digest": "digest", "awaited": "awaited", "versions": "upgraded", "older": "older"},
     "AppendEntriesReply": _GUARDS | {"versions": "others_upgraded"},
     "InstallSnapshotRequest": _GUARDS,
     "InstallSnapshotReply": _GUARDS | {"versions": "others_upgraded"},
@@ -40,7 +41,7 @@ def to_message(value: Request | Reply, headers: Headers) -> Message:
         fields["sessions"] = [dict(zip(names, session, strict=False)) for session in value.sessions]
     for header, field in _HEADER_FIELDS[kind].items():
         fields[field] = getattr(headers, header)
-    return getattr(messages, kind)(**fields)
+    return getattr(messages, kind)(memory=encode_report(headers.memory), **fields)
 
 
 def from_message(message: Message) -> Any:
@@ -56,8 +57,10 @@ def from_message(message: Message) -> Any:
 
 
 def headers_of(message: Message) -> Headers:
+    """Return the headers that a message carries; raise ValueError if its report is unreadable."""
     fields = _HEADER_FIELDS[type(message).__name__]
-    return Headers(**{header: getattr(message, field) for header, field in fields.items()})
+    texts = {header: getattr(message, field) for header, field in fields.items()}
+    return Headers(memory=decode_report(message.memory), **texts)
 
 
 def request_message(request: Request, headers: Headers) -> Message:

@@ -9,6 +9,8 @@ import enum
 import re
 from typing import Any
 
+from core.timer import CALL_TIMEOUT
+
 from . import contact, rpc
 from .codec import services
 from .resolver import Resolver
@@ -17,23 +19,25 @@ from .rpc import grpc
 # A peer pings an idle connection once a second, the shortest interval that rpc.py allows. So a ping
 # that comes slightly early must not close the connection.
 SERVER_OPTIONS = [*rpc.SERVER_OPTIONS, ("grpc.http2.max_ping_strikes", 0)]
+CONNECT_TIMEOUT = 2 * CALL_TIMEOUT  # s: a new connection takes two round trips
 LARGE_OPTIONS = [
+    rpc.connect_timeout(CONNECT_TIMEOUT),
     *rpc.CHANNEL_OPTIONS,
     ("grpc.enable_retries", 0),  # the core itself asks again, with what is true then
 ]
 PING_INTERVAL = 200  # ms without a byte from the peer until a ping asks for one
-PING_TIMEOUT = 350  # ms from the ping until the connection counts as dead
+PING_TIMEOUT = round(1000 * CALL_TIMEOUT)  # ms from the ping until the connection counts as dead
 # So a dead connection for heartbeats is closed after the sum of both. A leader that can send but
 # not receive falls silent then, and the others elect a new one. The idle connections between
 # followers are closed too, because the next candidate asks for votes over them. That takes longer:
 # on an idle connection gRPC sends one ping a second.
-SMALL_OPTIONS = {
-    **dict(LARGE_OPTIONS),
-    "grpc.keepalive_time_ms": PING_INTERVAL,
-    "grpc.keepalive_timeout_ms": PING_TIMEOUT,
-    "grpc.http2.ping_timeout_ms": PING_TIMEOUT,
-    "grpc.http2.bdp_probe": 0,  # more pings, to adapt the window to messages that are large
-}
+SMALL_OPTIONS = [
+    ("grpc.keepalive_time_ms", PING_INTERVAL),
+    ("grpc.keepalive_timeout_ms", PING_TIMEOUT),
+    ("grpc.http2.ping_timeout_ms", PING_TIMEOUT),
+    ("grpc.http2.bdp_probe", 0),  # more pings, to adapt the window to messages that are large
+    *LARGE_OPTIONS,  # Of two values for an option, gRPC takes the first.
+]
 
 MISDELIVERED = grpc.StatusCode.NOT_FOUND  # how a server refuses a call for another process
 NOT_A_PEER = grpc.StatusCode.PERMISSION_DENIED  # and one from the wrong process
@@ -43,7 +47,8 @@ class Failure(enum.Enum):
     """Why a call has had no reply."""
 
     REFUSED = enum.auto()  # no process listens at the address
-    UNREACHABLE = enum.auto()  # there is no connection for another reason, or a suspended server
+    ASLEEP = enum.auto()  # a process is there, but is suspended, or only accepts the connection
+    UNREACHABLE = enum.auto()  # there is no connection for another reason
     DECLINED = enum.auto()  # a server or a relay has failed the call, or the connection has ended
     TIMED_OUT = enum.auto()
     MISDELIVERED = enum.auto()  # another process than the addressee has got it
@@ -53,7 +58,8 @@ class Failure(enum.Enum):
     NOT_SENT = enum.auto()  # checked_link.py has held it back
 
 
-DISCONNECTED = Failure.REFUSED, Failure.UNREACHABLE, Failure.DECLINED  # The peer may have moved.
+# After these, the peer may have moved.
+DISCONNECTED = Failure.REFUSED, Failure.ASLEEP, Failure.UNREACHABLE, Failure.DECLINED
 
 
 class CallFailed(Exception):
@@ -72,15 +78,19 @@ _FAILURES = {
     MISDELIVERED: Failure.MISDELIVERED,
     NOT_A_PEER: Failure.NOT_A_PEER,
 }
-_AWAY = re.compile("failed to connect|^suspended$", re.IGNORECASE)
+# Pings begin once the peer's system has accepted a connection, and may time out before it is ready.
+_NO_PONG = re.compile("(ping|keepalive) timeout")
 
 
 def _failure_of(error: grpc.aio.AioRpcError) -> Failure:
     if error.code() is not grpc.StatusCode.UNAVAILABLE:
         return _FAILURES.get(error.code(), Failure.BAD_ANSWER)
     # Only the text tells gRPC's own errors from a server that has aborted the call.
-    if not _AWAY.search(error.details() or ""):
-        return Failure.DECLINED
+    details = (error.details() or "").lower()
+    if "failed to connect" not in details:
+        return Failure.ASLEEP if details == "suspended" else Failure.DECLINED
+    if contact.is_slow(error) or _NO_PONG.search(details):
+        return Failure.ASLEEP
     return Failure.REFUSED if contact.is_refused(error) else Failure.UNREACHABLE
 
 
@@ -90,7 +100,7 @@ class _Channels:
     def __init__(self, address: str, target: str) -> None:
         self.target = target
         authority = "grpc.default_authority", address  # A proxy may route calls by the name.
-        self.small = grpc.aio.insecure_channel(target, options=[*SMALL_OPTIONS.items(), authority])
+        self.small = grpc.aio.insecure_channel(target, options=[*SMALL_OPTIONS, authority])
         self.large = grpc.aio.insecure_channel(target, options=[*LARGE_OPTIONS, authority])
         self.small_stub = services.RaftStub(self.small)
         self.large_stub = services.RaftStub(self.large)
@@ -127,6 +137,13 @@ class Link:
     @property
     def is_resolved(self) -> bool:
         return bool(self._resolver.target)
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether a gRPC server has greeted the channel for small messages, and answers pings."""
+        if not self._channels:
+            return False
+        return self._channels.small.get_state() is grpc.ChannelConnectivity.READY
 
     async def call(self, method: str, message: Any, timeout: float, is_large: bool = False) -> Any:
         """Return the reply; raise CallFailed if there is none."""

@@ -16,7 +16,6 @@ from collections import deque
 
 from core.timer import HEARTBEAT_INTERVAL
 
-APPEND_TIMEOUT = 0.5  # s for a heartbeat and its reply; more by size / SLOWEST_LINK
 SLOWEST_LINK = 5_000  # bytes/s: what heartbeats and headers leave of 100 kbit/s
 SMALLEST_PART = 400  # bytes
 MAX_REQUEST = 4 * 2**20  # bytes: gRPC's limit for one that comes whole

@@ -25,8 +25,12 @@ _UNCALLABLE = (
     " there, and that no firewall is in the way"
 )
 _IMPOSTOR = (
-    "a process calls this server as server {id}, but a different one answers at {address}. Perhaps"
-    " the config.conf of another cluster names this server"
+    "a process at {origin} calls this server as server {id}, but a different one answers at"
+    " {address}. Perhaps the config.conf of another cluster names this server"
+)
+_STRANGER = (
+    "ignoring the calls from {origin}: {problem}. If that server is left over from an earlier"
+    " cluster, stop it"
 )
 
 
@@ -42,6 +46,7 @@ class Warnings:
         self._trust = trust
         self._warn = warn
         self._told: set[tuple[str, int]] = set()  # each text, and the peer that it was about
+        self._strangers: set[str] = set()  # where those are of which it has warned
         # By id: a caller's process, since when the calls back to it have failed, and how many.
         self._unreached: dict[int, tuple[int, float, int]] = {}
 
@@ -49,7 +54,7 @@ class Warnings:
         """Warn of what a check has just found at a peer's address."""
         finding = self._trust.findings[peer_id]
         if finding.verdict is Verdict.PARTNER:  # So calls back that failed before did not last.
-            self._unreached.pop(peer_id, None)
+            self._note_reached(peer_id, finding.process)
         if not finding.is_lasting:
             return
         if finding.verdict is Verdict.ONE_WAY:
@@ -61,11 +66,19 @@ class Warnings:
             servers = ", ".join(status.addresses[member] for member in sorted(status.addresses))
             self._once(_FOREIGN, peer_id, address=address, servers=servers)
 
-    def about_caller(self, check: Message, address: str, reached: int | None, now: float) -> None:
+    def about_stranger(self, origin: str, problem: str) -> None:
+        """Warn of a caller that config.conf does not name, or not at the place where it is."""
+        if origin not in self._strangers:
+            self._strangers.add(origin)
+            self._warn(_STRANGER.format(origin=origin, problem=problem))
+
+    def about_caller(
+        self, check: Message, origin: str, address: str, reached: int | None, now: float
+    ) -> None:
         """Warn if the calls back for a peer's checks keep reaching no process, or another one."""
         peer_id = check.peer_id
         if reached in (0, check.process):
-            self._unreached.pop(peer_id, None)
+            self._note_reached(peer_id, check.process)
             return
         process, since, failures = self._unreached.get(peer_id, (0, now, 0))
         if process != check.process:
@@ -74,7 +87,13 @@ class Warnings:
         failures += 1
         self._unreached[peer_id] = check.process, since, failures
         if failures >= _FAILED_CALLS and now - since >= LASTING:
-            self._once(_UNCALLABLE if reached is None else _IMPOSTOR, peer_id, address=address)
+            text = _UNCALLABLE if reached is None else _IMPOSTOR
+            self._once(text, peer_id, address=address, origin=origin)
+
+    def _note_reached(self, peer_id: int, process: int) -> None:
+        """Forget the failed calls back to this process, but not those to a stranger with its id."""
+        if peer_id in self._unreached and self._unreached[peer_id][0] == process:
+            del self._unreached[peer_id]
 
     def _once(self, text: str, peer_id: int, **fields: object) -> None:
         if (text, peer_id) not in self._told:

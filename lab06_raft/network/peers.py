@@ -11,16 +11,15 @@ import logging
 from collections.abc import Awaitable
 
 from core.protocol import Headers, Reply, Request, RequestVoteRequest
-from core.timer import ELECTION_TIMEOUT_RANGE, Timer
+from core.timer import CALL_TIMEOUT, Timer
 
 from .checked_link import CheckedLink
 from .codec import Message, copy_of, from_message, headers_of, messages, request_message
 from .link import CallFailed, Failure
-from .parts import APPEND_TIMEOUT, SLOWEST_LINK, Pace
+from .parts import SLOWEST_LINK, Pace
 
 logger = logging.getLogger(__name__)
 
-VOTE_TIMEOUT = ELECTION_TIMEOUT_RANGE[1]  # s: a later vote does not count any more
 LARGE = 32_000  # bytes: such messages have a connection of their own, and delay no heartbeat
 
 
@@ -43,7 +42,7 @@ class Peer:
         message = request_message(request, headers)
         method = _method_for(message)
         if isinstance(request, RequestVoteRequest):
-            call = self._link.call(method, message, VOTE_TIMEOUT * self._timer.slowdown)
+            call = self._ask_for_vote(message)
         elif self._pace.fits(message.ByteSize()):
             call = self._send(method, message)
         else:
@@ -51,7 +50,10 @@ class Peer:
         reply = await self._logged(call)
         if isinstance(reply, messages.AppendEntriesReply):
             self._pace.slack = reply.slack
-        return from_message(reply), headers_of(reply)
+        try:
+            return from_message(reply), headers_of(reply)
+        except ValueError:
+            raise CallFailed(Failure.BAD_ANSWER) from None
 
     async def set_value(self, request: Message, timeout: float) -> Message:
         """Pass a client's SetVal, CompareAndSet or Delete on, and return the reply."""
@@ -65,11 +67,24 @@ class Peer:
         message = copy_of(request)
         return await self._logged(self._link.call("GetVal", message, timeout, is_large=True))
 
+    async def _ask_for_vote(self, message: Message) -> Message:
+        """Make a candidate's call, and let the timer learn from it, even if the reply is late."""
+        now = asyncio.get_running_loop().time
+        timeout = CALL_TIMEOUT * self._timer.slowdown
+        begun = now()
+        try:
+            reply = await self._link.call("RequestVote", message, timeout)
+        except CallFailed:
+            self._timer.round_trips.pop(self._link.address, None)
+            raise
+        self._timer.round_trips[self._link.address] = now() - begun
+        return reply
+
     async def _send(self, method: str, message: Message) -> Message:
         """Make one of a leader's calls, and let the pace learn from it."""
         now = asyncio.get_running_loop().time
         size = message.ByteSize()
-        timeout = APPEND_TIMEOUT * self._timer.slowdown + size / SLOWEST_LINK
+        timeout = CALL_TIMEOUT * self._timer.slowdown + size / SLOWEST_LINK
         begun = now()
         try:
             reply = await self._link.call(method, message, timeout, is_large=size > LARGE)
@@ -81,6 +96,7 @@ class Peer:
 
     async def _send_in_parts(self, method: str, message: Message) -> Message:
         """Do as `_send`, one part after the other (see parts.py)."""
+        message.sender = self._link.sender
         data = message.SerializeToString()
         part = messages.Part(
             term=message.term,

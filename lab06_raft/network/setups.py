@@ -4,6 +4,9 @@ With different sets of ids they would count different majorities. With a data di
 of them, each kind would rely on a guard (core/guard.py) that the other lacks. So the checks of
 trust.py also compare the setups. Of two servers that differ, the one of lower standing exits. If
 neither is lower, both go on and ignore each other. A plain solution tells no setup, and fits all.
+
+A server exits only for a process that answers at an address of its own config.conf. Any other
+caller is a stranger, and gets a warning (peer_warnings.py).
 """
 
 import enum
@@ -23,6 +26,10 @@ _SEE = 'see "Servers that are set up differently" in docs/labs/raft.md'
 _EXITING = (
     "{difference}. Together they could lose writes, so this one exits, as the newcomer. Correct"
     " whichever is wrong; {see}"
+)
+_ONLY_COPY = (
+    ". Do not stop the others too: they have no --data-dir, so that would lose the values. To"
+    ' change them all, first save the keys as in "Another size"'
 )
 _NEW_FILES = (
     ". The files raft-{id}.* have no entries yet, but name these ids: move them out of the data"
@@ -81,7 +88,9 @@ class Setups:
         standing = self._standing()
         if theirs.standing > standing:
             line = _EXITING.format(difference=difference, see=_SEE)
-            if theirs.has_disk and self._guard.has_disk and standing is Standing.EMPTY:
+            if not theirs.has_disk:
+                line += _ONLY_COPY
+            elif self._guard.has_disk and standing is Standing.EMPTY:
                 line += _NEW_FILES.format(id=self._raft.node_id)  # The ids are what differs.
             self._stop(line)
         self._warn_once(_IGNORING.format(difference=difference, see=_SEE))

@@ -30,7 +30,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from core.raft import Raft, Role
+from core.raft import Raft
 
 type Message = Any  # of raft.proto, whose classes exist only at run time
 
@@ -208,6 +208,11 @@ class Trust:
             return sender == finding.name
         return peer_id not in self._foreign or sender != name_of(peer_id, self._foreign[peer_id])
 
+    def is_checked(self, peer_id: int, sender: bytes) -> bool:
+        """Tell whether a request with this sender comes from the process at a peer's address."""
+        finding = self.findings[peer_id]
+        return finding.counts and sender == (finding.name if finding.names_sender else b"")
+
     def is_reply_of(self, peer_id: int, addressee: bytes, sender: bytes) -> bool:
         """Tell whether a reply with this sender comes from the addressee of its request."""
         if not sender:
@@ -230,6 +235,6 @@ class Trust:
         may_call_back = len(counted) - len(one_way)
         if not one_way or may_call_back + 1 >= self._raft.quorum:
             return False
-        if self._raft.role is Role.LEADER and not any(finding.is_lasting for finding in one_way):
+        if self._raft.role.leads and not any(finding.is_lasting for finding in one_way):
             return False  # One failed call is no reason to resign.
         return any(finding.could_lead for finding in counted)

@@ -22,7 +22,7 @@ import grpc
 from google.protobuf import descriptor_pool, message_factory
 from google.protobuf.descriptor import FileDescriptor
 
-from .batches import LARGE_REQUEST, Message, Stream, failure, path_of
+from .batches import LARGE_REQUEST, Message, Stream, copy_of, failure, path_of
 from .thread import channels, now
 
 # gRPC's own resolver waits for a silent name server even if the hosts file has the name. There is
@@ -56,11 +56,13 @@ class OutcomeUnknown(Exception):
     """A write got no answer in time. It may have taken effect, may do so later, or never."""
 
 
-def give_up(problem: str, may_be_done: bool) -> Exception:
+def give_up(problem: str, may_be_done: bool, cause: grpc.RpcError | None = None) -> Exception:
     """Return the exception for an operation that gets no further attempt."""
+    error: Exception = ConnectionError(problem)
     if may_be_done:
-        return OutcomeUnknown(f"the write may or may not take effect ({problem})")
-    return ConnectionError(problem)
+        error = OutcomeUnknown(f"the write may or may not take effect ({problem})")
+    error.__cause__ = cause
+    return error
 
 
 @functools.cache
@@ -121,6 +123,7 @@ class Attempts:
         self.since = since  # when the operation began, or the last one ahead of it succeeded
         self.queued = 0.0  # when it first turned to a server, which gives its place among others
         self.problem = _SILENCE  # why the last attempt has failed
+        self.cause: grpc.aio.AioRpcError | None = None  # of that, if a call has failed
         self.may_be_done = False  # it is a write that a server may have got
         self.timed_out: set[str] = set()  # the servers that have not answered an attempt in time
         self.allowed = ATTEMPT_TIMEOUT  # s for the present attempt
@@ -151,6 +154,12 @@ class Attempts:
                 reason = "it lacks this call (UNIMPLEMENTED), so it may have another .proto"
             one_line = " ".join(reason.split())
             self.problem = f"{address}: {one_line}"
+            self.cause = copy_of(error)  # Its traceback would keep a channel alive.
+
+    def note_problem(self, problem: str) -> None:
+        """Keep a reason other than a failed call."""
+        self.problem = problem
+        self.cause = None
 
     async def pause(self) -> None:
         await asyncio.sleep(min(self._pause, self.left))
@@ -303,8 +312,9 @@ class Connections:
                     if result is not None:
                         self.note_progress(attempts)
                         return result
-        problem = CLOSED if self.is_closed else attempts.problem
-        raise give_up(problem, attempts.may_be_done)
+        if self.is_closed:
+            attempts.note_problem(CLOSED)
+        raise give_up(attempts.problem, attempts.may_be_done, attempts.cause)
 
     @contextlib.asynccontextmanager
     async def to(self, address: str, attempts: Attempts) -> AsyncIterator[Connection]:

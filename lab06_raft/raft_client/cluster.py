@@ -120,6 +120,22 @@ class AsyncClient:
             return {}
         return await self._runner.run(self._state.reader.list, prefix)
 
+    async def list_at(
+        self, address: str, prefix: str = "", *, uncommitted: bool = False
+    ) -> dict[str, str]:
+        """Do as `list`, but return one server's own values, which may be stale. It needs no leader.
+
+        Args:
+            uncommitted: also apply the writes in its log that it does not know to be committed.
+
+        Raises:
+            ConnectionError: the server does not answer, or has got no entry since its start.
+        """
+        check_address(address)
+        if prefix != "" and check_texts(prefix) > MAX_COMMAND:
+            return {}
+        return await self._runner.run(self._state.reader.list_at, address, prefix, uncommitted)
+
     async def _queue_write(self, key: str, value: str, size: int, **more: object) -> bool:
         return await self._runner.run(self._state.session.write, key, value, size, more)
 
@@ -164,6 +180,13 @@ class Client:
     def list(self, prefix: str = "") -> dict[str, str]:
         """Return the keys that begin with a prefix, and their values; see AsyncClient.list."""
         return self._runner.wait_for(self._client.list, prefix)
+
+    def list_at(
+        self, address: str, prefix: str = "", *, uncommitted: bool = False
+    ) -> dict[str, str]:
+        """Return one server's own values, which may be stale; see AsyncClient.list_at."""
+        list_at = partial(self._client.list_at, uncommitted=uncommitted)
+        return self._runner.wait_for(list_at, address, prefix)
 
     def close(self) -> None:
         """Close the connections; operations that are in flight fail."""

@@ -19,7 +19,7 @@ from typing import Any
 import grpc
 
 from .calls import Attempts, Connections, check_address
-from .contract import HAS_TO_WAIT
+from .contract import PUT_OFF
 from .identity import Server, identify, is_balanced, is_peer
 
 TUNNEL_ADVICE = "If you use a tunnel, forward the leader's port too, and give the client that one"
@@ -27,9 +27,9 @@ _STALE_HINT = 0.5  # s for which followers may still name a leader that has died
 _HINT_INTERVAL = 0.25  # s until the first check that a follower still names the same leader
 
 
-def has_to_wait(error: grpc.RpcError) -> bool:
+def is_put_off(error: grpc.RpcError) -> bool:
     """Tell whether a running server has put a command off, which has then had no effect."""
-    return (error.details() or "").startswith(HAS_TO_WAIT)
+    return PUT_OFF in tuple(error.trailing_metadata() or ())
 
 
 @dataclass
@@ -73,12 +73,12 @@ class Leader:
         """
         if not error:
             problem = self._problems.get(address, "it does not lead a majority")
-            attempts.problem = f"{address}: {problem}"
+            attempts.note_problem(f"{address}: {problem}")
         await attempts.pause()
         if self.address != address or self._connections.is_closed:
             return
         if not self._search or self._search.done():
-            if error and not has_to_wait(error):
+            if error and not is_put_off(error):
                 self.address = self._next_after(address)
                 return
             self._search = self._spawn(self._follow_hint(address, attempts.timed_out))

@@ -1,4 +1,4 @@
-"""The reads of a client. Each counts only if the leader has confirmed it with a majority."""
+"""The reads of a client. All but `list_at` count only if a majority has confirmed the leader."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -7,9 +7,9 @@ from typing import Any
 
 import grpc
 
-from .batches import Message
+from .batches import Message, failure
 from .calls import Attempts, Connection, Connections, within
-from .contract import PAGE_SIZE
+from .contract import PAGE_SIZE, PUT_OFF
 from .leader import Leader
 from .session import Refused, refusals
 
@@ -31,9 +31,30 @@ class Reader:
         return reply.value if reply.success else None
 
     async def list(self, prefix: str) -> dict[str, str]:
-        ask = partial(self._list, prefix)
-        values = await self._connections.retry(partial(self._read, ask))
-        return {key: values[key] for key in sorted(values)}
+        ask = partial(self._list, self._messages.ListRequest(prefix=prefix))
+        return await self._connections.retry(partial(self._read, ask))
+
+    async def list_at(self, address: str, prefix: str, uncommitted: bool) -> dict[str, str]:
+        request = self._messages.ListRequest(
+            prefix=prefix, unconfirmed=True, uncommitted=uncommitted
+        )
+        return await self._connections.retry(partial(self._list_once, address, request))
+
+    async def _list_once(
+        self, address: str, request: Message, attempts: Attempts
+    ) -> dict[str, str]:
+        """Make the only attempt at `list_at`: no other server could take this one's place."""
+        attempts.timed_out.add(address)  # So it gets the time of a retry.
+        try:
+            async with self._connections.to(address, attempts) as server:
+                values = await self._list(request, server, attempts)
+        except grpc.aio.AioRpcError:
+            raise ConnectionError(attempts.problem) from attempts.cause
+        except Refused as reason:
+            raise ConnectionError(f"{address}: {reason}") from None
+        if values is None:
+            raise ConnectionError(f"{address}: it has sent no listing")
+        return values
 
     async def _read[T](
         self, ask: Callable[[Connection, Attempts], Awaitable[T | None]], attempts: Attempts
@@ -54,25 +75,26 @@ class Reader:
 
     async def _get(self, key: str, server: Connection, attempts: Attempts) -> Message:
         reply = await server.call("GetVal", self._messages.GetValRequest(key=key), attempts)
+        if reply.wait:
+            raise failure(grpc.StatusCode.UNAVAILABLE, reply.wait, [PUT_OFF])
         return reply if reply.confirmed else None
 
     async def _list(
-        self, prefix: str, server: Connection, attempts: Attempts
+        self, request: Message, server: Connection, attempts: Attempts
     ) -> dict[str, str] | None:
-        request = self._messages.ListRequest
         page = self._messages.ListPage
         async with self._listings:
             if server.is_closed:
                 return None
             begin: Any = server.channel.unary_stream(
-                "/raft.Raft/List", request.SerializeToString, page.FromString
+                "/raft.Raft/List", type(request).SerializeToString, page.FromString
             )
-            pages = begin(request(prefix=prefix))
+            pages = begin(request)
             since = attempts.since
             try:
                 with refusals():
-                    is_confirmed = await within(attempts.countdown(), pages.read())
-                return await self._collect(pages, attempts) if is_confirmed else None
+                    has_begun = await within(attempts.countdown(), pages.read())
+                return await self._collect(pages, attempts) if has_begun else None
             finally:
                 pages.cancel()
                 attempts.since = since  # Else one that always breaks off would be retried for ever.
@@ -83,4 +105,4 @@ class Reader:
         while page := await within(attempts.countdown(PAGE_SIZE), pages.read()):
             values.update((pair.key, pair.value) for pair in page.values)
             self._connections.note_progress(attempts)
-        return values
+        return {key: values[key] for key in sorted(values)}

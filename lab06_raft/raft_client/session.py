@@ -21,10 +21,10 @@ import grpc
 
 from .batches import Message
 from .calls import CLOSED, Attempts, Connection, Connections, give_up
-from .contract import MAX_RESULTS, NOT_ANSWERED, UNKNOWN_COMMAND
+from .contract import MAX_RESULTS, UNKNOWN_COMMAND
 from .gathering import Gathering
 from .identity import ask_status
-from .leader import Leader, has_to_wait
+from .leader import Leader, is_put_off
 from .thread import now
 
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
@@ -48,6 +48,10 @@ def _version_for(more: dict[str, object]) -> int:
 class Refused(Exception):
     """The cluster may have a server that does not know a command. Nothing was appended."""
 
+    def __init__(self, reason: str | None, may_pass: bool = False) -> None:
+        super().__init__(reason)
+        self.may_pass = may_pass  # That server has only not answered yet.
+
 
 @contextlib.contextmanager
 def refusals() -> Iterator[None]:
@@ -58,7 +62,7 @@ def refusals() -> Iterator[None]:
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
             raise Refused(UNKNOWN_COMMAND) from None
         if error.code() is grpc.StatusCode.FAILED_PRECONDITION:
-            raise Refused(error.details()) from None
+            raise Refused(error.details(), is_put_off(error)) from None
         raise
 
 
@@ -85,9 +89,9 @@ class _Write:
             return "Delete", {}
         return "SetVal", {"value": self.value}
 
-    def fail(self, problem: str) -> None:
+    def fail(self, problem: str, cause: grpc.RpcError | None = None) -> None:
         if not self.done.done():
-            self.done.set_exception(give_up(problem, self.may_be_done))
+            self.done.set_exception(give_up(problem, self.may_be_done, cause))
 
 
 class Session:
@@ -144,7 +148,7 @@ class Session:
         if left > 0:
             write.timer = write.done.get_loop().call_later(left, self._watch, write)
         else:
-            write.fail(self._attempts.problem)
+            write.fail(self._attempts.problem, self._attempts.cause)
 
     async def _run(self) -> None:
         with self._connections.queued(self._oldest):
@@ -170,8 +174,8 @@ class Session:
             except grpc.aio.AioRpcError as error:
                 await self._leader.replace(address, self._attempts, error)
                 continue
-            except Refused as reason:
-                await self._on_refusal(f"{address}: {reason}")
+            except Refused as refusal:
+                await self._on_refusal(f"{address}: {refusal}", refusal.may_pass)
                 continue
             if reply.success:
                 self._expect_writes(now() - began)
@@ -187,13 +191,13 @@ class Session:
             self._since = reply.state.commit_index if reply else 0
             self._since_told = now()
 
-    async def _on_refusal(self, problem: str) -> None:
+    async def _on_refusal(self, problem: str, may_pass: bool) -> None:
         """Pause before a retry, or give up the refused writes.
 
         Other writes cannot overtake them. So these wait for a starting server only once, and not
         again behind each further refused write.
         """
-        self._attempts.problem = problem
+        self._attempts.note_problem(problem)
         refused = [write for write in self._unsent if write.version >= self._version]
         if any(write.version >= self._version for write in self._sent):
             refused += self._sent  # Their numbers have no gap, so none can be retried alone.
@@ -202,7 +206,7 @@ class Session:
         if any(write.version < self._version for write in self._unsent):
             began.append(self._refused_from)
         has_time = all(now() - time < self._upgrade_timeout for time in began)
-        if NOT_ANSWERED in problem and has_time:
+        if may_pass and has_time:
             await self._attempts.pause()
         else:
             for write in refused:
@@ -288,7 +292,7 @@ class Session:
             with refusals():
                 return await server.call(method, request, self._attempts)
         except (Refused, grpc.aio.AioRpcError) as error:
-            if isinstance(error, Refused) or has_to_wait(error):
+            if isinstance(error, Refused) or is_put_off(error):
                 self._put_back(old)
             raise
 

@@ -28,6 +28,7 @@ class ServerStatus(NamedTuple):
     role: str | None = None  # "leader", "follower", "candidate", "recovering" or "foreign"
     term: int | None = None
     behind: int | None = None  # entries of the leader's log that it has not applied
+    is_caretaker: bool = False  # a leader that takes no commands, since it waits for a server
 
     @property
     def is_caught_up(self) -> bool:
@@ -45,7 +46,7 @@ async def survey(connections: Connections, given: list[str], retries: bool) -> l
     attempts = _new_attempts(connections)
     while not (replies := await _ask_all(connections, given, attempts)):
         if not retries or attempts.left <= 0:
-            raise ConnectionError(attempts.problem)
+            raise ConnectionError(attempts.problem) from attempts.cause
         await attempts.pause()
     members, replies = await _discover(connections, given, replies)
     leaders = [reply.state for reply in replies.values() if reply.state.role == "leader"]
@@ -157,7 +158,9 @@ def _judge(member: ServerStatus, reply: Message, leader: Message) -> ServerStatu
     behind = None
     if leader and _follows(state, leader):
         behind = max(0, leader.last_index - state.commit_index)
-    return member._replace(answers=True, role=role, term=state.term, behind=behind)
+    return member._replace(
+        answers=True, role=role, term=state.term, behind=behind, is_caretaker=state.is_caretaker
+    )
 
 
 def _follows(state: Message, leader: Message) -> bool:

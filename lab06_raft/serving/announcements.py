@@ -27,7 +27,8 @@ def announcements(before: Announced, after: Announced) -> Iterator[str]:
         yield f"I am a candidate. Term: {after.term}"
     if after.voted_for is not None and (new_term or before.voted_for is None):
         yield f"Voted for node {after.voted_for}"
-    if after.role is Role.LEADER and before.role is not Role.LEADER:
+    has_led = before.role is not None and before.role.leads
+    if after.role is not None and after.role.leads and not has_led:
         yield "Votes received"
         yield f"I am a leader. Term: {after.term}"
 

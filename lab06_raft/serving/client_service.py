@@ -9,7 +9,8 @@ from typing import NoReturn
 
 from core import protocol
 from core.commands import AnyEntry, Entry, SwapEntry, UnknownCommand, has_result, name_of, sizes_of
-from core.contract import HAS_TO_WAIT, MAX_COMMAND, MAX_RESULTS, PAGE_SIZE, UNKNOWN_COMMAND
+from core.contract import MAX_COMMAND, MAX_RESULTS, PAGE_SIZE, PUT_OFF, UNKNOWN_COMMAND
+from core.state_machine import StateMachine
 from network.codec import Message, messages
 from network.encoding import decode
 from network.link import CallFailed
@@ -41,7 +42,7 @@ class RaftServicer(PeerServicer):
         self.printer = printer
         self._listing_turn = asyncio.Lock()
         self._last_forwarded = 0  # index of the latest write that a leader has committed for it
-        self._refusing_term: int | None = None  # in which `_check_leader` has last refused a call
+        self._refusing_term: int | None = None  # in which a call has last had to wait
 
     async def GetLeader(self, request: Message, context: Context) -> Message:
         await self._check(context)
@@ -113,8 +114,7 @@ class RaftServicer(PeerServicer):
         if not has_result(entry) or self._result(entry) is None:
             deadline = self.node.loop.time() + COMMIT_TIMEOUT
             await self._check_leader(context)
-            if reason := self.node.versions.refusal([entry]):
-                await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
+            await self._check_versions([entry], context)
             reply = await self._commit_or_forward(request, entry, deadline)
             if reply is None:
                 reply = self._reply(entry, None)
@@ -137,10 +137,8 @@ class RaftServicer(PeerServicer):
             self._log(entries, False, context)
             return messages.SetValsReply()
         with_result = [entry for entry in entries if has_result(entry)]
-        is_new = any(self._result(entry) is None for entry in with_result)
-        reason = self.node.versions.refusal(with_result) if is_new else ""
-        if reason:
-            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
+        if any(self._result(entry) is None for entry in with_result):
+            await self._check_versions(with_result, context)
         if request.retry and self.raft.replica.may_apply_twice(request.client_id, request.since):
             return messages.SetValsReply(forgotten=True)
         success = bool(await self._commit(entries, COMMIT_TIMEOUT))
@@ -160,8 +158,19 @@ class RaftServicer(PeerServicer):
                 reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
                 await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
-    async def _check_leader(self, context: Context, needs_leader: bool = False) -> None:
-        """Abort the call if the leader takes no commands, as a caretaker does not.
+    async def _check_versions(self, entries: Sequence[AnyEntry], context: Context) -> None:
+        """Abort the call if a server may not know one of these commands."""
+        if refusal := self.node.versions.refusal(entries):
+            metadata = (PUT_OFF,) if refusal.may_pass else ()
+            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, refusal.reason, metadata)
+
+    async def _check_leader(self, context: Context) -> None:
+        """Abort the call if the leader takes no commands."""
+        if reason := await self._reason_to_wait(context):
+            await _put_off(context, reason)
+
+    async def _reason_to_wait(self, context: Context, needs_leader: bool = False) -> str:
+        """Return why the leader takes no commands, as a caretaker does not; or "".
 
         For a new leader that may last only a moment, so the first calls of its term wait for that.
         With `needs_leader`, a call also waits so long if there is no leader yet.
@@ -173,7 +182,7 @@ class RaftServicer(PeerServicer):
             await self._check(context)
         if reason := guard.reason_to_wait:
             self._refusing_term = self.raft.current_term
-            await _refuse(context, reason)
+        return reason
 
     def _has_writing_leader(self) -> bool:
         return self.raft.leader_id is not None and not self.node.guard.reason_to_wait
@@ -280,17 +289,23 @@ class RaftServicer(PeerServicer):
         await self._check(context)
         await self._check_addressee(request, context)
         logger.info("%s: getval %s", context.peer(), request.key)
-        await self._check_leader(context, needs_leader=not self._knows(request.key))
+        wait = await self._reason_to_wait(context, needs_leader=not self._knows(request.key))
+        if wait and not self._knows(request.key):
+            await _put_off(context, wait)
         leads = bool(self.raft.leadership)
         if not (leads or self._knows(request.key)):
             return await self._read_at_leader(request, context)
         confirmed = leads and await self.node.waiting.confirm_read()
         await self._check(context)
         if not (confirmed or self._knows(request.key)):
-            await _refuse(context, _NOT_CAUGHT_UP)
+            await _put_off(context, _NOT_CAUGHT_UP)
         value = self.raft.values.get(request.key)
         return messages.GetValReply(
-            success=value is not None, value=value, confirmed=confirmed, asked_as_leader=leads
+            success=value is not None,
+            value=value,
+            confirmed=confirmed,
+            asked_as_leader=leads,
+            wait=wait,
         )
 
     def _knows(self, key: str) -> bool:
@@ -310,18 +325,24 @@ class RaftServicer(PeerServicer):
                 reply = await self.node.peers[self.raft.leader_id].get_value(request, READ_TIMEOUT)
         await self._check(context)
         if not (reply and reply.confirmed):
-            await _refuse(context, _NOT_CAUGHT_UP)
+            await _put_off(context, _NOT_CAUGHT_UP)
         # Without `confirmed`, or a client would take this server for the leader.
         return messages.GetValReply(success=reply.success, value=reply.value)
 
     async def List(self, request: Message, context: Context) -> AsyncIterator[Message]:
         await self._check(context)
         logger.info("%s: list the keys with the prefix %r", context.peer(), request.prefix)
-        await self._check_leader(context)
-        if not (self.raft.leadership and await self.node.waiting.confirm_read()):
-            return
+        replica = self.raft.replica
+        if not request.unconfirmed:
+            await self._check_leader(context)
+            if not (self.raft.leadership and await self.node.waiting.confirm_read()):
+                return
+        elif not self.raft.log.last_index:  # An empty listing would look like an empty store.
+            await _put_off(context, "this server has got no entry since its start")
         yield messages.ListPage()
-        pages = self._pages(request.prefix)
+        has_whole_log = request.unconfirmed and request.uncommitted
+        machine = replica.state_after_log() if has_whole_log else replica.machine
+        pages = self._pages(machine, request.prefix)
         while page := await self._next_page(pages):
             await self._check(context)
             if page.values:
@@ -333,9 +354,9 @@ class RaftServicer(PeerServicer):
             await asyncio.sleep(0)
             return next(pages, None)
 
-    def _pages(self, prefix: str) -> Iterator[Message]:
+    def _pages(self, machine: StateMachine, prefix: str) -> Iterator[Message]:
         """Yield the values with a prefix, from a copy: commands are applied between the pages."""
-        keys, values = self.raft.replica.machine.ordered.copy(prefix)
+        keys, values = machine.ordered.copy(prefix)
         page = messages.ListPage()
         size = 0
         for count, (key, value) in enumerate(zip(keys, values, strict=True), 1):
@@ -355,7 +376,7 @@ class RaftServicer(PeerServicer):
             recovering=self.node.guard.is_recovering,
             addresses=self.addresses,
         )
-        await self.node.checks.answer(request, reply)
+        await self.node.checks.answer(request, reply, context.peer)
         if not (self.raft.leadership or request.at_once):
             await self.node.saved()  # A follower has not caught up before its disk has.
         await self._check(context)
@@ -365,6 +386,6 @@ class RaftServicer(PeerServicer):
         await watch(self.node, context)
 
 
-async def _refuse(context: Context, reason: str) -> NoReturn:
+async def _put_off(context: Context, reason: str) -> NoReturn:
     """Abort a call that has had no effect, and that the client may retry."""
-    await context.abort(grpc.StatusCode.UNAVAILABLE, f"{HAS_TO_WAIT}: {reason}")
+    await context.abort(grpc.StatusCode.UNAVAILABLE, f"try again later: {reason}", (PUT_OFF,))

@@ -169,10 +169,12 @@ class Node:
         place = leadership.propose(*commands) if leadership else None
         return self.waiting.add_write(place) if place else None
 
-    async def answer(self, receive: Callable, request: Request, headers: Headers) -> Reply | None:
+    async def answer(
+        self, receive: Callable, request: Request, headers: Headers, sender: bytes = b""
+    ) -> Reply | None:
         """Return the core's reply to a peer's request, once all that it relies on is on disk.
 
-        Return None if the guard does not admit the request.
+        Return None if the guard does not admit the request. `sender` is that field of the message.
         """
         call = Call(self.raft.node_id, request)  # as its sender has made it
         self._tell_watchers(True, call)
@@ -181,7 +183,7 @@ class Node:
         try:
             self.step(self.guard.reconcile_request, request, headers, now)
         except OtherHistory as error:
-            self._exit_or_warn(error, request)
+            self._exit_or_warn(error, request, sender)
             return None
         if not self.guard.admits_request(request, headers):
             self.step(self.guard.turn_away, request, headers, now)
@@ -198,13 +200,14 @@ class Node:
         self.guard.note_answered(request, headers, now)
         return reply
 
-    def _exit_or_warn(self, error: OtherHistory, request: Request) -> None:
+    def _exit_or_warn(self, error: OtherHistory, request: Request, sender: bytes) -> None:
         """End the process if a request that would harm the data directory is from its leader."""
-        # A wrong address in another cluster's config.conf must not end a server of this one.
-        goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
-        if not (isinstance(error, OtherCluster) and goes_on):
+        is_other_cluster = isinstance(error, OtherCluster)
+        if isinstance(request, RequestVoteRequest) or (is_other_cluster and self._has_had_leader):
+            self._warn(_OTHER_CLUSTER)
+        elif self.checks.trust.is_checked(request.leader_id, sender):
             _exit(_OTHER_HISTORY.format(request.leader_id))
-        self._warn(_OTHER_CLUSTER)
+        # Else the sender is a stranger, or its check has not ended yet. The checks warn of it.
 
     def headers(self, request: Request | None = None) -> Headers:
         """Return what goes with a request of this server, or with any reply."""
@@ -283,7 +286,7 @@ class Node:
     @property
     def _deadline(self) -> float:
         """When the core has to act. During a save, a candidate could not save its own vote."""
-        if self._is_saving and self.raft.role is not Role.LEADER:
+        if self._is_saving and not self.raft.role.leads:
             return math.inf
         return self.raft.deadline
 
@@ -326,7 +329,7 @@ class Node:
             self.raft.resign(now)
             self.raft.restart_timer(now)
         else:
-            self.guard.tick(now)
+            self.guard.tick(now, self.checks.living_peers())
 
     def suspend(self, period: float) -> None:
         """Send nothing, receive nothing and let no timer run, for `period` seconds."""

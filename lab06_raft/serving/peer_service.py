@@ -42,6 +42,7 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         await self._check(context)
         reason = ""
         if sender not in self.node.peers:
+            self.node.checks.warn_of_stranger(sender, context.peer())
             reason = f"no other server has the id {sender}"
         elif not self.node.is_plausible(term):
             reason = f"no election can have reached the term {term}"
@@ -119,13 +120,17 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
     async def _answer(self, context: Context, receive: Callable, message: Message) -> Message:
         arrived = self.node.loop.time()
         try:
+            headers = headers_of(message)
+        except ValueError as error:
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, str(error))
+        try:
             request = from_message(message)
         except UnknownCommand:  # The leader learns this server's version with its next heartbeat.
             await context.abort(
                 grpc.StatusCode.FAILED_PRECONDITION,
                 "an entry has a command that this server does not know; upgrade this server",
             )
-        answer = await self.node.answer(receive, request, headers_of(message))
+        answer = await self.node.answer(receive, request, headers, message.sender)
         if answer is None:
             await context.abort(
                 grpc.StatusCode.UNAVAILABLE,

@@ -15,6 +15,7 @@ from core.protocol import (
     RequestVoteReply,
     RequestVoteRequest,
 )
+from core.raft import Role
 from network.codec import messages
 from network.rpc import grpc
 
@@ -78,7 +79,8 @@ def state_of(node):
     raft = node.raft
     return messages.State(
         time=time.time(),
-        role=raft.role.value,
+        role=Role.LEADER.value if raft.role.leads else raft.role.value,
+        is_caretaker=raft.role is Role.CARETAKER,
         term=raft.current_term,
         voted_for=raft.voted_for,
         leader_id=raft.leader_id,

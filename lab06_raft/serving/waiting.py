@@ -16,9 +16,11 @@ from collections.abc import Callable
 
 from core.protocol import Place, Read
 from core.raft import Raft
+from core.timer import LONGEST_ROUND_TRIP
 
 COMMIT_TIMEOUT = 2.4  # s that a client's command waits, at the leader or at a follower
-READ_TIMEOUT = 1.0  # s that a read waits until a majority has answered
+# s that a read waits until a majority has answered the batch before it, and then its own.
+READ_TIMEOUT = 2 * LONGEST_ROUND_TRIP + 0.1
 GATHER_INTERVAL = 0.004  # s from one request to the next
 GATHER_TIMEOUT = 0.015  # s from the first
 

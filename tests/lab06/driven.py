@@ -31,7 +31,7 @@ class Driven(core.Node):
         raft = core.Raft(0, range(3), lambda: 0.2, 0.0, limits=limits)
         self.said = []
         guard = memory_guard.MemoryGuard(raft, lambda: 1, print)
-        addresses = dict.fromkeys(raft.peers, "nowhere:1")
+        addresses = dict.fromkeys(range(3), "nowhere:1")
         super().__init__(raft, addresses, save, executor, self._note, guard)
         raft.wins_as_caretaker = False  # The test gives the votes to the core itself.
         self.peers = {1: Silent(), 2: Silent()}

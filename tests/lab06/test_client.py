@@ -129,6 +129,9 @@ class Unavailable(rpc.grpc.RpcError):
     def details(self):
         return "Socket closed"
 
+    def trailing_metadata(self):
+        return ()
+
 
 def connected(failures):
     """Return our client, and the list of its calls; the first of them fail."""

@@ -83,13 +83,13 @@ def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
     cluster.leader(other_than=old)
 
 
-def test_the_options_give_up_a_dead_connection_for_heartbeats_in_two_election_timeouts():
+def test_the_options_give_up_a_dead_connection_for_heartbeats_in_a_second():
     """gRPC's timers cannot run in virtual time. The tests beside this show that they work."""
     with mock.patch.object(rpc.grpc.aio, "insecure_channel") as open_channel:
         link.Link("127.0.0.1:1")
-    ms = dict(open_channel.call_args_list[0].kwargs["options"])
+    ms = dict(reversed(open_channel.call_args_list[0].kwargs["options"]))  # The first counts.
     for timeout in "grpc.keepalive_timeout_ms", "grpc.http2.ping_timeout_ms":
-        assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 600
+        assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 1000
 
 
 @pytest.mark.slow
@@ -102,8 +102,7 @@ def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up(relay):
         stack.callback(lambda: server.stop(None).wait())
         line = relay(rpc.bind(server, "127.0.0.1", 0))
         server.start()
-        options = [*link.SMALL_OPTIONS.items()]
-        channel = rpc.grpc.insecure_channel(f"127.0.0.1:{line.port}", options)
+        channel = rpc.grpc.insecure_channel(f"127.0.0.1:{line.port}", link.SMALL_OPTIONS)
         stack.enter_context(channel).subscribe(states.append, try_to_connect=True)
         wait_until(lambda: ready in states, "the connection")
         line.hold()

@@ -53,6 +53,20 @@ def test_without_a_leader_a_follower_answers_only_if_it_has_such_a_write(seed, h
         assert (reply and reply.value) == ("new" if has_caught_up else None)
 
 
+def test_a_follower_lists_a_write_whose_commit_it_has_missed_only_on_request():
+    with led(0, has_disks=False) as (cluster, leader):
+        follower = followers(cluster, leader)[0]
+        request = messages.SetValRequest(key="a", value="1")
+        assert answer_to(cluster, leader, "SetVal", request).success
+        cluster.wait(lambda: "a" in follower.keys, 0.01, "no entry")
+        for member in cluster.addresses.keys() - {follower.member}:
+            cluster.kill(member)
+        for uncommitted in False, True, False:
+            request = messages.ListRequest(unconfirmed=True, uncommitted=uncommitted)
+            pages = answer_to(cluster, follower.member, "List", request)
+            assert [pair.key for page in pages for pair in page.values] == ["a"] * uncommitted
+
+
 @pytest.mark.parametrize("seed", seeds(5))
 def test_a_server_that_restarts_alone_shows_what_was_committed_and_no_more(seed):
     with led(seed, snapshot_after=100) as (cluster, leader):

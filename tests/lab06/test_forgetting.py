@@ -53,7 +53,7 @@ class Guarded:
 def report(history, has_write=True, log_end=(2, 3)):
     """Return the headers of a server that remembers this history."""
     sender = reports.Report(True, True, reports.History(has_write, history), log_end)
-    return protocol.Headers(memory=reports.encode_report(sender))
+    return protocol.Headers(memory=sender)
 
 
 PLAIN = protocol.Headers()
@@ -100,13 +100,14 @@ def test_only_a_command_that_changes_a_value_counts_as_a_write(entry, is_write, 
     leader = report(100, has_write=False)
     new.receive(vote(2), leader)
     new.receive(append(2, (0, 0), [entry], commit), leader)
-    assert reports.decode_report(new.guard.headers(None).memory).history == (is_write, 100)
+    assert new.guard.headers(None).memory.history == (is_write, 100)
 
 
 @pytest.mark.parametrize("log_end, is_followed", [((2, 3), True), ((2, 2), False), ((1, 9), False)])
 def test_a_caretaker_is_followed_unless_its_log_is_worse_and_changes_no_log(log_end, is_followed):
     old = Guarded(100)
-    reply = old.receive(append(5), report(100, log_end=log_end))
+    heartbeat = append(5)._replace(is_caretaker=True)
+    reply = old.receive(heartbeat, report(100, log_end=log_end))
     assert bool(reply) == bool(old.guard.reason_to_wait) == is_followed
     assert (old.core.current_term, old.core.log.last_index, old.warnings) == (5, 3, [])
 

@@ -42,7 +42,8 @@ def test_the_ordered_values_follow_sets_and_deletes():
 def test_a_small_listing_of_many_keys_takes_one_turn_of_the_server(play):
     async def scene(node):
         node.raft.replica.machine.restore({f"{n:05}": "x" for n in range(20_000)}, {})
-        (page,) = service.RaftServicer(node, {}, None)._pages("1234")
+        servicer = service.RaftServicer(node, {}, None)
+        (page,) = servicer._pages(node.raft.replica.machine, "1234")
         assert [pair.key for pair in page.values] == [f"1234{n}" for n in range(10)]
 
     play(scene)

@@ -13,6 +13,9 @@ from tests.support.harness import load
 
 Caretaker = load(ROOT / "lab06_raft/core/caretaker.py").Caretaker
 Memories = load(ROOT / "lab06_raft/core/memories.py").Memories
+CheckedLink = load(ROOT / "lab06_raft/network/checked_link.py").CheckedLink
+PeerChecks = load(ROOT / "lab06_raft/network/peer_checks.py").PeerChecks
+Raft = server.Raft
 Guard = server.MemoryGuard
 Servicer = server.RaftServicer
 
@@ -37,12 +40,18 @@ RULES = {
     "a peer that is gone is no rival": (Guard.note_failure, "if is_refused", "if False"),
     "a first start goes on": (Caretaker._is_first_start, "has_waited and", "False and"),
     "a first start waits": (Caretaker._is_first_start, "has_waited and", ""),
-    "a later wait begins anew": (Caretaker.end_wait, "math.inf", "self._waits_since"),
-    "a commit is no first start": (
-        Caretaker._is_first_start,
-        "self._memories.knows_of_commit",
+    "a later wait begins anew": (Memories._end_wait, "math.inf", "self.waits_since"),
+    "a commit is no first start": (Caretaker._may_be_new, "self._memories.knows_of_commit or", ""),
+    "a living peer is no first start": (Caretaker._may_be_new, "or is_any_living", ""),
+    "a sleeping peer lives": (CheckedLink._judge, "status is Failure.ASLEEP", "False"),
+    "a peer that calls lives": (
+        CheckedLink.note_caller,
+        "setup.standing > Standing.EMPTY",
         "False",
     ),
+    "a candidate waits for distant votes": (Raft.restart_timer, "self._round_trip if", "0.0 if"),
+    "a voter waits for a distant candidate": (Raft.request_vote, "request.round_trip", "0.0"),
+    "no exit for a stranger": (PeerChecks._answer_check, "and is_peer and check.process", ""),
     "no command before a commit": (Guard.reason_to_wait.fget, "if raft.leadership", "if False"),
     "a first start begins a history": (
         Caretaker.begin_writing_if_safe,
@@ -55,8 +64,12 @@ RULES = {
     "resign at a first start": (Caretaker._resign_if_useful, "self._is_first_start(now)", "False"),
     "ask for the terms": (Guard.admits_request, "self._knows_terms()", "True"),
     "enough that remember suffice": (Guard._knows_terms, "< self._raft.quorum", "< 0"),
-    "a vote admits entries": (Guard.admits_request, "self._has_voted_for(request)", "False"),
-    "the first entry is enough": (Guard.note_answered, "has_first_entry or", ""),
+    "a vote admits entries": (
+        Guard.admits_request,
+        "self._memories.has_voted_for(request)",
+        "False",
+    ),
+    "the first entry is enough": (Memories.note_copied, "has_first_entry or", ""),
     "ignore a worse caretaker": (Guard._is_outdone, "has_worse_log or", ""),
     "ignore a lesser history": (
         Guard._is_outdone,

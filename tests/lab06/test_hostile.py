@@ -10,7 +10,7 @@ from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, messages, rpc, services
-from tests.lab06.driven import protocol, until
+from tests.lab06.driven import core, protocol, until
 from tests.lab06.sim_servers.network import Context, grpc, server
 from tests.support.harness import load
 
@@ -86,6 +86,22 @@ async def refusal(node, request):
         assert code is grpc.StatusCode.INVALID_ARGUMENT
         return reason
     return ""
+
+
+@pytest.mark.parametrize("memory", [b"?", b"1 1 1 5 2", b"1 1 1 5 2 3 4"])
+def test_an_unreadable_report_is_refused_and_does_not_pass_for_a_plain_solution_s(play, memory):
+    async def answer(method, message, timeout, is_large=False):
+        return messages.RequestVoteReply(term=1, result=True, memory=memory)
+
+    async def scene(node):
+        request = messages.RequestVoteRequest(term=1, candidate_id=1, memory=memory)
+        assert "unreadable" in await refusal(node, request)
+        assert node.raft.current_term == 0 and not node.guard.has_caught_up
+        peer = core.Peer(SimpleNamespace(call=answer, address="there"), node.raft.timer)
+        with pytest.raises(core.CallFailed):
+            await peer.ask(protocol.RequestVoteRequest(1, 0, 0, 0), protocol.Headers())
+
+    play(scene, leads=False)
 
 
 def test_a_term_is_accepted_up_to_2_to_the_32_above_the_servers_own(play):
@@ -188,4 +204,4 @@ def test_no_request_stops_a_server(three):
     three.write("a", "1", through=[follower])
     # A forged leader whose log contradicts the follower's makes it start over.
     errors = [line for server in three.servers for line in server.err.splitlines()]
-    assert all("starts over" in line for line in errors)
+    assert all("starts over" in line or "ignoring the calls from" in line for line in errors)

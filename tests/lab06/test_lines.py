@@ -9,7 +9,7 @@ from tests.lab06.driven import core
 from tests.support.harness import load
 
 printing = load(ROOT / "lab06_raft/serving/announcements.py")
-FOLLOWER, CANDIDATE, LEADER = core.Role
+FOLLOWER, CANDIDATE, LEADER, CARETAKER = core.Role
 ELECTION = ["The leader is dead", "I am a candidate. Term: 2", "Voted for node 0"]
 VICTORY = ["Votes received", "I am a leader. Term: 2"]
 
@@ -25,6 +25,9 @@ VICTORY = ["Votes received", "I am a leader. Term: 2"]
         ((FOLLOWER, 1, 0), (CANDIDATE, 2, 0), ELECTION),
         ((CANDIDATE, 2, 0), (FOLLOWER, 2, 0), ["I am a follower. Term: 2"]),
         ((CANDIDATE, 2, 0), (LEADER, 2, 0), VICTORY),
+        ((CANDIDATE, 2, 0), (CARETAKER, 2, 0), VICTORY),
+        ((CARETAKER, 2, 0), (LEADER, 2, 0), []),
+        ((CARETAKER, 2, 0), (FOLLOWER, 2, 0), ["I am a follower. Term: 2"]),
         ((LEADER, 2, 0), (FOLLOWER, 3, None), ["I am a follower. Term: 3"]),
         ((FOLLOWER, 1, None), (LEADER, 2, 0), ELECTION + VICTORY),  # the only server
     ],

@@ -155,7 +155,7 @@ def test_after_an_unnoticed_loss_the_last_copy_is_kept(cluster, first, emptied, 
         cluster.lose_disk(member)
     cluster.run_only(1, 2)
     assert cluster.write(*later)
-    with pytest.raises(Violation, match="has met another history"):
+    with pytest.raises(Violation, match="exits: .* lacks entries that count as committed"):
         cluster.run_only(0, 1, 2)
     snapshot, log = cluster.stored(0)
     assert snapshot == before[0] and log[: len(before[1])] == before[1]
@@ -175,6 +175,17 @@ def test_the_leader_of_another_cluster_ends_no_server_of_a_working_one(cluster):
         cluster.world.outside.create_task(cluster.clients[0].ask(0, "AppendEntries", stray))
     cluster.advance(1.0)
     assert cluster.agreed() and max(cluster.leaders) < 99 and len(cluster.complaints) == 1
+
+
+def test_the_leader_of_another_cluster_ends_no_server_that_has_just_started(cluster):
+    cluster.run_only(0, 1, 2)
+    cluster.run_only()
+    cluster.start(0)
+    cluster.advance(0.01)
+    stray = network.messages.AppendEntriesRequest(term=99, leader_id=1, directories="1:5 2:6")
+    cluster.world.outside.create_task(cluster.clients[0].ask(0, "AppendEntries", stray))
+    cluster.run_only(0, 1, 2)
+    assert cluster.agreed() and max(cluster.leaders) < 99
 
 
 def test_a_leader_no_longer_counts_the_entries_that_a_follower_has_lost():

@@ -273,7 +273,7 @@ def test_the_election_timer_begins_anew_after_a_suspension(play):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "used", "timeout"),
-    [(0, "small", 0.5), (31_900, "small", 6.88), (32_000, "large", 6.9), (10**6, "large", 200.5)],
+    [(0, "small", 0.8), (31_900, "small", 7.18), (32_000, "large", 7.2), (10**6, "large", 200.8)],
 )
 def test_large_messages_have_a_connection_of_their_own_and_more_time(size, used, timeout):
     def stub(name):

@@ -108,11 +108,12 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     await_catch_up(other)
     stop(ours, 0, 1, 2)
     move(ours, 0, other.ports[0])
-    other.servers[0].pause()  # With other ids, it would make our servers exit while they are new.
+    other.servers[0].kill()  # With other ids, it would make our servers exit while they are new.
     ours.start(1)
     ours.start(2)
     ours.write("key", "value", through=[1, 2])
-    other.servers[0].resume()
+    other.start(0)
+    await_catch_up(other)
     code, lines = status(ours, 1)
     assert code == 1 and ["another cluster" in line for line in lines] == [True, False, False]
 

@@ -171,6 +171,8 @@ def test_a_follower_that_knows_no_parts_gets_the_whole_request(monkeypatch):
 @pytest.mark.slow
 def test_all_properties_hold_when_parts_are_lost_doubled_and_overtaken(monkeypatch):
     monkeypatch.setattr(parts, "SMALLEST_PART", 12)
+    # At a distance, so many parts would take minutes.
+    monkeypatch.setattr("tests.lab06.sim_servers.cluster.LONGEST_ROUND_TRIPS", [0.002])
     assert list(filter(None, map(violation, range(15)))) == []
 
 
@@ -190,7 +192,8 @@ def test_a_part_that_makes_no_sense_is_refused(start):
             part = messages.Part(**{"term": 1000, "leader_id": 1} | fields)
             with pytest.raises(rpc.grpc.RpcError, match=reason):
                 services.RaftStub(channel).SendPart(part, timeout=5)
-    assert cluster.servers[0].err == ""
+    (warning,) = cluster.servers[0].err.splitlines()
+    assert "calls from 127.0.0.1: config.conf has no other server with the id 7" in warning
 
 
 def test_a_snapshot_crosses_a_link_of_one_megabit(start, relay):

@@ -4,16 +4,21 @@ from functools import partial
 
 import pytest
 
+from labtools.catalog import ROOT
 from labtools.clients import raft_client
+from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab06.cluster import ASSIGNED
-from tests.lab06.sim_servers import restarts
+from tests.lab06.cluster import ASSIGNED, CLIENT
+from tests.lab06.sim_servers import restarts, survivor
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.network import Line
 from tests.lab06.sim_servers.scenes import followers, led
 from tests.lab06.test_lasting_faults import is_written
 from tests.lab06.test_simulated_servers import lose
+from tests.support.harness import load
 from tests.support.seeds import seeds
+
+FIRST_START_WAIT = load(ROOT / "lab06_raft/core/caretaker.py").FIRST_START_WAIT
 
 # Real servers
 
@@ -45,48 +50,97 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
             client.send(line)
         client.wait()
         unavailable = f"The server 127.0.0.1:{cluster.ports[member]} is unavailable"
-        assert client.lines[1:-1] == ["False", unavailable, unavailable]
-        assert client.err.count("try again later: ") == len(commands)
+        stale = "None" if member == behind else unavailable
+        assert client.lines[1:-1] == ["False", stale, unavailable]
+        assert client.err.count(waiting) == len(commands)
     addresses = [f"127.0.0.1:{cluster.ports[member]}" for member in (behind, restarted, leader)]
     with raft_client.Client(*addresses, timeout=2) as store:
         # The outcome of a write is unknown if the timeout passes just during an attempt.
         errors = ConnectionError, raft_client.OutcomeUnknown
         for operation in partial(store.set, "city", "Perm"), partial(store.get, "city"):
-            with pytest.raises(errors, match="try again later: .* waiting for"):
+            with pytest.raises(errors, match=waiting):
                 operation()
     cluster.servers[leader].resume()
     assert all_have(cluster, "city") == ["Kazan"] * 3
 
 
-def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start):
-    cluster = start(3, timeouts=ASSIGNED)
+def restart_beside(cluster, silence):
+    """Store a key, silence server 2, and restart the others."""
     cluster.roles()
     cluster.write("city", "Kazan")
     wait_until(lambda: cluster.value(2, "city"))
-    cluster.servers[2].pause()
+    silence()
     for member in 0, 1:
         cluster.servers[member].kill()
     for member in 0, 1:
         cluster.start(member)
-    cluster.write("river", "Kama", through=[0, 1])
+
+
+def test_restarted_servers_wait_for_a_paused_one_and_name_it(start):
+    """Only the text of gRPC's error tells a paused server from a machine that is off."""
+    cluster = start(3, timeouts=ASSIGNED)
+    restart_beside(cluster, cluster.servers[2].pause)
+    pass_time(FIRST_START_WAIT + 2.5)
+    for member in 0, 1:
+        client = cluster.client(member)
+        for line in f"connect 127.0.0.1 {cluster.ports[member]}", "setval river Kama", "quit":
+            client.send(line)
+        client.wait()
+        assert client.lines[1] == "False" and "is waiting for server 2," in client.err
+    assert sum(" caretaker, term " in line for line in cluster.ask(0, "status")) == 1
     cluster.servers[2].resume()
+    assert all_have(cluster, "city") == ["Kazan"] * 3
+
+
+def test_the_last_server_with_the_values_shows_them_while_commands_wait(start):
+    cluster = start(3, timeouts=ASSIGNED)
+    cluster.write("city", "Kazan")
+    leader, (silent, last) = cluster.roles()
+    wait_until(lambda: cluster.value(last, "city"))
+    cluster.servers[silent].pause()
+    cluster.servers[leader].kill()
+    cluster.servers[last].expect("The leader is dead")
+    cluster.start(leader)
+    wait_until(lambda: getattr(cluster.getval(last, "city"), "wait", ""), "a caretaker")
+    survivor = f"127.0.0.1:{cluster.ports[last]}"
+    client = cluster.spawn(CLIENT, "-c", f"connect {survivor}", "-c", "getval city", "-c", "list")
+    assert client.wait() == 1
+    assert client.lines[1:-1] == ["Kazan", "city Kazan"]
+    assert client.err.count("may be stale") == client.err.count(f"for server {silent},") == 2
+    with raft_client.Client(survivor) as store:
+        assert store.list_at(survivor, uncommitted=True) == {"city": "Kazan"}
+        with pytest.raises(ConnectionError, match="has got no entry"):
+            store.list_at(f"127.0.0.1:{cluster.ports[leader]}")
+
+
+def hide_server_2(cluster):
+    """Pause it behind tunnels that have lost their far end, so that it shows no sign of life."""
+    cluster.servers[2].pause()
+    for caller in 0, 1:
+        cluster.relays[caller, 2].server = "127.0.0.1", free_port()
+
+
+def reveal_server_2(cluster):
+    for caller in 0, 1:
+        cluster.relays[caller, 2].server = cluster.address(2)
+    cluster.servers[2].resume()
+
+
+def test_a_server_that_meets_a_new_history_says_so_and_starts_over(start, relay):
+    cluster = start(3, relay=relay, timeouts=ASSIGNED)
+    restart_beside(cluster, partial(hide_server_2, cluster))
+    cluster.write("river", "Kama", through=[0, 1])
+    reveal_server_2(cluster)
     assert all_have(cluster, "city") == [None] * 3
     assert all_have(cluster, "river") == ["Kama"] * 3
     assert "drops its values and starts over" in cluster.servers[2].err
 
 
-def test_a_history_without_a_write_gives_way_to_the_server_that_has_the_values(start):
-    cluster = start(3, timeouts=ASSIGNED)
-    cluster.roles()
-    cluster.write("city", "Kazan")
-    wait_until(lambda: cluster.value(2, "city"))
-    cluster.servers[2].pause()
-    for member in 0, 1:
-        cluster.servers[member].kill()
-    for member in 0, 1:
-        cluster.start(member)
+def test_a_history_without_a_write_gives_way_to_the_server_that_has_the_values(start, relay):
+    cluster = start(3, relay=relay, timeouts=ASSIGNED)
+    restart_beside(cluster, partial(hide_server_2, cluster))
     wait_until(lambda: cluster.getval(0, "city") is not None, "a new history")
-    cluster.servers[2].resume()
+    reveal_server_2(cluster)
     wait_until(lambda: all(cluster.value(member, "city") for member in range(3)), "the old value")
     assert not any("starts over" in server.err for server in cluster.servers)
 
@@ -170,19 +224,20 @@ def test_servers_that_restart_one_after_the_other_wait_for_a_silent_leader(seed)
         assert "a" in cluster.processes[0].raft.values
 
 
-@pytest.mark.parametrize("fault, seconds", [("kill", 0.0), ("stop", 4.0)])
+@pytest.mark.parametrize("fault, seconds", [("stopped", 0.0), ("off", 4.5)])
 @pytest.mark.parametrize("seed", seeds(5))
 def test_a_first_start_needs_only_a_majority(seed, fault, seconds):
     cluster = Cluster(seed, size=3, has_disks=False)
     with cluster.simulated():
         cluster.begin(clients=1, until=0.0)
-        cluster.advance(0.01)
-        lose(cluster, 2, fault)
+        cluster.kill(2)
+        if fault == "off":
+            cluster.network.cut = {("server-0", "server-2"), ("server-1", "server-2")}
         cluster.wait(lambda: bool(cluster.leaders), 0.7, "no leader")
         cluster.advance(seconds + 0.1)
         assert is_written(cluster, 0)
         warnings = [line.partition(",")[0] for line in cluster.complaints]
-        assert warnings == ["going on without server 2"] * (fault == "stop")
+        assert warnings == ["going on without server 2"] * (fault == "off")
 
 
 @pytest.mark.parametrize("delay", [0.001, 0.02])
@@ -213,6 +268,15 @@ def test_a_server_that_starts_late_elects_a_caretaker_beside_a_suspended_leader(
         cluster.kill(leader)
         cluster.advance(1.5)
         assert is_written(cluster, 1 - leader)
+
+
+@pytest.mark.parametrize("event", dict.fromkeys(survivor.EVENTS))
+@pytest.mark.parametrize("seed", seeds(5))
+def test_a_server_at_the_longest_round_trip_keeps_the_values(seed, event):
+    cluster = Cluster(seed, size=3, has_disks=False)
+    cluster.spread_out(0.6)
+    with cluster.simulated():
+        survivor.run_with_a_survivor(cluster, event)
 
 
 @pytest.mark.parametrize("batch", seeds(5))

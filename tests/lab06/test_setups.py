@@ -7,8 +7,10 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER
+from tests.lab06.sim_servers import strangers
 from tests.lab06.sim_servers.by_hand import SHORTEST_RESTART
 from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.test_lasting_faults import is_written
 from tests.lab06.test_wrong_addresses import Apart
 from tests.support.seeds import seeds
 
@@ -37,6 +39,7 @@ def test_a_server_that_comes_back_differently_says_what_differs_and_exits(
     newcomer = cluster.start(2)
     assert newcomer.wait() == 1
     assert difference in newcomer.err and len(newcomer.err.splitlines()) == 1
+    assert ("Do not stop the others too" in newcomer.err) == (not usual)
     cluster.write("river", "Kama", through=[0, 1])
 
     config.write_text(lines)
@@ -66,7 +69,36 @@ def test_the_setup_that_has_a_majority_stays_although_the_other_has_started_firs
     apart.write("city", "Kazan", through=[1, 2])
 
 
+def test_a_server_that_is_left_over_from_a_larger_cluster_gets_a_warning(spawn, tmp_path):
+    apart = Apart(spawn, tmp_path, [free_port() for _ in range(5)])
+    *earlier, _ = (apart.start(member) for member in range(5))
+    apart.write("city", "Kazan", through=[4])
+    for server in earlier:
+        server.kill()
+    for server in [apart.start(member, apart.ports[:3]) for member in range(3)]:
+        server.expect_err(
+            f"ignoring the calls from 127.0.0.1:{apart.ports[4]}: server 4 has the ids"
+        )
+    apart.write("river", "Kama", through=[0, 1, 2])
+
+
 # In virtual time
+
+
+@pytest.mark.parametrize("has_disks", [False, True])
+@pytest.mark.parametrize("stranger", [1, 4])
+def test_no_server_exits_for_a_stranger_and_each_names_it_once(stranger, has_disks):
+    """Server 1 is down, so nothing proves that a stranger with its id is not that server."""
+    cluster = Cluster(0, size=3, has_disks=has_disks)
+    with cluster.simulated():
+        strangers.leave_one(cluster, stranger)
+        cluster.start(0)
+        cluster.start(2)
+        cluster.add_clients(1)
+        cluster.advance(3.0)
+        assert is_written(cluster, 0)
+    warning = f"ignoring the calls from {strangers.ADDRESS}"
+    assert sum(line.startswith(warning) for line in cluster.complaints) == 2
 
 
 class Mixed(Cluster):
@@ -93,6 +125,8 @@ class Mixed(Cluster):
             super().exited(process, reason)
         elif process.node.guard.has_caught_up:
             self.world.errors.append(f"server {process.member} exits, although it has served")
+        elif int(reason.split()[1]) >= process.setup[0]:
+            self.world.errors.append(f"server {process.member} exits for a stranger")
 
     def _check_votes_and_leader(self, process):
         """No server votes for, follows, or counts a process with another setup."""
@@ -105,12 +139,12 @@ class Mixed(Cluster):
             self.world.errors.append(f"server {process.member} counts one with another setup")
 
     def newcomers(self):
-        """Return the servers that have not served, and meet one with another setup that has."""
+        """Return the servers that have not served, and name one with another setup that has."""
         found = set()
         for process, other in itertools.permutations(self.processes.values(), 2):
-            have_met = other.member < process.setup[0] or process.member < other.setup[0]
+            is_named = other.member < process.setup[0]
             is_newer = other.node.guard.has_caught_up and not process.node.guard.has_caught_up
-            if have_met and is_newer and process.setup != other.setup:
+            if is_named and is_newer and process.setup != other.setup:
                 found.add(process.member)
         return found
 

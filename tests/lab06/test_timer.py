@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.lab06.core import append, leader, server
+from tests.lab06.core import append, leader, server, vote
 
 USUAL = 0.005  # s by which a wake-up may be late without overload
 
@@ -21,6 +21,27 @@ def test_a_second_check_restarts_the_timer_only_after_a_heartbeat():
     assert raft.deadline == 0.45
     raft.append_entries(append(3), 0.4)
     assert raft.timer.restart_for_check(0.5)
+
+
+@pytest.mark.parametrize(
+    "round_trips, timeout",
+    [([], 0.2), ([0.1], 0.2), ([0.001, 0.55], 0.2), ([0.55], 0.8), ([60.0], 0.2 * 0.85 / 0.15)],
+)
+def test_a_candidate_and_its_voter_wait_for_the_quickest_majority(round_trips, timeout):
+    candidate = server()
+    candidate.timer.round_trips = dict(enumerate(round_trips))
+    candidate.tick(1.0)
+    call, _ = candidate.take_outbox()
+    voter = server()
+    voter.request_vote(vote(1)._replace(round_trip=call.request.round_trip), 1.0)
+    assert candidate.deadline == voter.deadline == pytest.approx(1.0 + timeout)
+
+
+def test_the_wait_for_a_heartbeat_is_the_same_at_any_distance():
+    raft = server(term=3)
+    raft.timer.round_trips = {1: 0.6, 2: 0.6}
+    raft.append_entries(append(3), 1.0)
+    assert raft.deadline == 1.2
 
 
 def test_a_call_back_that_ends_after_the_timeout_restarts_no_timer():

@@ -31,12 +31,12 @@ def write(node, *keys) -> None:
         node.loop.create_task(node.commit(key))
 
 
-def test_a_command_waits_for_a_majority_for_2400_ms_and_a_read_for_1000_ms():
+def test_a_command_waits_for_a_majority_for_2400_ms_and_a_read_for_1300_ms():
     async def scene(node):
         assert await node.commit("a") is None
         assert node.loop.time() == pytest.approx(2.4)
         assert not await node.waiting.confirm_read()
-        assert node.loop.time() == pytest.approx(3.4)
+        assert node.loop.time() == pytest.approx(3.7)
 
     play(scene)
 

@@ -105,7 +105,8 @@ def test_the_prompt_neither_changes_nor_shows_the_local_cluster(twins, spawn):
     plain = spawn(CLIENT, "-c", connect, "-c", "setval city far", "-c", "list", "-c", "status")
     assert (plain.wait(), piped.wait()) == (1, 1)
     written, listed, *servers = plain.lines[1:-1]
-    assert written == "True" and FOREIGN in listed and FOREIGN in piped.out
+    assert written == "True" and FOREIGN in piped.out
+    assert listed == "city far" and "may be stale" in plain.err and FOREIGN in plain.err
     assert sum("another cluster" in line for line in servers) == 2
     assert city_of(both.local) == "local"
 

@@ -85,5 +85,7 @@ def test_an_unknown_server_holds_up_only_an_added_command_and_a_refusal_says_why
     versions = Versions(follower)
     versions.learn_from_leader(1, known, older)
     write = commands.Entry(key="k")
-    assert versions.refusal([write, command]).rpartition(": ")[2] == advice
-    assert versions.refusal([write]) == ""
+    reason, may_pass = versions.refusal([write, command]) or ("", False)
+    assert reason.rpartition(": ")[2] == advice
+    assert may_pass == ("not answered" in advice)
+    assert versions.refusal([write]) is None

@@ -7,7 +7,8 @@ in states that random faults soon leave. A model says which writes the cluster s
 import itertools
 
 from tests.lab06.sim_core.properties import Violation
-from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.sim_servers.cluster import TO_CONNECT, TO_ELECT, Cluster
+from tests.lab06.sim_servers.faults import TO_COPY
 from tests.lab06.sim_servers.invariants import ELECTION_TIMES, connected_majority, leader_of
 from tests.lab06.sim_servers.network import Line, messages
 from tests.lab06.sim_servers.server import Process
@@ -15,7 +16,7 @@ from tests.lab06.sim_servers.server import Process
 SHORTEST_RESTART = 0.3  # s that Python takes to start; no call lasts longer, see core/guard.py
 STEPS = 6
 SHORTEST_WAIT = 2.0  # s for which restarted servers have to wait for the silent ones
-LONG_PAUSE = 4.5  # s: enough for an election, and for the wait of a first start
+LONG_PAUSE = 6.0  # s: enough for an election, and for the wait of a first start
 WRITE_TIME = 5.0  # s until a cluster that has no reason to wait takes a write
 FIRST_START_TIME = 12.0  # s until it does so at a first start with silent machines
 
@@ -59,7 +60,7 @@ class Hands:
         majority = connected_majority(self.cluster)
         leader = leader_of(majority)
         knows = any(map(self._knows_of_commit, majority))
-        self.cluster.advance(0.3)
+        self.cluster.advance(self.cluster.plus(0.3, 2))
         has_lasted = majority == connected_majority(self.cluster) and leader == leader_of(majority)
         if leader and knows and has_lasted:
             self._told.update(majority)
@@ -89,7 +90,7 @@ class Hands:
     def silence(self, member: int) -> None:
         """Pause a server, or cut its machine off. Only the second also silences a stopped one."""
         process = self.cluster.processes.get(member)
-        if process and self.pick(True, False):
+        if process and self.pick(True, False, False):
             if not process.loop.is_paused:
                 process.loop.pause()
         else:
@@ -116,8 +117,9 @@ class Hands:
         key = f"key-{next(self._numbers)}"
         request = messages.SetValRequest(key=key, value="1")
         stub = self.client.stubs[member]
-        call = self.world.outside.create_task(self.client.call(stub, "SetVal", request, 0.6))
-        self.cluster.wait(call.done, 1.0)
+        timeout = self.cluster.plus(0.6, 3)
+        call = self.world.outside.create_task(self.client.call(stub, "SetVal", request, timeout))
+        self.cluster.wait(call.done, timeout + 0.4)
         is_done = bool(call.result() and call.result().success)
         if is_done:
             self.acknowledged[key] = self.world.now
@@ -219,7 +221,7 @@ class Hands:
         self.cluster.advance(0.2)  # A paused server may find a Suspend in its socket.
 
     def expect_write(self, members: list[int], seconds: float, otherwise: str) -> None:
-        deadline = self.world.now + seconds
+        deadline = self.world.now + self.cluster.plus(seconds, TO_ELECT)
         while not self.write(self.pick(*members)):
             if self.world.now > deadline:
                 raise Violation(f"Liveness: {otherwise}")
@@ -233,7 +235,8 @@ def _open_with_a_write(hands: Hands) -> None:
     hands.start(first)
     cluster.advance(cluster.pick(0.0, 2.0))  # Alone, it runs through several terms.
     hands.start(*others)
-    cluster.wait(hands.leaders, 1.0)
+    cluster.wait(hands.leaders, cluster.plus(1.0, TO_ELECT))
+    cluster.advance(cluster.plus(0.0, TO_CONNECT))
     hands.write_at_leaders()
     cluster.advance(cluster.pick(0.0, 0.6, 0.6))
 
@@ -265,11 +268,12 @@ def run_by_hand(cluster: Cluster) -> None:
         hands.take_step()
         hands.pause()
     hands.end_faults()
-    cluster.wait(cluster.agreed, 12.0, "the servers keep different values, or have no leader")
+    recovery = cluster.plus(12.0, TO_ELECT + TO_COPY)
+    cluster.wait(cluster.agreed, recovery, "the servers keep different values, or have no leader")
     if lost := hands.owed - cluster.processes[0].raft.values.keys():
         raise Violation(f"acknowledged writes are lost: {sorted(lost)}")
     silent = cluster.random.sample(hands.members, len(hands.members) // 2)
-    cluster.advance(0.2)  # until all have heard of the last commit
+    cluster.advance(cluster.plus(0.2, 1))  # until all have heard of the last commit
     for member in silent:
         hands.silence(member)
     others = [member for member in hands.members if member not in silent]
@@ -296,7 +300,7 @@ def run_first_start(cluster: Cluster) -> None:
         raft = process.raft
         if not process.leads or cluster.world.now > cut_until:
             return
-        state = raft.current_term, raft.is_caretaker, bool(process.keys), raft.commit_index > 0
+        state = raft.current_term, not raft.leadership, bool(process.keys), raft.commit_index > 0
         if state not in seen and cluster.pick(True, False):
             cluster.network.cut |= hands.links_of(process.member)
             cluster.world.after(cluster.pick(0.1, 0.4, 0.4, 1.0), heal)

@@ -53,11 +53,11 @@ class Client:
         """Call a server; the outcome does not matter."""
         await self.call(self.stubs[member], method, request, 1.0)
 
-    async def write(self, key: str, timeout: float, stub=None) -> str | None:
+    async def write(self, key: str, timeout: float, stub=None, is_small=False) -> str | None:
         """Set a key, with retries if that does no harm; return the value if it is set."""
         self._count += 1
         value = f"{self.number}-{self._count}"
-        if self.chance.random() < 0.05:
+        if self.chance.random() < 0.05 and not is_small:
             value += "x" * self.chance.choice((20_000, 100_000))
         session = {"client_id": self.client_id, "sequence": self._count} if self.client_id else {}
         request = messages.SetValRequest(key=key, value=value, **session)

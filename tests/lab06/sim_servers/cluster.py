@@ -12,6 +12,7 @@ Figure 3 are checked. faults.py has what goes wrong.
 """
 
 import contextlib
+import itertools
 import os
 import secrets
 from collections.abc import Callable
@@ -28,7 +29,13 @@ from tests.support.harness import load
 from tests.support.linearizability import Operation, is_linearizable
 
 replica = load(ROOT / "lab06_raft/core/replica.py")
+HEARTBEAT_INTERVAL = load(ROOT / "lab06_raft/core/timer.py").HEARTBEAT_INTERVAL
 SYNC_TIME = 0.002  # s that a save takes at most on a good disk
+LONGEST_ROUND_TRIPS = 0.002, 0.002, 0.03, 0.15, 0.4, 0.6  # s; the last is the manual's limit
+# Round trips that a cluster may need, beside its time on a fast network. New connections and their
+# checks take 6, and an election in which the votes split takes up to 4.
+TO_CONNECT = 8
+TO_ELECT = 50
 
 
 class Cluster:
@@ -59,6 +66,8 @@ class Cluster:
         self.properties = Properties()
         self.leaders: dict[int, int] = {}  # by term, as announced
         self.processes: dict[int, Process] = {}
+        self.strangers: list[Process] = []  # see strangers.py
+        self.longest_round_trip = 0.0  # see `spread_out`
         self.complaints: list[str] = []  # of all servers
         self.clients: list[Client] = []
         self.on_elected: Callable[[int], None] = lambda member: None
@@ -68,6 +77,37 @@ class Cluster:
 
     def pick(self, *options):
         return self.random.choice(options)
+
+    def spread_out(self, longest: float = 0.0) -> None:
+        """Give each link a round trip of its own: `longest` for some, and less for the others.
+
+        That may begin only after a second, when the servers have connected and stored values.
+        """
+        round_trips = {}
+        longest = longest or self.pick(*LONGEST_ROUND_TRIPS)
+        addresses = list(self.addresses.values())
+        far = set(self.random.sample(addresses, self.pick(1, 1, 2)))
+        shape = self.pick("two sites", "two sites", "scattered", "all far")
+        for first, second in itertools.combinations(addresses, 2):
+            if shape == "scattered":
+                share = self.random.random()
+            elif shape == "all far" or (first in far) != (second in far):
+                share = self.random.uniform(0.95, 1.0)
+            else:
+                share = self.random.uniform(0.0, 0.005)
+            round_trips[first, second] = share * longest
+            round_trips[second, first] = share * longest
+        self.world.after(self.pick(0.0, 1.0), self.network.round_trips.update, round_trips)
+        self.longest_round_trip = longest
+
+    @property
+    def is_spread_out(self) -> bool:
+        """Whether some round trips are long enough to matter."""
+        return self.longest_round_trip > 0.01
+
+    def plus(self, seconds: float, round_trips: float) -> float:
+        """Return a time that is longer by so many of the longest round trips."""
+        return seconds + round_trips * self.longest_round_trip
 
     # A server's life
 
@@ -101,7 +141,7 @@ class Cluster:
         if "cannot save" in reason:
             self.world.after(0.3, self.start, process.member)
         else:
-            self.world.errors.append(f"server {process.member} has met another history")
+            self.world.errors.append(f"server {process.member} exits: {reason}")
 
     def elected(self, process: Process, term: int) -> None:
         """Note a leader. Without disks a term may have two, but only one that writes."""
@@ -123,6 +163,8 @@ class Cluster:
             finally:
                 for member in list(self.processes):
                     self.kill(member)
+                for stranger in self.strangers:
+                    stranger.loop.kill()
                 self.world.outside.kill()
 
     def begin(self, clients: int, until: float, swappers: int = 0) -> None:
@@ -194,7 +236,8 @@ class Cluster:
     def is_idle(self) -> bool:
         """Tell whether no server has more tasks than a call to and an answer for each server."""
         tasks = [len(process.loop.tasks) for process in self.processes.values()]
-        return max(tasks) <= 2 * len(self.addresses)
+        in_flight = 1 + self.longest_round_trip / HEARTBEAT_INTERVAL
+        return max(tasks) <= 2 * len(self.addresses) * in_flight
 
     def check_answers(self) -> None:
         """Compare all answers with what was applied, and with what one register would answer."""

@@ -9,16 +9,18 @@ from collections.abc import Callable
 from functools import partial
 
 from tests.lab06.sim_core.properties import Violation
-from tests.lab06.sim_servers import lasting
+from tests.lab06.sim_servers import lasting, strangers
 from tests.lab06.sim_servers.clients import KEYS
-from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.sim_servers.cluster import TO_ELECT, Cluster
 from tests.lab06.sim_servers.network import Detour, Line, grpc, messages
 from tests.lab06.sim_servers.server import Process
 
 FAULTY = 4.0  # s of virtual time with faults
 LATE = 0.5  # s after the faults in which messages in flight may still arrive
+LATE_CHECKS = 5.5  # s in which a check may still close a connection; that matters at a distance
 RECOVERY = 5.0  # s after that until all must agree
 QUIET = 1.0  # s after that in which there may be no election
+TO_COPY = 100  # round trips to catch up: a batch may be one entry, and a large one goes in parts
 ABSURD_TERM = 2**62
 
 
@@ -201,7 +203,9 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
     """
     cluster = Cluster(seed)
     look(cluster)
+    cluster.spread_out()
     with cluster.simulated():
+        strangers.perhaps_leave_one(cluster)
         cluster.begin(cluster.pick(2, 4, 6), FAULTY, swappers=2)
         Faults(cluster)
         cluster.advance(FAULTY)
@@ -215,18 +219,21 @@ def settle(cluster: Cluster) -> None:
     cluster.end_faults()
     cluster.advance(LATE)
     end_large_calls(cluster)
+    if cluster.is_spread_out:
+        cluster.advance(LATE_CHECKS)
+    recovery = cluster.plus(RECOVERY, TO_ELECT + TO_COPY)
     cluster.wait(
-        cluster.agreed, RECOVERY, "no leader, or no agreement, after the faults have ended"
+        cluster.agreed, recovery, "no leader, or no agreement, after the faults have ended"
     )
     finished = cluster.world.outside.create_task(_use_all_servers(cluster))
     leaders = dict(cluster.leaders)
     cluster.advance(QUIET)
+    use_time = cluster.plus(0.0, 5 * len(cluster.addresses))
+    cluster.wait(finished.done, use_time, "a write or read after all faults takes too long")
     if cluster.leaders != leaders:
         raise Violation("Liveness: an election without a fault")
-    if not finished.done():
-        raise Violation("Liveness: a write or read after all faults takes too long")
     cluster.wait(cluster.is_idle, RECOVERY, "a request waits although all clients have gone")
-    cluster.wait(cluster.agreed, QUIET, "no agreement without a fault")
+    cluster.wait(cluster.agreed, cluster.plus(QUIET, 2), "no agreement without a fault")
     if cluster.random.random() < 0.3:
         lasting.endure(cluster, cluster.pick(*lasting.FAULTS))
 
@@ -250,13 +257,15 @@ async def _use_all_servers(cluster: Cluster) -> None:
     """
     client = cluster.clients[0]
     for stub in client.stubs:
-        value = await client.write("own", 3.0, stub)
-        reply = await client.read(stub, "own", 1.0)
+        value = await client.write("own", 3.0, stub, is_small=cluster.is_spread_out)
+        reply = await client.read(stub, "own", 2.0)
+        if not reply and cluster.is_spread_out:  # It has had to connect to the leader first.
+            reply = await client.read(stub, "own", 2.0)
         if value is None or not reply or reply.value != value:
             cluster.world.errors.append("a write after all faults is not there")
     (leader,) = (member for member, process in cluster.processes.items() if process.leads)
     for key in KEYS:
-        reply = await client.read(client.stubs[leader], key, 1.0)
+        reply = await client.read(client.stubs[leader], key, 2.0)
         if not (reply and reply.confirmed):
             cluster.world.errors.append("a read after all faults is not confirmed")
 

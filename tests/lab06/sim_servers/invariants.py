@@ -4,14 +4,14 @@ import itertools
 from collections import defaultdict
 
 from tests.lab06.sim_servers.clients import SWAPPED_KEYS
-from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.sim_servers.cluster import TO_ELECT, Cluster
 from tests.lab06.sim_servers.server import Process
 
 SAMPLING = 0.1  # s between two looks at the roles
 LASTING = 0.5  # s for which a leader has to be followed
 # s until a majority has such a leader, by the network's longest delay. Delay makes votes split.
 ELECTION_TIMES = {0.001: 2.5, 0.03: 4.0}
-LONGEST_ELECTION = 0.45  # s from its calls for votes until a winner begins to write, if it does
+LONGEST_ELECTION = 0.95  # s from its calls for votes until a winner begins to write, if it does
 
 
 def connected_majority(cluster: Cluster) -> list[Process]:
@@ -60,11 +60,11 @@ class LeaderWatch:
         if leader != self._leader:
             self._leader = leader
             self._leader_since = world.now
-        is_led = leader and world.now - self._leader_since >= LASTING
+        is_led = leader and world.now - self._leader_since >= self._cluster.plus(LASTING, 1)
         if is_led or not majority or majority != self._majority:
             self._majority = majority
             self._fine_at = world.now
-        elif world.now - self._fine_at > allowed:
+        elif world.now - self._fine_at > self._cluster.plus(allowed, TO_ELECT):
             members = sorted(process.member for process in majority)
             world.errors.append(f"Liveness: the servers {members} can talk, but have no leader")
 
@@ -156,8 +156,43 @@ class CaretakerWatch:
                 self._world.errors.append(f"the caretaker of term {term} begins to write")
 
 
+class LifeWatch:
+    """No history begins while a server with clients' writes runs where the new leader can call it.
+
+    That server may be suspended or paused, and any number of round trips up to the limit away.
+    """
+
+    def __init__(self, cluster: Cluster):
+        self._cluster = cluster
+        self._names = {0}  # of the histories so far
+        self._disturbed_at: dict[tuple[str, str], float] = {}  # by link
+        cluster.on_step.append(self._look)
+
+    def _look(self, process: Process) -> None:
+        cluster = self._cluster
+        network = cluster.network
+        links = network.cut | network.detours.keys()
+        if network.line.loss or network.firewalls:
+            links = itertools.permutations(cluster.addresses.values(), 2)
+        self._disturbed_at.update(dict.fromkeys(links, cluster.world.now))
+        if process.history in self._names:
+            return
+        self._names.add(process.history)
+        for other in cluster.processes.values():
+            if other.is_started and other.raft.values and self._has_reached(process, other):
+                cluster.world.errors.append(
+                    f"server {process.member} begins a history, though server {other.member} lives"
+                )
+
+    def _has_reached(self, process: Process, other: Process) -> bool:
+        """Tell whether the link between two servers has worked since the first one's start."""
+        links = (process.address, other.address), (other.address, process.address)
+        return all(self._disturbed_at.get(link, -1.0) < process.born_at for link in links)
+
+
 def watch(cluster: Cluster) -> None:
     """Check these invariants from now on."""
     LeaderWatch(cluster)
     HistoryWatch(cluster)
     CaretakerWatch(cluster)
+    LifeWatch(cluster)

@@ -6,11 +6,11 @@ Each fault is a function of the cluster and of its victims, which are a minority
 import itertools
 
 from tests.lab06.sim_core.properties import Violation
-from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.sim_servers.cluster import TO_ELECT, Cluster
 from tests.lab06.sim_servers.network import Detour
 
-FIREWALL_DELAYS = 0.001, 0.5  # s until a call fails: the firewall rejects it, or drops its packets
-SETTLING = 7.0  # s in which the servers must find out what is wrong
+FIREWALL_DELAYS = 0.001, 1.5  # s until a call fails: the firewall rejects it, or drops its packets
+SETTLING = 10.0  # s in which the servers must find out what is wrong
 CALM = 1.5  # s after that in which there may be no election
 
 
@@ -59,12 +59,14 @@ def endure(cluster: Cluster, fault) -> None:
         victims[0] = leader
     what = f"while the servers {victims} {fault.__name__.replace('_', ' ')}"
     fault(cluster, victims)
-    cluster.advance(SETTLING)
+    cluster.advance(cluster.plus(SETTLING, TO_ELECT))
     leaders = dict(cluster.leaders)
     client = cluster.clients[0]
     for member in _healthy(cluster, victims):
-        write = cluster.world.outside.create_task(client.write("own", 0.5, client.stubs[member]))
-        cluster.wait(write.done, 0.5, f"no answer of server {member} {what}")
+        timeout = cluster.plus(0.5, 4)
+        writing = client.write("own", timeout, client.stubs[member], is_small=True)
+        write = cluster.world.outside.create_task(writing)
+        cluster.wait(write.done, timeout, f"no answer of server {member} {what}")
         if write.result() is None:
             raise Violation(f"Liveness: no write at server {member} {what}")
     cluster.advance(CALM)

@@ -7,6 +7,9 @@ doubled. gRPC does not do that, but the core must tolerate it.
 
 An address need not lead to its server. A detour takes calls to another one, and a firewall keeps
 the calls of servers out, but lets the replies to the calls of the server behind it in.
+
+Each link may have a round trip of its own. A channel needs two of them to connect, and its options
+decide as in gRPC whether it has that much time, and whether its pings come back soon enough.
 """
 
 import asyncio
@@ -28,9 +31,10 @@ UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 DEADLINE_EXCEEDED = grpc.StatusCode.DEADLINE_EXCEEDED
 NO_CONNECTION = UNAVAILABLE, "failed to connect to all addresses"
 REFUSED = UNAVAILABLE, "failed to connect to all addresses; last error: Connection refused"
-DISCONNECT = 0.55  # s: after a longer stop, other processes have closed their connections
+ONLY_ACCEPTED = UNAVAILABLE, "failed to connect to all addresses; last error: (ping timeout)"
+DISCONNECT = 1.0  # s: after a longer stop, other processes have closed their connections
 RECONNECT = 0.15  # s until they have opened new ones
-LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.6}  # s until a server has an answer
+LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.9}  # s until a server has an answer
 
 
 @dataclass
@@ -55,10 +59,13 @@ class Detour:
 class Context:
     """What a method sees of its call."""
 
-    def peer(self) -> str:
-        return "simulated"
+    def __init__(self, source: str = "clients"):
+        self._source = source
 
-    async def abort(self, code, details="") -> None:
+    def peer(self) -> str:
+        return f"ipv4:{self._source}:1"
+
+    async def abort(self, code, details="", trailing_metadata=()) -> None:
         raise grpc.aio.AbortError(code, details)
 
 
@@ -68,6 +75,7 @@ class Network:
     def __init__(self, world: World):
         self.world = world
         self.line = Line()
+        self.round_trips: dict[tuple[str, str], float] = {}  # by (from, to): s beside the line's
         self.cut: set[tuple[str, str]] = set()  # (from, to): what is sent this way is lost
         self.detours: dict[tuple[str, str], Detour] = {}  # by (caller, address)
         self.firewalls: dict[str, float] = {}  # by address: s until a server's call to it fails
@@ -116,9 +124,19 @@ class Network:
         for call in self.calls(source, target):
             call.fail(UNAVAILABLE)
 
-    def channel(self, address: str, options=None) -> Channel:
+    def channel(self, address: str, options=()) -> Channel:
         """What `grpc.aio.insecure_channel` is in a simulated process."""
-        return Channel(self, asyncio.get_running_loop(), address.removeprefix("dns:///"))
+        loop = asyncio.get_running_loop()
+        return Channel(self, loop, address.removeprefix("dns:///"), options)
+
+    def is_connected(self, channel: Channel) -> bool:
+        source = self.names[channel.loop]
+        target = self.target_of(channel)
+        loop, _ = self._listening.get(target, (None, None))
+        if not loop or loop is not channel.server or self._is_disconnected(loop):
+            return False
+        is_open = self.cut.isdisjoint([(source, target), (target, source)])
+        return is_open and not loop.is_paused and self.world.now >= channel.connected_at
 
     def target_of(self, channel: Channel) -> str:
         """Return the address of the server to which a channel leads."""
@@ -135,11 +153,27 @@ class Network:
         if call.target in self.firewalls and call.loop is not self.world.outside:
             self.world.after(self.firewalls[call.target], call.fail, *NO_CONNECTION)
             return
+        if not self._connect(call):
+            self.world.after(call.channel.connect_timeout, call.fail, *NO_CONNECTION)
+            return
         self._calls.setdefault(call.target, {})[call] = None
         arrive = partial(self._arrive, call)
         self._send(call.source, call.target, len(call.data), arrive, line=call.channel)
         if call.may_be_doubled and self.world.random.random() < self.line.doubled:
             self._send(call.source, call.target, len(call.data), arrive)
+
+    def _connect(self, call: Call) -> bool:
+        """Let a call wait for its channel's connection; return False if there can be none."""
+        channel = call.channel
+        round_trip = self.round_trips.get((call.source, call.target), 0.0)
+        if 2 * round_trip > channel.connect_timeout or round_trip > channel.ping_timeout:
+            return False
+        loop, _ = self._listening.get(call.target, (None, None))
+        if loop and loop is not channel.server:
+            channel.server = loop
+            channel.connected_at = self.world.now + 2 * round_trip
+            channel.free = max(channel.free, channel.connected_at)
+        return True
 
     def _send(self, source: str, target: str, size: int, deliver: Callable, *args, line=None):
         chance = self.world.random
@@ -149,7 +183,7 @@ class Network:
         if line:  # messages of one connection follow each other
             line.free = max(begun, line.free) + size / self.line.bandwidth
             begun = line.free
-        delay = chance.uniform(*self.line.delay)
+        delay = chance.uniform(*self.line.delay) + self.round_trips.get((source, target), 0.0) / 2
         self.world.outside.call_at(begun + delay, self._deliver, source, target, deliver, *args)
 
     def _deliver(self, source: str, target: str, deliver: Callable, *args) -> None:
@@ -160,6 +194,12 @@ class Network:
         loop, find = self._listening.get(call.target, (None, None))
         if loop and not self._is_disconnected(loop):
             loop.call_soon(self._begin, loop, call, find(call.path))
+        elif loop and loop.is_paused:
+            # Its system accepts a new connection, but the caller learns that only by a timeout.
+            accepted_at = max(loop.paused_at + DISCONNECT, call.channel.connected_at)
+            left = max(0.0, accepted_at + DISCONNECT - self.world.now)
+            fail = partial(self._send, call.target, call.source, 0, call.fail, *ONLY_ACCEPTED)
+            self.world.after(left, fail)
         else:
             failure = NO_CONNECTION if loop else REFUSED
             self._send(call.target, call.source, 0, call.fail, *failure)
@@ -174,7 +214,7 @@ class Network:
     def _begin(self, loop: Loop, call: Call, method) -> None:
         serve = method.unary_unary or partial(_collect, method.unary_stream)
         request = method.request_deserializer(call.data)
-        task = loop.create_task(serve(request, Context()))
+        task = loop.create_task(serve(request, Context(call.source)))
         timer = loop.call_later(call.timeout, task.cancel)
         call.served.append((loop, task))
         task.add_done_callback(partial(self._reply, call, method, timer, loop, self.world.now))
@@ -224,12 +264,21 @@ async def _collect(method: Callable, request, context: Context) -> list:
 class Channel:
     """Replaces a `grpc.aio.Channel`."""
 
-    def __init__(self, network: Network, loop: Loop, target: str):
+    def __init__(self, network: Network, loop: Loop, target: str, options):
+        first_values = dict(reversed(options))  # Of two values, gRPC takes the first.
+        self.connect_timeout = first_values.get("grpc.min_reconnect_backoff_ms", 20_000) / 1000
+        self.ping_timeout = first_values.get("grpc.keepalive_timeout_ms", 20_000) / 1000
         self.network = network
         self.loop = loop
         self.target = target
         self.opened_at = network.world.now
         self.free = 0.0  # when the last message will have gone out
+        self.server: Loop | None = None  # the process to which it has last connected
+        self.connected_at = 0.0
+
+    def get_state(self):
+        states = grpc.ChannelConnectivity
+        return states.READY if self.network.is_connected(self) else states.CONNECTING
 
     async def close(self) -> None:
         """Do nothing: a channel in memory holds no connection."""

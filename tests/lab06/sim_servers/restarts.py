@@ -15,7 +15,10 @@ one. invariants.py has what holds in every run. The seed picks a kind of run wit
                denies it, unless a majority restarts while all others are silent.
   first start  Some machines never start. The others take writes, however their elections are
                disturbed.
+  survivor     See survivor.py. One server is left with the values, and may sleep for long. They
+               can be read there, and the others wait for it, and say so.
 
+Each link has a round trip of its own, of up to 600 ms. In some runs a stranger keeps calling.
 After all faults, the servers have the same values, and any majority of them takes writes.
 """
 
@@ -26,11 +29,12 @@ from collections import defaultdict
 from functools import partial
 
 from tests.lab06.sim_core.properties import Properties, Violation
-from tests.lab06.sim_servers import invariants
+from tests.lab06.sim_servers import invariants, strangers
 from tests.lab06.sim_servers.by_hand import SHORTEST_RESTART, run_by_hand, run_first_start
-from tests.lab06.sim_servers.cluster import Cluster
-from tests.lab06.sim_servers.faults import Faults, end_large_calls, settle
+from tests.lab06.sim_servers.cluster import TO_ELECT, Cluster
+from tests.lab06.sim_servers.faults import TO_COPY, Faults, end_large_calls, settle
 from tests.lab06.sim_servers.network import Line
+from tests.lab06.sim_servers.survivor import run_with_a_survivor
 from tests.support import seeds
 
 FAULTY = 8.0  # s with faults; a restarted majority waits some seconds for a silent server
@@ -64,6 +68,11 @@ class Restarts(Faults):
             self.cluster.kill(member)
             self.world.after(downtime + self.pick(0, 0.001, 0.1), self.cluster.start, member)
 
+    def _cut_off(self, members: list[int], duration: float) -> None:
+        group = {self.addresses[member] for member in members}
+        pairs = itertools.permutations(self.addresses.values(), 2)
+        self._lose([pair for pair in pairs if len(group & set(pair)) == 1], duration)
+
 
 class MinorityRestarts(Restarts):
     def __init__(self, cluster: Cluster):
@@ -80,11 +89,6 @@ class MinorityRestarts(Restarts):
         self._cut_off(behind, duration)
         self.world.after(duration, self._restart, restarted)
         self.world.after(duration, self._cut_off, others, FAULTY)
-
-    def _cut_off(self, members: list[int], duration: float) -> None:
-        group = {self.addresses[member] for member in members}
-        pairs = itertools.permutations(self.addresses.values(), 2)
-        self._lose([pair for pair in pairs if len(group & set(pair)) == 1], duration)
 
     def _counts_as_restarted(self, member: int) -> bool:
         process = self.cluster.processes.get(member)
@@ -131,7 +135,7 @@ class ManyRestarts(Restarts):
                 return
             key = f"key-{number}"
             self._begun.append(key)
-            if await client.write(key, 0.3) and key not in self._at_risk:
+            if await client.write(key, self.cluster.plus(0.3, 3)) and key not in self._at_risk:
                 self.promised.add(key)
             await asyncio.sleep(0.02)
 
@@ -144,14 +148,17 @@ class ManyRestarts(Restarts):
             self._again()
 
     def _restart_unseen(self) -> None:
-        """Restart a majority while the others are paused, often for long enough to go unnoticed."""
+        """Restart a majority while the others are silent, often for long enough to go unnoticed."""
         if self.world.now >= FAULTY:
             return
         members = self.random.sample(list(self.addresses), len(self.addresses))
         minority = len(members) // 2
-        duration = self.random.uniform(0, 6.0)
+        duration = self.random.uniform(0, 7.0)
         for member in members[:minority]:
-            if process := self.cluster.processes.get(member):
+            process = self.cluster.processes.get(member)
+            if self.pick(True, True, False):
+                self._cut_off([member], duration)
+            elif process:
                 process.loop.pause()
                 self.world.after(duration, process.loop.go_on)
         self._restart(members[minority:])
@@ -201,7 +208,8 @@ def run_with_many(cluster: Cluster, keeper: int | None) -> None:
     cluster.end_faults()
     cluster.advance(1.0)
     end_large_calls(cluster)
-    cluster.wait(cluster.agreed, 10.0, "the servers keep different values, or have no leader")
+    recovery = cluster.plus(10.0, TO_ELECT + TO_COPY)
+    cluster.wait(cluster.agreed, recovery, "the servers keep different values, or have no leader")
     if lost := faults.promised - cluster.processes[0].raft.values.keys():
         raise Violation(f"acknowledged writes are lost: {sorted(lost)}")
     _restart_but_for_a_minority(cluster)
@@ -223,7 +231,8 @@ def _restart_but_for_a_minority(cluster: Cluster) -> None:
         is_led = any(process.leads for process in processes)
         return is_led and all(values.items() <= other.raft.values.items() for other in processes)
 
-    cluster.wait(has_copies, 10.0, "a majority is back, but has no leader or lacks the values")
+    recovery = cluster.plus(10.0, TO_ELECT + TO_COPY)
+    cluster.wait(has_copies, recovery, "a majority is back, but has no leader or lacks the values")
 
 
 def run_with_keeper(cluster: Cluster) -> None:
@@ -234,7 +243,14 @@ def run_with_anything(cluster: Cluster) -> None:
     run_with_many(cluster, keeper=None)
 
 
-KINDS = run_with_minority, run_with_keeper, run_with_anything, run_by_hand, run_first_start
+KINDS = (
+    run_with_minority,
+    run_with_keeper,
+    run_with_anything,
+    run_by_hand,
+    run_first_start,
+    run_with_a_survivor,
+)
 
 
 def run(seed: int, size: int = 0) -> Cluster:
@@ -242,7 +258,9 @@ def run(seed: int, size: int = 0) -> Cluster:
     cluster = Cluster(seed, size, has_disks=False)
     kind = KINDS[seed % len(KINDS)]
     cluster.properties.check = lambda *ignored: None  # Figure 3 holds only if a minority restarts.
+    cluster.spread_out()
     with cluster.simulated():
+        strangers.perhaps_leave_one(cluster)
         invariants.watch(cluster)
         kind(cluster)
     return cluster

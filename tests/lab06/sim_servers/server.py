@@ -34,6 +34,10 @@ class Watched(server.Raft):
         super().start_over(now)
 
 
+def _leads(role) -> bool:
+    return role is not None and role.value in ("leader", "caretaker")
+
+
 class Process:
     """One running server."""
 
@@ -73,7 +77,7 @@ class Process:
 
     def announce(self, before, after) -> None:
         """Note a new leader, in place of Printer.announce."""
-        if after.role.value == "leader" and after.role is not before.role:
+        if _leads(after.role) and not _leads(before.role):
             self.cluster.elected(self, after.term)
 
     def warn(self, line: str) -> None:
@@ -89,7 +93,7 @@ class Process:
 
     @property
     def leads(self) -> bool:
-        return self.is_started and self.raft.role.value == "leader" and not self.loop.is_paused
+        return self.is_started and _leads(self.raft.role) and not self.loop.is_paused
 
     @property
     def is_awake(self) -> bool:
