@@ -23,10 +23,10 @@ from .memories import Memories
 from .memory_reports import Report
 from .protocol import Call, RequestVoteReply, RequestVoteRequest
 from .raft import Raft, Role
-from .timer import CALL_TIMEOUT, HEARTBEAT_INTERVAL
+from .timer import HEARTBEAT_INTERVAL, ROUND_TRIP_TIMEOUT
 
 FIRST_START_WAIT = 3.5  # s from the first caretaker until rule 3 applies, if no leader writes
-_ELECTION_TIME = CALL_TIMEOUT + HEARTBEAT_INTERVAL  # s until its calls have ended
+_ELECTION_TIME = ROUND_TRIP_TIMEOUT + HEARTBEAT_INTERVAL  # s until its calls have ended
 
 
 @dataclass

@@ -174,13 +174,14 @@ class Raft:
 
     def restart_timer(self, now: float) -> None:
         """Start the election timeout again, or a leader's time to its next heartbeat."""
-        round_trip = self._round_trip if self.leader_id is None else 0.0
+        if self.leader_id is None:
+            round_trip = self._round_trip_to_majority()
+        else:
+            round_trip = self.timer.round_trip_to(self.leader_id)
         self.timer.restart(now, self.role.leads, round_trip)
 
-    @property
-    def _round_trip(self) -> float:
-        """How long this server has to wait for the votes of a majority."""
-        return self.timer.round_trip_to(self.quorum - 1)
+    def _round_trip_to_majority(self) -> float:
+        return self.timer.round_trip_to_nearest(self.quorum - 1)
 
     # Receivers of requests
 
@@ -335,7 +336,7 @@ class Raft:
             self.node_id,
             self.log.last_index,
             self.log.last_term,
-            self._round_trip,
+            self._round_trip_to_majority(),
         )
         self._outbox += [Call(peer, request) for peer in self.peers]
         self._become_leader_if_elected(now)

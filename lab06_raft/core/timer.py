@@ -9,10 +9,11 @@ A silent leader need not be dead, so three things put an election off:
   * A leader checks an address before it sends heartbeats there (`restart_for_check`).
 A second stall or check in a row does not, or these could prevent every election.
 
-A distant voter is not dead either, but its vote may need longer than an election timeout. So a
-candidate measures how soon a majority answers, and tells its voters. Until there is a leader, both
-stretch their timeouts to fit that round trip (`restart`). A leader's heartbeats arrive evenly from
-any distance, so the wait for the next heartbeat is never stretched for this.
+A distant server is not dead either. So `restart` stretches the timeout to outlast a round trip:
+  * for a candidate, that to the nearest majority, whose votes it needs;
+  * for a voter, the one that its candidate has named, after which the first heartbeat comes;
+  * for a follower, that to its leader, since TCP may hold heartbeats back for so long.
+Round trips of up to 0.1 s change nothing.
 """
 
 from collections import deque
@@ -21,7 +22,7 @@ from collections.abc import Callable
 HEARTBEAT_INTERVAL = 0.050  # s between a leader's AppendEntries
 ELECTION_TIMEOUT_RANGE = (0.150, 0.300)  # s: a server draws its election timeout from it
 LONGEST_ROUND_TRIP = 0.6  # s between two servers, up to which a cluster works
-CALL_TIMEOUT = LONGEST_ROUND_TRIP + 0.2  # s for a small message to a peer, and its reply
+ROUND_TRIP_TIMEOUT = LONGEST_ROUND_TRIP + 0.2  # s that a server allows for one, as for a vote
 STALL_TIMEOUT = 0.02  # s: a wake-up that is so late shows that this process was not running
 _MAX_SLOWDOWN = 10.0
 _SAMPLES = 20  # wake-ups, about those of a second
@@ -38,7 +39,7 @@ class Timer:
         self._new_timeout = new_timeout
         self.timeout = new_timeout()
         self.slowdown = 1.0  # the factor by which overload slows this process
-        self.round_trips: dict[str, float] = {}  # by address: of the last call for a vote, if any
+        self._round_trips: dict[int, deque[float]] = {}  # by peer: the last two
         self._lateness = deque([0.0] * _SAMPLES, maxlen=_SAMPLES)
         self._quiet_until = 0.0  # after a stall, no election begins before this time
         self.restart(now)
@@ -55,20 +56,15 @@ class Timer:
         """What overload adds to the election timeout."""
         return (self.slowdown - 1) * self.timeout
 
-    def round_trip_to(self, voters: int) -> float:
-        """Return the time in which so many peers have answered the last calls for their votes."""
-        quickest = sorted(self.round_trips.values())[:voters]
-        return max(quickest, default=0.0)
-
     def restart(self, now: float, leads: bool = False, round_trip: float = 0.0) -> None:
         """Start the election timeout again, or a leader's time to its next heartbeat.
 
         Args:
-            round_trip: that the present election needs. A factor lets even the shortest timeout
-                outlast it. A sum would leave the timeouts so close that the votes always split.
+            round_trip: which even the shortest timeout has to outlast. It gives a factor: a sum
+                would leave the servers' timeouts so close together that the votes always split.
         """
         shortest, _ = ELECTION_TIMEOUT_RANGE
-        needed = min(round_trip, CALL_TIMEOUT) + HEARTBEAT_INTERVAL
+        needed = min(round_trip, ROUND_TRIP_TIMEOUT) + HEARTBEAT_INTERVAL
         timeout = self.timeout * max(1.0, needed / shortest)
         self.ends_at = now + (HEARTBEAT_INTERVAL if leads else timeout)  # if not put off
         self._leads = leads
@@ -78,6 +74,24 @@ class Timer:
 
     def draw_timeout(self) -> None:
         self.timeout = self._new_timeout()
+
+    # Distance, which network/checked_link.py measures
+
+    def note_round_trip(self, peer: int, seconds: float) -> None:
+        self._round_trips.setdefault(peer, deque(maxlen=2)).append(seconds)
+
+    def forget_round_trip(self, peer: int) -> None:
+        """Note that a peer does not answer, so that others have to make the majority."""
+        self._round_trips.pop(peer, None)
+
+    def round_trip_to(self, peer: int) -> float:
+        """Return 0 if it is not known. A single late reply does not count."""
+        return min(self._round_trips.get(peer, [0.0]))
+
+    def round_trip_to_nearest(self, count: int) -> float:
+        """Return the time in which so many peers answer, or all that answer at all."""
+        round_trips = sorted(map(self.round_trip_to, self._round_trips))
+        return max(round_trips[:count], default=0.0)
 
     # A leader's check, see rule 6 in network/trust.py
 

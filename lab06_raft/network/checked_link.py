@@ -8,20 +8,22 @@ or another server there. Mere silence ends nothing: a paused process takes only 
 
 import asyncio
 import math
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 import cli.tasks
 from core.raft import Raft
-from core.timer import CALL_TIMEOUT
+from core.timer import ROUND_TRIP_TIMEOUT
 
 from .codec import messages
-from .link import CONNECT_TIMEOUT, DISCONNECTED, CallFailed, Failure, Link
+from .link import CALL_TIMEOUT, DISCONNECTED, CallFailed, Failure, Link
 from .peer_warnings import Warnings
 from .setups import Setups, Standing
 from .trust import Message, StatusReply, Trust, Verdict, has_other_id, name_of
 
-_CALL_BACK_TIMEOUT = CONNECT_TIMEOUT + CALL_TIMEOUT  # s for each of two attempts
+_CALL_BACK_TIMEOUT = (
+    CALL_TIMEOUT + ROUND_TRIP_TIMEOUT
+)  # s for each of two attempts to connect and ask
 _CHECK_TIMEOUT = 3 * _CALL_BACK_TIMEOUT  # s: as long for the check itself as for each of those
 _OVERDUE = 0.5  # s after which a check may have been lost
 _WITH_SENDER = "RequestVote", "AppendEntries", "InstallSnapshot"  # in request and reply
@@ -81,12 +83,27 @@ class CheckedLink:
         message.addressee = self.finding.name
         if method in _WITH_SENDER:
             message.sender = self.sender
+        call = self._link.call(method, message, timeout, is_large)
         try:
-            reply = await self._link.call(method, message, timeout, is_large)
+            reply = await (self._timed(call) if method == "RequestVote" else call)
             self._check_sender(method, message, reply)
         except CallFailed as error:
             await self._note_failure(error.failure)
             raise
+        return reply
+
+    async def _timed(self, call: Awaitable[Message]) -> Message:
+        """Await a small call that the peer answers at once; it tells the timer the round trip."""
+        timer = self._caller.raft.timer
+        was_connected = self._link.is_connected
+        begun = self._now()
+        try:
+            reply = await call
+        except CallFailed:
+            timer.forget_round_trip(self._peer_id)
+            raise
+        if was_connected:
+            timer.note_round_trip(self._peer_id, self._now() - begun)
         return reply
 
     async def _await_check(self, timeout: float) -> float:
@@ -165,6 +182,7 @@ class CheckedLink:
             self._trust.note_declined(self._peer_id)
         elif isinstance(status, Failure):
             self._trust.doubt(self._peer_id)
+            self._caller.raft.timer.forget_round_trip(self._peer_id)
             if status is Failure.ASLEEP:
                 self._has_shown_life = True
             elif status is Failure.REFUSED:
@@ -213,9 +231,11 @@ class CheckedLink:
         """Call Status, on new channels if `anew`. A plain solution's reply counts as empty."""
         if self._caller.is_suspended():
             return Failure.NOT_SENT
-        call = self._link.call_anew if anew else self._link.call
+        send = self._link.call_anew if anew else self._link.call
+        call = send("Status", request, timeout)
+        is_call_back = not request.HasField("peer_id")
         try:
-            return await call("Status", request, timeout)
+            return await (self._timed(call) if is_call_back and not anew else call)
         except CallFailed as error:
             if error.failure in (*DISCONNECTED, Failure.TIMED_OUT):
                 return error.failure

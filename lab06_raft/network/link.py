@@ -9,7 +9,7 @@ import enum
 import re
 from typing import Any
 
-from core.timer import CALL_TIMEOUT
+from core.timer import ROUND_TRIP_TIMEOUT
 
 from . import contact, rpc
 from .codec import services
@@ -19,9 +19,11 @@ from .rpc import grpc
 # A peer pings an idle connection once a second, the shortest interval that rpc.py allows. So a ping
 # that comes slightly early must not close the connection.
 SERVER_OPTIONS = [*rpc.SERVER_OPTIONS, ("grpc.http2.max_ping_strikes", 0)]
-CONNECT_TIMEOUT = 2 * CALL_TIMEOUT  # s: a new connection takes two round trips
+# s for two round trips. A new connection takes as many. So may a heartbeat or a ping: at times TCP
+# narrows its window, and then holds a message back until earlier ones are acknowledged.
+CALL_TIMEOUT = 2 * ROUND_TRIP_TIMEOUT
 LARGE_OPTIONS = [
-    rpc.connect_timeout(CONNECT_TIMEOUT),
+    rpc.connect_timeout(CALL_TIMEOUT),
     *rpc.CHANNEL_OPTIONS,
     ("grpc.enable_retries", 0),  # the core itself asks again, with what is true then
 ]

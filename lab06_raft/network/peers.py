@@ -11,11 +11,11 @@ import logging
 from collections.abc import Awaitable
 
 from core.protocol import Headers, Reply, Request, RequestVoteRequest
-from core.timer import CALL_TIMEOUT, Timer
+from core.timer import ROUND_TRIP_TIMEOUT, Timer
 
 from .checked_link import CheckedLink
 from .codec import Message, copy_of, from_message, headers_of, messages, request_message
-from .link import CallFailed, Failure
+from .link import CALL_TIMEOUT, CallFailed, Failure
 from .parts import SLOWEST_LINK, Pace
 
 logger = logging.getLogger(__name__)
@@ -42,7 +42,7 @@ class Peer:
         message = request_message(request, headers)
         method = _method_for(message)
         if isinstance(request, RequestVoteRequest):
-            call = self._ask_for_vote(message)
+            call = self._link.call(method, message, ROUND_TRIP_TIMEOUT * self._timer.slowdown)
         elif self._pace.fits(message.ByteSize()):
             call = self._send(method, message)
         else:
@@ -66,19 +66,6 @@ class Peer:
         """Pass a client's GetVal on, and return the reply, which may be large."""
         message = copy_of(request)
         return await self._logged(self._link.call("GetVal", message, timeout, is_large=True))
-
-    async def _ask_for_vote(self, message: Message) -> Message:
-        """Make a candidate's call, and let the timer learn from it, even if the reply is late."""
-        now = asyncio.get_running_loop().time
-        timeout = CALL_TIMEOUT * self._timer.slowdown
-        begun = now()
-        try:
-            reply = await self._link.call("RequestVote", message, timeout)
-        except CallFailed:
-            self._timer.round_trips.pop(self._link.address, None)
-            raise
-        self._timer.round_trips[self._link.address] = now() - begun
-        return reply
 
     async def _send(self, method: str, message: Message) -> Message:
         """Make one of a leader's calls, and let the pace learn from it."""

@@ -83,13 +83,13 @@ def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
     cluster.leader(other_than=old)
 
 
-def test_the_options_give_up_a_dead_connection_for_heartbeats_in_a_second():
+def test_the_options_give_up_a_dead_connection_for_heartbeats_within_two_seconds():
     """gRPC's timers cannot run in virtual time. The tests beside this show that they work."""
     with mock.patch.object(rpc.grpc.aio, "insecure_channel") as open_channel:
         link.Link("127.0.0.1:1")
     ms = dict(reversed(open_channel.call_args_list[0].kwargs["options"]))  # The first counts.
     for timeout in "grpc.keepalive_timeout_ms", "grpc.http2.ping_timeout_ms":
-        assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 1000
+        assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 2000
 
 
 @pytest.mark.slow

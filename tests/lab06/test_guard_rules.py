@@ -49,7 +49,16 @@ RULES = {
         "setup.standing > Standing.EMPTY",
         "False",
     ),
-    "a candidate waits for distant votes": (Raft.restart_timer, "self._round_trip if", "0.0 if"),
+    "a candidate waits for distant votes": (
+        Raft.restart_timer,
+        "self._round_trip_to_majority()",
+        "0",
+    ),
+    "a follower waits for a distant leader": (
+        Raft.restart_timer,
+        "self.timer.round_trip_to(self.leader_id)",
+        "0",
+    ),
     "a voter waits for a distant candidate": (Raft.request_vote, "request.round_trip", "0.0"),
     "no exit for a stranger": (PeerChecks._answer_check, "and is_peer and check.process", ""),
     "no command before a commit": (Guard.reason_to_wait.fget, "if raft.leadership", "if False"),

@@ -273,7 +273,7 @@ def test_the_election_timer_begins_anew_after_a_suspension(play):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "used", "timeout"),
-    [(0, "small", 0.8), (31_900, "small", 7.18), (32_000, "large", 7.2), (10**6, "large", 200.8)],
+    [(0, "small", 1.6), (31_900, "small", 7.98), (32_000, "large", 8.0), (10**6, "large", 201.6)],
 )
 def test_large_messages_have_a_connection_of_their_own_and_more_time(size, used, timeout):
     def stub(name):

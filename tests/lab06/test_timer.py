@@ -29,7 +29,8 @@ def test_a_second_check_restarts_the_timer_only_after_a_heartbeat():
 )
 def test_a_candidate_and_its_voter_wait_for_the_quickest_majority(round_trips, timeout):
     candidate = server()
-    candidate.timer.round_trips = dict(enumerate(round_trips))
+    for peer, round_trip in enumerate(round_trips, 1):
+        candidate.timer.note_round_trip(peer, round_trip)
     candidate.tick(1.0)
     call, _ = candidate.take_outbox()
     voter = server()
@@ -37,11 +38,16 @@ def test_a_candidate_and_its_voter_wait_for_the_quickest_majority(round_trips, t
     assert candidate.deadline == voter.deadline == pytest.approx(1.0 + timeout)
 
 
-def test_the_wait_for_a_heartbeat_is_the_same_at_any_distance():
+@pytest.mark.parametrize(
+    "round_trips, timeout", [([], 0.2), ([0.001, 0.55], 0.2), ([0.001, 0.55, 0.55], 0.8)]
+)
+def test_only_a_follower_whose_leader_stays_distant_waits_longer(round_trips, timeout):
     raft = server(term=3)
-    raft.timer.round_trips = {1: 0.6, 2: 0.6}
-    raft.append_entries(append(3), 1.0)
-    assert raft.deadline == 1.2
+    raft.timer.note_round_trip(2, 0.6)
+    for round_trip in round_trips:
+        raft.timer.note_round_trip(1, round_trip)
+    raft.append_entries(append(3, leader=1), 1.0)
+    assert raft.deadline == pytest.approx(1.0 + timeout)
 
 
 def test_a_call_back_that_ends_after_the_timeout_restarts_no_timer():

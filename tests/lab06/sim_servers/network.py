@@ -10,6 +10,7 @@ the calls of servers out, but lets the replies to the calls of the server behind
 
 Each link may have a round trip of its own. A channel needs two of them to connect, and its options
 decide as in gRPC whether it has that much time, and whether its pings come back soon enough.
+Every few seconds its window narrows, as with TCP's BBR, which holds up the messages of a long link.
 """
 
 import asyncio
@@ -32,7 +33,8 @@ DEADLINE_EXCEEDED = grpc.StatusCode.DEADLINE_EXCEEDED
 NO_CONNECTION = UNAVAILABLE, "failed to connect to all addresses"
 REFUSED = UNAVAILABLE, "failed to connect to all addresses; last error: Connection refused"
 ONLY_ACCEPTED = UNAVAILABLE, "failed to connect to all addresses; last error: (ping timeout)"
-DISCONNECT = 1.0  # s: after a longer stop, other processes have closed their connections
+DISCONNECT = 1.8  # s: after a longer stop, other processes have closed their connections
+NARROWING = 10.0  # s between the times when a connection may have only four messages in flight
 RECONNECT = 0.15  # s until they have opened new ones
 LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.9}  # s until a server has an answer
 
@@ -166,13 +168,18 @@ class Network:
         """Let a call wait for its channel's connection; return False if there can be none."""
         channel = call.channel
         round_trip = self.round_trips.get((call.source, call.target), 0.0)
-        if 2 * round_trip > channel.connect_timeout or round_trip > channel.ping_timeout:
+        hold_up = max(0.0, round_trip - 0.15)  # Those four are heartbeats, which span 0.15 s.
+        if 2 * round_trip > channel.connect_timeout or round_trip + hold_up > channel.ping_timeout:
             return False
         loop, _ = self._listening.get(call.target, (None, None))
         if loop and loop is not channel.server:
             channel.server = loop
             channel.connected_at = self.world.now + 2 * round_trip
             channel.free = max(channel.free, channel.connected_at)
+            channel.narrows_at = channel.connected_at + NARROWING
+        elif self.world.now >= channel.narrows_at:
+            channel.free = max(channel.free, self.world.now + hold_up)
+            channel.narrows_at = self.world.now + NARROWING
         return True
 
     def _send(self, source: str, target: str, size: int, deliver: Callable, *args, line=None):
@@ -275,6 +282,7 @@ class Channel:
         self.free = 0.0  # when the last message will have gone out
         self.server: Loop | None = None  # the process to which it has last connected
         self.connected_at = 0.0
+        self.narrows_at = math.inf
 
     def get_state(self):
         states = grpc.ChannelConnectivity
