@@ -102,7 +102,7 @@ class CheckedLink:
         except CallFailed:
             timer.forget_round_trip(self._peer_id)
             raise
-        if was_connected:
+        if was_connected and self.finding.counts:
             timer.note_round_trip(self._peer_id, self._now() - begun)
         return reply
 
@@ -163,6 +163,8 @@ class CheckedLink:
             return  # A slow peer is still the same process, and a later check knows better.
         self._last_judged = begun
         await self._judge(status)
+        if not self.finding.counts:
+            self._caller.raft.timer.forget_round_trip(self._peer_id)
 
     def _question(self) -> Message:
         raft = self._caller.raft
@@ -182,7 +184,6 @@ class CheckedLink:
             self._trust.note_declined(self._peer_id)
         elif isinstance(status, Failure):
             self._trust.doubt(self._peer_id)
-            self._caller.raft.timer.forget_round_trip(self._peer_id)
             if status is Failure.ASLEEP:
                 self._has_shown_life = True
             elif status is Failure.REFUSED:

@@ -92,10 +92,11 @@ class PeerChecks:
         timer = self._raft.timer
         has_restarted = self.trust.is_leaders(check) and timer.restart_for_check(self._now())
         await self._call_back(check, reply, origin)
-        is_peer = reply.peer_process == check.process  # It is at its address of config.conf.
+        # Only then is the caller surely the server that config.conf means.
+        is_peer = check.process and reply.peer_process == check.process
         if has_restarted and is_peer:
             timer.restart_after_check(self._now())
-        if difference and is_peer and check.process:
+        if difference and is_peer:
             self._setups.exit_or_warn(difference, check.setup)
         elif difference:
             self._warnings.about_stranger(origin, difference)

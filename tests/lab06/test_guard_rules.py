@@ -60,7 +60,7 @@ RULES = {
         "0",
     ),
     "a voter waits for a distant candidate": (Raft.request_vote, "request.round_trip", "0.0"),
-    "no exit for a stranger": (PeerChecks._answer_check, "and is_peer and check.process", ""),
+    "no exit for a stranger": (PeerChecks._answer_check, "difference and is_peer", "difference"),
     "no command before a commit": (Guard.reason_to_wait.fget, "if raft.leadership", "if False"),
     "a first start begins a history": (
         Caretaker.begin_writing_if_safe,

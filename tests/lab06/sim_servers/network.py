@@ -83,6 +83,7 @@ class Network:
         self.firewalls: dict[str, float] = {}  # by address: s until a server's call to it fails
         self.names: dict[Loop, str] = {world.outside: "clients"}  # the address of each process
         self._listening: dict[str, tuple[Loop, Callable]] = {}
+        self._lost_at: dict[tuple[str, str], float] = {}  # when each link last lost a message
         self._nodes: dict[str, server.Node] = {}
         self._suspended: dict[str, float] = {}  # when a server was last suspended
         self._calls: dict[str, dict[Call, None]] = {}  # by target: those without an answer
@@ -161,8 +162,20 @@ class Network:
         self._calls.setdefault(call.target, {})[call] = None
         arrive = partial(self._arrive, call)
         self._send(call.source, call.target, len(call.data), arrive, line=call.channel)
+        if call.path.endswith("Status"):
+            self.world.after(DISCONNECT, self._break_if_lost, call)
         if call.may_be_doubled and self.world.random.random() < self.line.doubled:
             self._send(call.source, call.target, len(call.data), arrive)
+
+    def _break_if_lost(self, call: Call) -> None:
+        """End a check whose link has lost messages, as pings would long before its timeout."""
+        links = (call.source, call.target), (call.target, call.source)
+        if call.future.done() or call.loop.is_dead:
+            return
+        if any(self._lost_at.get(link, -1.0) >= call.began for link in links):
+            call.fail(*NO_CONNECTION)
+        else:
+            self.world.after(DISCONNECT, self._break_if_lost, call)
 
     def _connect(self, call: Call) -> bool:
         """Let a call wait for its channel's connection; return False if there can be none."""
@@ -180,11 +193,14 @@ class Network:
         elif self.world.now >= channel.narrows_at:
             channel.free = max(channel.free, self.world.now + hold_up)
             channel.narrows_at = self.world.now + NARROWING
+        if hold_up and channel.free > self.world.now:
+            channel.free += 0.001  # Messages that have waited arrive in their order.
         return True
 
     def _send(self, source: str, target: str, size: int, deliver: Callable, *args, line=None):
         chance = self.world.random
         if (source, target) in self.cut or chance.random() < self.line.loss:
+            self._lost_at[source, target] = self.world.now
             return
         begun = self.world.now
         if line:  # messages of one connection follow each other
@@ -194,7 +210,9 @@ class Network:
         self.world.outside.call_at(begun + delay, self._deliver, source, target, deliver, *args)
 
     def _deliver(self, source: str, target: str, deliver: Callable, *args) -> None:
-        if (source, target) not in self.cut:
+        if (source, target) in self.cut:
+            self._lost_at[source, target] = self.world.now
+        else:
             deliver(*args)
 
     def _arrive(self, call: Call) -> None:
@@ -314,6 +332,7 @@ class Call:
         self.data = data
         self.to_reply = to_reply
         self.timeout = timeout
+        self.began = channel.network.world.now
         self.network = channel.network
         self.loop = channel.loop
         self.source = self.network.names[self.loop]
