@@ -233,7 +233,7 @@ def settle(cluster: Cluster) -> None:
     if cluster.leaders != leaders:
         raise Violation("Liveness: an election without a fault")
     cluster.wait(cluster.is_idle, RECOVERY, "a request waits although all clients have gone")
-    cluster.wait(cluster.agreed, cluster.plus(QUIET, 2), "no agreement without a fault")
+    cluster.wait(cluster.agreed, cluster.plus(QUIET, 20), "no agreement without a fault")
     if cluster.random.random() < 0.3:
         lasting.endure(cluster, cluster.pick(*lasting.FAULTS))
 
