@@ -28,8 +28,9 @@ _EXITING = (
     " whichever is wrong; {see}"
 )
 _ONLY_COPY = (
-    ". Do not stop the others too: they have no --data-dir, so that would lose the values. To"
-    ' change them all, first save the keys as in "Another size"'
+    ". If the other server is left over from an earlier cluster, stop it. Otherwise do not stop the"
+    " others too: they have no --data-dir, so that would lose the values. To change them all, first"
+    ' save the keys as in "Another size"'
 )
 _NEW_FILES = (
     ". The files raft-{id}.* have no entries yet, but name these ids: move them out of the data"

@@ -53,7 +53,7 @@ class Reader:
         except Refused as reason:
             raise ConnectionError(f"{address}: {reason}") from None
         if values is None:
-            raise ConnectionError(f"{address}: it has sent no listing")
+            raise ConnectionError(f"{address}: it has sent no listing, so it may be older")
         return values
 
     async def _read[T](

@@ -10,6 +10,7 @@ from typing import NoReturn
 from core import protocol
 from core.commands import AnyEntry, Entry, SwapEntry, UnknownCommand, has_result, name_of, sizes_of
 from core.contract import MAX_COMMAND, MAX_RESULTS, PAGE_SIZE, PUT_OFF, UNKNOWN_COMMAND
+from core.raft import Role
 from core.state_machine import StateMachine
 from network.codec import Message, messages
 from network.encoding import decode
@@ -290,7 +291,8 @@ class RaftServicer(PeerServicer):
         await self._check_addressee(request, context)
         logger.info("%s: getval %s", context.peer(), request.key)
         wait = await self._reason_to_wait(context, needs_leader=not self._knows(request.key))
-        if wait and not self._knows(request.key):
+        # Without a leader that commits, even a key that is in this server's log may look absent.
+        if wait and not (request.key in self.raft.values and self._knows(request.key)):
             await _put_off(context, wait)
         leads = bool(self.raft.leadership)
         if not (leads or self._knows(request.key)):
@@ -304,7 +306,7 @@ class RaftServicer(PeerServicer):
             success=value is not None,
             value=value,
             confirmed=confirmed,
-            asked_as_leader=leads,
+            asked_as_leader=leads or self.raft.role is Role.CARETAKER,
             wait=wait,
         )
 
@@ -338,7 +340,8 @@ class RaftServicer(PeerServicer):
             if not (self.raft.leadership and await self.node.waiting.confirm_read()):
                 return
         elif not self.raft.log.last_index:  # An empty listing would look like an empty store.
-            await _put_off(context, "this server has got no entry since its start")
+            reason = "this server has no values: it has got no entry since its start"
+            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
         yield messages.ListPage()
         has_whole_log = request.unconfirmed and request.uncommitted
         machine = replica.state_after_log() if has_whole_log else replica.machine

@@ -43,7 +43,7 @@ def test_a_majority_goes_on_and_a_cut_off_leader_commits_nothing(start, relay):
 
 
 def test_a_minority_elects_no_leader_while_the_majority_goes_on(start, relay):
-    cluster = start(5, relay=relay, timeouts=ASSIGNED)
+    cluster = start(5, relay=relay)
     leader, (one, other, *rest) = cluster.roles()
     majority = [leader, *rest]
     cluster.isolate(one, other)

@@ -11,8 +11,9 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import ASSIGNED, CLIENT
 from tests.lab06.sim_servers import restarts, survivor
 from tests.lab06.sim_servers.cluster import Cluster
-from tests.lab06.sim_servers.network import Line
+from tests.lab06.sim_servers.network import Line, messages
 from tests.lab06.sim_servers.scenes import followers, led
+from tests.lab06.test_follower_reads import answer_to
 from tests.lab06.test_lasting_faults import is_written
 from tests.lab06.test_simulated_servers import lose
 from tests.support.harness import load
@@ -50,8 +51,7 @@ def test_a_write_survives_one_restart_while_the_only_other_copy_is_silent(start)
             client.send(line)
         client.wait()
         unavailable = f"The server 127.0.0.1:{cluster.ports[member]} is unavailable"
-        stale = "None" if member == behind else unavailable
-        assert client.lines[1:-1] == ["False", stale, unavailable]
+        assert client.lines[1:-1] == ["False", unavailable, unavailable]
         assert client.err.count(waiting) == len(commands)
     addresses = [f"127.0.0.1:{cluster.ports[member]}" for member in (behind, restarted, leader)]
     with raft_client.Client(*addresses, timeout=2) as store:
@@ -268,6 +268,17 @@ def test_a_server_that_starts_late_elects_a_caretaker_beside_a_suspended_leader(
         cluster.kill(leader)
         cluster.advance(1.5)
         assert is_written(cluster, 1 - leader)
+
+
+def test_a_caretaker_does_not_deny_a_key_whose_commit_it_has_missed():
+    with led(0, size=3, has_disks=False) as (cluster, leader):
+        silent, last = followers(cluster, leader)
+        silent.loop.pause()
+        assert is_written(cluster, leader)
+        restart(cluster, leader)
+        cluster.advance(2.0)
+        assert last.leads and "a" in last.keys
+        assert answer_to(cluster, last.member, "GetVal", messages.GetValRequest(key="a")) is None
 
 
 @pytest.mark.parametrize("event", dict.fromkeys(survivor.EVENTS))

@@ -39,7 +39,7 @@ def test_a_server_that_comes_back_differently_says_what_differs_and_exits(
     newcomer = cluster.start(2)
     assert newcomer.wait() == 1
     assert difference in newcomer.err and len(newcomer.err.splitlines()) == 1
-    assert ("Do not stop the others too" in newcomer.err) == (not usual)
+    assert ("that would lose the values" in newcomer.err) == (not usual)
     cluster.write("river", "Kama", through=[0, 1])
 
     config.write_text(lines)
