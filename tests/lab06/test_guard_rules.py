@@ -97,7 +97,7 @@ RULES = {
 }
 
 # Few runs need some of the rules. These seeds and sizes do, until a change shifts what they draw.
-RARE_RUNS = (1069, 5), (1104, 5), (108, 5), (993, 3), (663, 3)
+RARE_RUNS = (155, 3), (207, 5), (766, 5), (1251, 3), (2823, 5), (5655, 3), (94, 3), (69, 3), (34, 5)
 
 
 @pytest.mark.slow
