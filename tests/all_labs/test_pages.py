@@ -44,7 +44,9 @@ class Page:
         """Paste a key, and press the button."""
         self.browser.find_element("id", "key").click()
         self.browser.execute_cdp_cmd("Input.insertText", {"text": key})
-        self.browser.find_element("css selector", self.button).click()
+        button = self.browser.find_element("css selector", self.button)
+        wait_until(button.is_enabled, "the end of the last action")
+        button.click()
 
     def says(self, text):
         wait_until(lambda: text in self.browser.find_element("id", self.answer).text, text)
