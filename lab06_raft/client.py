@@ -29,6 +29,7 @@ with proto_stubs.up_to_date("raft.proto"):
 ANSWER_TIMEOUT = 2.0  # s for a server to answer
 GETVAL_TIMEOUT = 3.0  # s; a distant leader has to ask a majority first
 SETVAL_TIMEOUT = 4.0  # s; a server gives up on a majority after 2.4
+_LIST_TIMEOUT = 7.0  # s, also for status: a distant leader has to be found and connected to
 _PIPELINE_TIMEOUT = 10.0  # s; many such clients at once may overload a cluster
 _MAX_BEGUN = 10_000  # keys that --pipeline remembers
 _NOT_CONNECTED = "Not connected: connect ADDRESS PORT comes first"
@@ -199,7 +200,7 @@ class Client(pipeline.Shell):
     def _submit(self, command: str, *arguments: str) -> Future:
         """Begin an operation of the library, which finds the leader."""
         if not self._cluster:
-            timeout = _PIPELINE_TIMEOUT if self.pipeline else SETVAL_TIMEOUT
+            timeout = _PIPELINE_TIMEOUT if self.pipeline else _LIST_TIMEOUT
             self._cluster = AsyncClient(self.target, timeout=timeout)
         return self._cluster._runner.submit(getattr(self._cluster, command), *arguments)
 

@@ -92,8 +92,8 @@ class Reader:
             pages = begin(request)
             since = attempts.since
             try:
-                with refusals():
-                    has_begun = await within(attempts.countdown(), pages.read())
+                with refusals():  # The first page is empty, but the channel may have to connect.
+                    has_begun = await within(attempts.countdown(PAGE_SIZE), pages.read())
                 return await self._collect(pages, attempts) if has_begun else None
             finally:
                 pages.cancel()
