@@ -144,7 +144,7 @@ class MemoryLink:
 
     def _request(self, request):
         if isinstance(request, protocol.RequestVoteRequest):
-            return spec.RequestVote(*request)
+            return spec.RequestVote(*request[:4])
         entries = tuple(Entry(*entry[:3]) for entry in request.entries)
         return spec.AppendEntries(*request[:4], entries, request.leader_commit)
 
