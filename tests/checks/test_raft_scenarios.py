@@ -114,8 +114,8 @@ def test_a_grader_that_is_delayed_is_never_certain_of_a_right_server_s_fault(lab
         (" and self._vote_counts(call.request)", "", "late_votes_do_not_count", True),
         ("self.current_term += 1", "self.current_term += 2", "candidate_asks_every_peer", False),
         (
-            "= request.candidate_id\n            self.timer.restart(now, round_trip=request.round_trip)",
-            "= request.candidate_id",
+            "self.timer.restart(now, round_trip=request.round_trip)",
+            "pass",
             "votes_reset_the_timer",
             False,
         ),
