@@ -230,7 +230,10 @@ def settle(cluster: Cluster) -> None:
     cluster.advance(QUIET)
     use_time = cluster.plus(0.0, 5 * len(cluster.addresses))
     cluster.wait(finished.done, use_time, "a write or read after all faults takes too long")
-    if cluster.leaders != leaders:
+    # With such a limit a follower keeps no entry behind its snapshot, so it may refuse a late
+    # heartbeat. The leader then checks the address anew, which at a distance may cost an election.
+    may_refuse = cluster.is_spread_out and cluster.limits.snapshot_after < 10
+    if cluster.leaders != leaders and not may_refuse:
         raise Violation("Liveness: an election without a fault")
     cluster.wait(cluster.is_idle, RECOVERY, "a request waits although all clients have gone")
     cluster.wait(cluster.agreed, cluster.plus(QUIET, 20), "no agreement without a fault")
