@@ -21,10 +21,8 @@ from .peer_warnings import Warnings
 from .setups import Setups, Standing
 from .trust import Message, StatusReply, Trust, Verdict, has_other_id, name_of
 
-_CALL_BACK_TIMEOUT = (
-    CALL_TIMEOUT + ROUND_TRIP_TIMEOUT
-)  # s for each of two attempts to connect and ask
-_CHECK_TIMEOUT = 3 * _CALL_BACK_TIMEOUT  # s: as long for the check itself as for each of those
+_CALL_BACK_TIMEOUT = CALL_TIMEOUT + ROUND_TRIP_TIMEOUT  # s to connect and ask; it may try twice
+_CHECK_TIMEOUT = 3 * _CALL_BACK_TIMEOUT  # s: as long for the check itself as for each attempt
 _OVERDUE = 0.5  # s after which a check may have been lost
 _WITH_SENDER = "RequestVote", "AppendEntries", "InstallSnapshot"  # in request and reply
 

@@ -26,6 +26,11 @@ def _size(key: str, value: str) -> int:
     return size
 
 
+def _fits_no_key(prefix: str) -> bool:
+    """Tell whether a prefix is longer than any key; raise TypeError if it is no text."""
+    return prefix != "" and check_texts(prefix) > MAX_COMMAND
+
+
 class _State:
     """A client's connections, session and leader. Only the library's thread uses them."""
 
@@ -116,7 +121,7 @@ class AsyncClient:
         Raises:
             ConnectionError: no leader has confirmed the read with a majority.
         """
-        if prefix != "" and check_texts(prefix) > MAX_COMMAND:
+        if _fits_no_key(prefix):
             return {}
         return await self._runner.run(self._state.reader.list, prefix)
 
@@ -132,7 +137,7 @@ class AsyncClient:
             ConnectionError: the server does not answer, or has got no entry since its start.
         """
         check_address(address)
-        if prefix != "" and check_texts(prefix) > MAX_COMMAND:
+        if _fits_no_key(prefix):
             return {}
         return await self._runner.run(self._state.reader.list_at, address, prefix, uncommitted)
 

@@ -27,8 +27,7 @@ def announcements(before: Announced, after: Announced) -> Iterator[str]:
         yield f"I am a candidate. Term: {after.term}"
     if after.voted_for is not None and (new_term or before.voted_for is None):
         yield f"Voted for node {after.voted_for}"
-    has_led = before.role is not None and before.role.leads
-    if after.role is not None and after.role.leads and not has_led:
+    if after.leads and not before.leads:
         yield "Votes received"
         yield f"I am a leader. Term: {after.term}"
 

@@ -84,6 +84,10 @@ class Announced(NamedTuple):
     term: int
     voted_for: int | None
 
+    @property
+    def leads(self) -> bool:
+        return self.role is not None and self.role.leads
+
 
 class Node:
     """One server without its RPC methods.

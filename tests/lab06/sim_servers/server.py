@@ -34,10 +34,6 @@ class Watched(server.Raft):
         super().start_over(now)
 
 
-def _leads(role) -> bool:
-    return role is not None and role.value in ("leader", "caretaker")
-
-
 class Process:
     """One running server."""
 
@@ -77,7 +73,7 @@ class Process:
 
     def announce(self, before, after) -> None:
         """Note a new leader, in place of Printer.announce."""
-        if _leads(after.role) and not _leads(before.role):
+        if after.leads and not before.leads:
             self.cluster.elected(self, after.term)
 
     def warn(self, line: str) -> None:
@@ -93,7 +89,7 @@ class Process:
 
     @property
     def leads(self) -> bool:
-        return self.is_started and _leads(self.raft.role) and not self.loop.is_paused
+        return self.is_started and self.raft.role.leads and not self.loop.is_paused
 
     @property
     def is_awake(self) -> bool:
