@@ -259,16 +259,17 @@ async def _use_all_servers(cluster: Cluster) -> None:
     No other client sets that key, since their earlier writes may still be in flight.
     """
     client = cluster.clients[0]
+    read_time = cluster.plus(1.0, 2)
     for stub in client.stubs:
         value = await client.write("own", 3.0, stub, is_small=cluster.is_spread_out)
-        reply = await client.read(stub, "own", 2.0)
+        reply = await client.read(stub, "own", read_time)
         if not reply and cluster.is_spread_out:  # It has had to connect to the leader first.
-            reply = await client.read(stub, "own", 2.0)
+            reply = await client.read(stub, "own", read_time)
         if value is None or not reply or reply.value != value:
             cluster.world.errors.append("a write after all faults is not there")
     (leader,) = (member for member, process in cluster.processes.items() if process.leads)
     for key in KEYS:
-        reply = await client.read(client.stubs[leader], key, 2.0)
+        reply = await client.read(client.stubs[leader], key, read_time)
         if not (reply and reply.confirmed):
             cluster.world.errors.append("a read after all faults is not confirmed")
 

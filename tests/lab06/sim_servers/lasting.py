@@ -64,7 +64,7 @@ def endure(cluster: Cluster, fault) -> None:
     client = cluster.clients[0]
     for member in _healthy(cluster, victims):
         timeout = cluster.plus(0.5, 4)
-        writing = client.write("own", timeout, client.stubs[member], is_small=True)
+        writing = client.write("own", timeout, client.stubs[member], is_small=cluster.is_spread_out)
         write = cluster.world.outside.create_task(writing)
         cluster.wait(write.done, timeout, f"no answer of server {member} {what}")
         if write.result() is None:
