@@ -2,6 +2,7 @@
 
 import argparse
 import re
+from collections.abc import Iterable
 from pathlib import Path
 
 PACKAGE = Path(__file__).resolve().parent
@@ -60,6 +61,10 @@ def is_full_solution(folder: Path) -> bool:
 def order(lab: LabId) -> tuple[bool, str]:
     """Return a key that sorts our labs by number, and a teacher's after them by name."""
     return isinstance(lab, str), str(lab)
+
+
+def labs_in_order(labs: Iterable[LabId]) -> list[LabId]:
+    return sorted(set(labs), key=order)
 
 
 def parse_lab(text: str) -> int:

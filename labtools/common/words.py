@@ -26,6 +26,12 @@ def listed(parts: list[str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
+def some(names: list[str]) -> str:
+    """Return the first names of a list, and how many more it has."""
+    first = ", ".join(names[:10])
+    return f"{first} and {len(names) - 10} more" if len(names) > 10 else first
+
+
 def cut(text: str, width: int) -> str:
     """Return a text of at most this width. If its end is left out, "..." tells so."""
     return text if len(text) <= width else f"{text[: width - 3]}..."

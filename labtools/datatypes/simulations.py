@@ -22,6 +22,6 @@ class Simulation:
     faults: str = ""
     remarks: list[str] = field(default_factory=list)
     is_final: bool = True  # False if the grader has broken the search off, as at a deadline
-    basis: str = ""  # see semester/recorded_marks/basis.py
+    basis: str = ""  # see semester/storage/basis.py
     ignored: list[str] = field(default_factory=list)  # rules; see seen_rules.py
     release: str = __version__  # that has searched; a seed may give another run in another one

@@ -31,7 +31,7 @@ class Override:
     commands: dict[str, list[str]] = field(default_factory=dict)  # by role
     comments: list[tuple[str, str]] = field(default_factory=list)  # (check or WHOLE_LAB, text)
     about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment
-    # What was missing when the mark went out all the same; see semester/migrations/accounts.py.
+    # What was missing when the mark went out all the same; see semester/storage/formats/accounts.py.
     spared: list[str] = field(default_factory=list, repr=False)
 
     @property

@@ -12,7 +12,7 @@ from labtools.grading import reports
 from labtools.grading.marks import Override, Overrides, Sheet
 from labtools.grading.submissions import Submission, tables
 from labtools.records.trace import Event
-from labtools.semester.downloads.splitting import Roster
+from labtools.semester.inputs.splitting import Roster
 from labtools.semester.overrides.rows import OPTIONAL, REQUIRED, apply_row
 from labtools.semester.reports.class_reports import write_class
 from labtools.semester.reports.review import Overview

@@ -9,7 +9,7 @@ import pytest
 
 from labtools.catalog import plain_folder
 from labtools.grading.submissions import Unusable, archives, digest, find, pack, unpack
-from labtools.semester.downloads.splitting import collect
+from labtools.semester.inputs.splitting import collect
 from tests.grading.samples import lab_files, put, tarred, zipped
 from tests.grading.scripted import python
 from tests.support.edits import copy_to_edit

@@ -16,7 +16,7 @@ from labtools.grading.runner import machine, stray_imports
 from labtools.grading.runner.given_lines import given_lines
 from labtools.grading.runner.source import Sources, breakpoints
 from labtools.grading.submissions import Unusable, digest, find, find_lab, pack, unpack
-from labtools.semester.downloads.splitting import collect
+from labtools.semester.inputs.splitting import collect
 from labtools.semester.similarity.comparable import bare_code
 from tests.grading.samples import lab_files, put, zipped
 from tests.grading.scripted import python

@@ -14,7 +14,7 @@ from labtools.grading import reports
 from labtools.grading.engine import grade
 from labtools.grading.loader import known
 from labtools.harness.steps import Steps
-from labtools.semester.migrations.results import upgrade
+from labtools.semester.storage.formats.results import upgrade
 from tests.grading.failing import ASYNCIO, CHECKS, THREADS, failed
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python

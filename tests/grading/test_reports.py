@@ -10,8 +10,8 @@ from labtools.datatypes.results import BUSY, as_json, from_json
 from labtools.grading import reports
 from labtools.grading.submissions import Student, Submission
 from labtools.records.trace import Event
-from labtools.semester.migrations.results import upgrade
 from labtools.semester.reports.review import missing_packages
+from labtools.semester.storage.formats.results import upgrade
 from tests.grading.samples import a_class, lab, result, write_reports
 
 BUSY_OF_OLDER_RELEASES = "The machine was busy during each try: repeat this check on a calm one."

@@ -16,8 +16,8 @@ import pytest
 from labtools.datatypes.jobs import Outcome
 from labtools.grading.commands import cli
 from labtools.semester.commands import grade_class as grading
-from labtools.semester.recorded_marks import basis
 from labtools.semester.similarity import comparison
+from labtools.semester.storage import basis
 from tests.grading.fixtures import *  # noqa: F403
 from tests.grading.samples import contents, put, zipped
 from tests.grading.scripted import ScriptedMachine

@@ -10,7 +10,7 @@ from labtools.common.ports import free_port
 from labtools.common.processes import spawning
 from labtools.grading.engine.options import Options
 from labtools.grading.submissions import Unusable, pack
-from labtools.semester.recorded_marks.basis import edition
+from labtools.semester.storage.basis import edition
 from tests.grading.scripted import ScriptedMachine, scores
 
 

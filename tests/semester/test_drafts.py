@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.semester.students.class_lists import read_class_list
+from labtools.semester.inputs.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.semester.test_gradebooks import worksheet
 from tests.semester.works import moodle, work

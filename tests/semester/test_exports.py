@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.grading.submissions import Student, Unusable, digest, find, unpack
-from labtools.semester.downloads.splitting import collect
+from labtools.semester.inputs.splitting import collect
 from tests.grading.samples import lab_files, put, tarred, zipped
 
 LAB = lab_files(1)

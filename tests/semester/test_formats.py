@@ -13,7 +13,7 @@ from tests.tools.commands import python
 STORED = """
 import dataclasses, typing
 from labtools.grading.engine.grade import Options
-from labtools.semester.recorded_marks import basis
+from labtools.semester.storage import basis
 from labtools.semester.storage import record
 
 def shape(kind):

@@ -11,8 +11,8 @@ import pytest
 from labtools.datatypes.jobs import SIMULATION, Outcome
 from labtools.datatypes.simulations import Simulation
 from labtools.grading.submissions import Student, tables
+from labtools.semester.inputs.class_lists import read_class_list
 from labtools.semester.reports.summaries import as_csv
-from labtools.semester.students.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.semester.works import canvas, work
 

@@ -9,7 +9,7 @@ import zipfile
 import pytest
 
 from labtools.grading.submissions import Student, Unusable, tables
-from labtools.semester.students.class_lists import read_class_list
+from labtools.semester.inputs.class_lists import read_class_list
 from tests.grading.samples import put, tarred, zipped
 from tests.semester.works import canvas, moodle, work
 

@@ -7,7 +7,7 @@ import pytest
 
 from labtools.datatypes.failures import Excerpt, Failure, Kind
 from labtools.datatypes.jobs import Outcome
-from labtools.semester.recorded_marks import basis
+from labtools.semester.storage import basis
 from tests.semester.works import work
 
 CHECK = "file_is_saved"

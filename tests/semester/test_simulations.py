@@ -9,7 +9,7 @@ from labtools import __version__
 from labtools.course.starter import starter
 from labtools.datatypes.jobs import SIMULATION, Outcome
 from labtools.datatypes.simulations import Simulation
-from labtools.semester.recorded_marks import basis
+from labtools.semester.storage import basis
 from tests.semester.released import releases_since
 from tests.semester.works import RUBRIC, work
 

@@ -10,7 +10,7 @@ from labtools.catalog import REPLICATION
 from labtools.grading import submissions
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.harness import commands
-from labtools.semester.downloads.splitting import Roster
+from labtools.semester.inputs.splitting import Roster
 from labtools.semester.overrides.rows import read_map
 from tests.grading import samples
 from tests.grading.samples import put, result

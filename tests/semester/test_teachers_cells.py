@@ -4,7 +4,7 @@ import pytest
 
 from labtools.datatypes.jobs import Outcome
 from labtools.grading.submissions import Unusable
-from labtools.semester.students.class_lists import read_class_list
+from labtools.semester.inputs.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.semester.test_gradebooks import as_excel_saves, worksheet
 from tests.semester.works import canvas, moodle, work

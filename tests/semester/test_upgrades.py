@@ -11,7 +11,7 @@ from labtools.course.starter import starter
 from labtools.datatypes.jobs import Outcome
 from labtools.grading.submissions import DEFAULT_RUBRIC
 from labtools.semester.commands import grade_class
-from labtools.semester.recorded_marks import basis
+from labtools.semester.storage import basis
 from tests.grading.samples import put, zipped
 from tests.grading.scripted import scores
 from tests.semester.released import releases_since

@@ -10,7 +10,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.datatypes.jobs import Outcome
 from labtools.semester.downloads import intake
-from labtools.semester.recorded_marks import basis
+from labtools.semester.storage import basis
 from tests.grading.samples import lab, put, result, write_reports
 from tests.grading.test_busy_machine import LATE
 from tests.semester.works import RUBRIC, canvas, moodle, work

@@ -11,9 +11,10 @@ from labtools.grading.engine.rescoring import rescored
 from labtools.semester.downloads import intake
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.overrides import matching
-from labtools.semester.recorded_marks import basis, upgrades
-from labtools.semester.recorded_marks.basis import KEPT, RUBRIC, SCORING, TASK, Basis
+from labtools.semester.recorded_marks import upgrades
 from labtools.semester.settings.resolver import Resolver, Settings
+from labtools.semester.storage import basis
+from labtools.semester.storage.basis import KEPT, RUBRIC, SCORING, TASK, Basis
 from labtools.semester.storage.record import Semester, Work
 
 

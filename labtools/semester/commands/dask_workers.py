@@ -29,7 +29,7 @@ from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Unusable, pack
 from labtools.semester.commands.safety import require_sandbox
-from labtools.semester.recorded_marks.basis import edition
+from labtools.semester.storage.basis import edition
 
 RETRIES = 3
 _Bundle = tuple[tuple[str, str], ...]  # the names and texts of the files of a teacher's lab

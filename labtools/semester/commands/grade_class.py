@@ -22,7 +22,7 @@ from labtools.grading.commands.cli import parse_path
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.marks import Sheet
 from labtools.grading.submissions import Unusable
-from labtools.semester.commands import batch, correcting, regrading, removing
+from labtools.semester.commands import batch, correcting, publishing, regrading, removing
 from labtools.semester.commands.batch import say
 from labtools.semester.commands.undo import undo
 from labtools.semester.downloads import intake
@@ -31,7 +31,7 @@ from labtools.semester.migrations.migration import Migration
 from labtools.semester.overrides import holds, matching
 from labtools.semester.recorded_marks.sheets import describe_class, most_by_lab
 from labtools.semester.removal import MissingStudents
-from labtools.semester.reports import class_simulations, publishing
+from labtools.semester.reports import class_simulations
 from labtools.semester.reports.review import Overview, lacks, undecided_packages
 from labtools.semester.reports.student_reports import StudentReports
 from labtools.semester.settings import due_labs, lines, rule

@@ -6,9 +6,9 @@ from pathlib import Path
 from labtools.catalog import LabId
 from labtools.common.words import typed
 from labtools.grading.commands import cli
-from labtools.semester.downloads.exports import MOODLE
-from labtools.semester.recorded_marks import basis
+from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.settings.resolver import Settings
+from labtools.semester.storage import basis
 from labtools.semester.storage.record import Run, Work
 
 UNKNOWN_DOWNLOAD = "THEIR_DOWNLOAD"  # The teacher replaces this word by the path.

@@ -5,11 +5,10 @@ import os
 import sys
 from pathlib import Path
 
-from labtools.common.words import plain, typed
+from labtools.common.words import plain, some, typed
 from labtools.grading.reports.console import wrap
 from labtools.semester.commands.batch import say
 from labtools.semester.removal import MissingStudents
-from labtools.semester.reports.review import some
 from labtools.semester.storage.record import Run
 
 

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-from labtools.catalog import LabId, label
+from labtools.catalog import LabId, label, labs_in_order
 from labtools.common.words import counted, local_time, typed
 from labtools.grading import reports
 from labtools.grading.commands import lab_folders
 from labtools.grading.submissions import Unusable
 from labtools.semester.migrations import saved_options
-from labtools.semester.recorded_marks.sheets import labs_in_order, most_by_lab
+from labtools.semester.recorded_marks.sheets import most_by_lab
 from labtools.semester.removal import MissingStudents
 from labtools.semester.reports.student_reports import write_reports_of
 from labtools.semester.settings import lines

@@ -7,8 +7,8 @@ resubmission, which would replace the mark or hold it back.
 from collections.abc import Iterator
 
 from labtools.catalog import LabId, label
+from labtools.common.words import some
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.reports.review import some
 from labtools.semester.storage.record import NOTHING, PROGRAMS, Account
 
 

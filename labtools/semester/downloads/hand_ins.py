@@ -1,7 +1,6 @@
 """The submissions in SUBS: which labs each has, whose it is, and which of its labs to grade."""
 
 import hashlib
-import json
 import tempfile
 from collections import defaultdict
 from dataclasses import dataclass, field, replace
@@ -22,11 +21,12 @@ from labtools.grading.submissions import Found, Submission, Unusable
 from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.grading.submissions.packages import installable
 from labtools.semester.downloads import programs, starters
-from labtools.semester.downloads.splitting import Roster
+from labtools.semester.downloads.sources import own_files, source_of, sources_among
+from labtools.semester.inputs.splitting import Roster
 from labtools.semester.overrides.matching import absent
 from labtools.semester.overrides.rows import read_map
-from labtools.semester.recorded_marks import basis, safety_violations, upgrades
-from labtools.semester.similarity.comparable import own_files, sources_among
+from labtools.semester.recorded_marks import safety_violations, upgrades
+from labtools.semester.storage import basis
 from labtools.semester.storage.record import (
     NOTHING,
     PROGRAMS,
@@ -390,8 +390,3 @@ def _sources(found: Found, own_paths: list[Path]) -> dict[str, str]:
     return {
         path.relative_to(found.folder).as_posix(): source_of(path) for path in paths[:_MAX_SOURCES]
     }
-
-
-def source_of(path: Path) -> str:
-    data = path.read_bytes()
-    return data.decode(json.detect_encoding(data), "replace")

@@ -4,22 +4,20 @@ from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.catalog import REQUIRED, LabId, label
+from labtools.catalog import REQUIRED, LabId, label, labs_in_order
 from labtools.grading.engine.grade import unjudged
 from labtools.grading.engine.options import Options
 from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads import earlier_labs, statuses
-from labtools.semester.downloads.exports import MOODLE
+from labtools.semester.downloads import anonymous, assignments, earlier_labs, groups, statuses
 from labtools.semester.downloads.hand_ins import HandIn, follow_maps, have_other_libraries, receive
-from labtools.semester.downloads.splitting import collect
-from labtools.semester.gradebook import assignments
+from labtools.semester.inputs.exports import MOODLE
+from labtools.semester.inputs.splitting import collect
 from labtools.semester.migrations import digests
 from labtools.semester.overrides import holds, matching
-from labtools.semester.recorded_marks.sheets import labs_in_order
 from labtools.semester.storage.copies import reading
 from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Semester, Work
-from labtools.semester.students import accounts, anonymous, groups
+from labtools.semester.students import accounts
 from labtools.semester.students.accounts import Directory
 from labtools.semester.students.classroom import ClassroomDirectory
 

@@ -11,7 +11,7 @@ from labtools.grading import submissions
 from labtools.grading.loader import known, languages
 from labtools.grading.submissions import Found
 from labtools.grading.submissions.folders import MAX_SOURCE
-from labtools.semester.recorded_marks.basis import hashed
+from labtools.semester.storage.basis import hashed
 
 
 def digest(found: Found, paths: list[Path]) -> str:

@@ -1,14 +1,11 @@
 """Tell a starter from a student's own programs. The starter may be of any release."""
 
-import re
-from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
 
 from labtools.grading.loader import gaps, known, languages
 from labtools.grading.submissions import Found, Unusable, tables
-from labtools.semester.similarity.comparable import source_files
+from labtools.semester.downloads.sources import source_files
 
-_OPEN_GAP = re.compile(r'NotImplementedError(\("|: )milestone|TODO milestone .*\s+pass\b')
 _GAPS_OF_THE_LOG = 4  # in lab 6b's server.py since 1.2.0: those of milestone 2 that raise
 
 
@@ -27,11 +24,6 @@ def has_only_copied_lab_6(sources: dict[str, str]) -> bool:
     """Tell whether a starter of lab 6b has the student's elections, which earn some points."""
     texts = sources.values()
     return any(map(_is_starter_of_6b, texts)) and not any(map(languages.is_untouched, texts))
-
-
-def open_gaps(sources: Iterable[str]) -> int:
-    """Return how many gaps of a starter are left in some sources."""
-    return sum(len(_OPEN_GAP.findall(source)) for source in sources)
 
 
 def _is_starter_of_6b(program: str) -> bool:

@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from labtools.semester.downloads.exports import MOODLE, moodle_owner
+from labtools.semester.inputs.class_lists import Line
+from labtools.semester.inputs.exports import MOODLE, moodle_owner
 from labtools.semester.storage.record import Account, Run, Semester
-from labtools.semester.students.class_lists import Line
 
 
 def enter(semester: Semester, run: Run) -> None:

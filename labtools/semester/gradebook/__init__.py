@@ -11,18 +11,17 @@ filling  collects what the teacher must know
 
 from collections.abc import Container
 
-from labtools.catalog import LabId, label, slug
-from labtools.common.words import number
+from labtools.catalog import LabId, label, labs_in_order, slug
+from labtools.common.words import number, some
 from labtools.grading.submissions.tables import escape_formulas
-from labtools.semester.downloads.exports import CANVAS, MOODLE
 from labtools.semester.gradebook import canvas, columns, moodle
 from labtools.semester.gradebook.cells import final_marks
 from labtools.semester.gradebook.filling import Filling
-from labtools.semester.recorded_marks.sheets import labs_in_order
-from labtools.semester.reports.review import Overview, some
+from labtools.semester.inputs.class_lists import ClassList, Line
+from labtools.semester.inputs.exports import CANVAS, MOODLE
+from labtools.semester.reports.review import Overview
 from labtools.semester.reports.summaries import Table, as_csv
 from labtools.semester.storage.record import Account, Run, Semester
-from labtools.semester.students.class_lists import ClassList, Line
 
 _ROSTERS = {MOODLE: "Moodle's grading worksheet", CANVAS: "Canvas's gradebook export"}
 

@@ -11,7 +11,7 @@ from labtools.catalog import LabId, label
 from labtools.semester.gradebook import columns
 from labtools.semester.gradebook.cells import Cell, Verdict
 from labtools.semester.gradebook.filling import Filling, scaling
-from labtools.semester.students.class_lists import Line, number_in
+from labtools.semester.inputs.class_lists import Line, number_in
 
 _NOT_OURS = "EX", "N/A"  # the cells of a student who is excused or was not assigned
 _LEFT_OUT = (

@@ -15,12 +15,12 @@ from enum import Enum, auto
 
 from labtools.catalog import LabId
 from labtools.grading.marks import Mark, Override
-from labtools.semester.downloads.exports import MOODLE
+from labtools.semester.inputs.class_lists import ClassList, Line, number_in
+from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.migrations import exports
 from labtools.semester.recorded_marks.sheets import are_final
 from labtools.semester.storage.record import Account, Exported
 from labtools.semester.storage.undone import Undone
-from labtools.semester.students.class_lists import ClassList, Line, number_in
 
 _EMPTY = re.compile(r"\W*")  # such as a dash
 

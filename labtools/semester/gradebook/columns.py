@@ -7,8 +7,8 @@ import re
 
 from labtools.catalog import TASKS, LabId, label, slug
 from labtools.grading.submissions import Unusable, tables
-from labtools.semester.downloads.exports import CANVAS, MOODLE
-from labtools.semester.students.class_lists import ClassList, number_in
+from labtools.semester.inputs.class_lists import ClassList, number_in
+from labtools.semester.inputs.exports import CANVAS, MOODLE
 
 _NUMBER = re.compile(r"\((\d+)\)\s*$")  # by which Canvas knows an assignment
 _LAB = r"(?:labs?|labor[^\W\d]*|лаб[^\W\d]*)(?: ?work| работа)?[\W_]*0*"

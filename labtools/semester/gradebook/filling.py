@@ -4,12 +4,11 @@ import time
 from collections.abc import Iterator
 
 from labtools.catalog import LabId, label, slug
-from labtools.common.words import number
+from labtools.common.words import number, some
 from labtools.semester.gradebook.cells import Cell, Export, Verdict
-from labtools.semester.reports.review import some
+from labtools.semester.inputs.class_lists import ClassList, Line, number_in
 from labtools.semester.storage.record import Run, Semester, Work
 from labtools.semester.storage.undone import Undone
-from labtools.semester.students.class_lists import ClassList, Line, number_in
 
 
 class Filling:

@@ -2,16 +2,14 @@
 
 import time
 
-from labtools.catalog import LabId
-from labtools.common.words import number
-from labtools.semester.downloads.exports import MOODLE
-from labtools.semester.gradebook.assignments import Assignment
+from labtools.catalog import LabId, labs_in_order
+from labtools.common.words import number, some
+from labtools.semester.downloads.assignments import Assignment
 from labtools.semester.gradebook.cells import Cell
 from labtools.semester.gradebook.filling import Filling, named, scaling, with_ids
-from labtools.semester.recorded_marks.sheets import labs_in_order
-from labtools.semester.reports.review import some
+from labtools.semester.inputs.class_lists import ClassList, Line, number_in
+from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.storage.record import Account
-from labtools.semester.students.class_lists import ClassList, Line, number_in
 
 _NO = {  # in the language of the teacher's Moodle
     *("no", "nein", "non", "não", "nee", "nie", "ne", "nej", "nei", "ei", "nem", "nu", "hayır"),

@@ -20,7 +20,7 @@ from labtools.semester.overrides.override_files import (
     quoted,
 )
 from labtools.semester.overrides.rows import apply_row
-from labtools.semester.recorded_marks.basis import OVERRIDE
+from labtools.semester.storage.basis import OVERRIDE
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.record import Account, Work
 

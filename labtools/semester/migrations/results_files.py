@@ -12,19 +12,18 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
-from labtools.catalog import label
+from labtools.catalog import label, labs_in_order
 from labtools.datatypes.results import NOT_FOUND, VERSION, LabResult, from_json
 from labtools.grading.marks import rounded
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.grading.submissions.submission import Receipt
 from labtools.grading.submissions.tables import unescape_formulas
-from labtools.semester.downloads import exports
-from labtools.semester.downloads.exports import GRADESCOPE
+from labtools.semester.inputs import exports
+from labtools.semester.inputs.exports import GRADESCOPE
 from labtools.semester.migrations import recovered_rows
-from labtools.semester.migrations.accounts import spared_files
-from labtools.semester.migrations.results import upgrade
-from labtools.semester.recorded_marks.basis import GRADER, NEW_WORK, OVERRIDE
-from labtools.semester.recorded_marks.sheets import labs_in_order
+from labtools.semester.storage.basis import GRADER, NEW_WORK, OVERRIDE
+from labtools.semester.storage.formats.accounts import spared_files
+from labtools.semester.storage.formats.results import upgrade
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Semester, Work
 from labtools.semester.students.accounts import Directory

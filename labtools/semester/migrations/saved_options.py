@@ -14,8 +14,9 @@ from labtools.catalog import LabId
 from labtools.datatypes.editions import release_order
 from labtools.datatypes.results import Test
 from labtools.grading.submissions import Unusable, rubrics
-from labtools.semester.recorded_marks import basis
+from labtools.semester.inputs.class_lists import read_class_list
 from labtools.semester.recorded_marks.upgrades import have_same_rows
+from labtools.semester.storage import basis
 from labtools.semester.storage.copies import ALL_COPIES
 from labtools.semester.storage.record import FOLDER, Semester, Work
 from labtools.semester.storage.saved_settings import (
@@ -25,7 +26,6 @@ from labtools.semester.storage.saved_settings import (
     SavedFile,
     SavedSettings,
 )
-from labtools.semester.students.class_lists import read_class_list
 
 COLUMNS = Path(FOLDER, "columns")  # where formats up to 9 have --column
 BuiltIn = Callable[[LabId], list[Test]]  # It returns a lab's checks in the built-in rubric.

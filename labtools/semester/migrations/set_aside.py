@@ -10,18 +10,18 @@ from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
+from labtools.common.words import some
 from labtools.grading.marks import Mark, Override
 from labtools.semester.downloads import intake
-from labtools.semester.downloads.exports import MOODLE
 from labtools.semester.downloads.hand_ins import Files
+from labtools.semester.inputs import identity
+from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.migrations import digests
 from labtools.semester.overrides.rows import apply_row
-from labtools.semester.recorded_marks.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.semester.recorded_marks.upgrades import have_same_rows
-from labtools.semester.reports.review import some
+from labtools.semester.storage.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.record import Account, Semester, Work, read_account
-from labtools.semester.students import identity
 from labtools.semester.students.accounts import add_aliases
 
 _ONE_RUN = 1.0  # s within which a run has renamed all its files

@@ -12,11 +12,10 @@ A lab that is not judged has no mark to hold. gradebook/ holds a mark for one ce
 from collections.abc import Container, Iterator
 
 from labtools.catalog import LabId, label
-from labtools.common.words import number, with_commands
+from labtools.common.words import number, some, with_commands
 from labtools.grading.submissions.tables import Row
 from labtools.semester.overrides import override_files
 from labtools.semester.overrides.override_files import name_of, normalized, quoted, said
-from labtools.semester.reports.review import some
 from labtools.semester.storage.record import Account, Run, Semester, Work
 
 

@@ -20,7 +20,8 @@ from labtools.grading.engine.options import Options
 from labtools.grading.marks import NOT_HANDED_IN, Override
 from labtools.grading.submissions import tables
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads.exports import MOODLE
+from labtools.semester.inputs.class_lists import ClassList
+from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.migrations import recovered_rows, replaced_rows
 from labtools.semester.overrides import holds, override_files
 from labtools.semester.overrides.naming import Names
@@ -29,7 +30,6 @@ from labtools.semester.overrides.rows import OPTIONAL, REQUIRED, apply_row
 from labtools.semester.storage.record import NOTHING, Account, Semester, Work
 from labtools.semester.storage.saved_settings import from_out
 from labtools.semester.storage.undone import Undone
-from labtools.semester.students.class_lists import ClassList
 
 
 @dataclass

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from labtools.catalog import LabId, label
 from labtools.grading.submissions.submission import Receipt, Submission
-from labtools.semester.downloads.exports import in_moodle_download
-from labtools.semester.downloads.splitting import Roster
+from labtools.semester.inputs.exports import in_moodle_download
+from labtools.semester.inputs.splitting import Roster
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from labtools.grading.marks import WHOLE_LAB, Override
 from labtools.grading.submissions import tables
 from labtools.grading.submissions.folders import LABS
 from labtools.harness import commands
-from labtools.semester.downloads.splitting import Roster
+from labtools.semester.inputs.splitting import Roster
 from labtools.semester.overrides.naming import Names
 from labtools.semester.overrides.titles import checks_called
 

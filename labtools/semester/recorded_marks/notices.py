@@ -4,15 +4,14 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 
 from labtools.catalog import LabId, label
-from labtools.common.words import counted, with_commands
+from labtools.common.words import counted, some, with_commands
 from labtools.datatypes.editions import LATER_RULES, release_order
 from labtools.datatypes.results import Test
 from labtools.grading.marks import WHOLE_LAB, Mark
 from labtools.grading.reports import words
 from labtools.grading.submissions import tasks
-from labtools.semester.recorded_marks.basis import KEPT, RUBRIC, task_edition_of
 from labtools.semester.recorded_marks.upgrades import have_same_rows
-from labtools.semester.reports.review import some
+from labtools.semester.storage.basis import KEPT, RUBRIC, task_edition_of
 from labtools.semester.storage.record import NOTHING, Run, Semester, Work
 
 _Works = dict[str, Work]  # by student

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labtools.datatypes.results import LabResult, Result
 from labtools.grading.engine.scoring import without_unsafe_parts
-from labtools.semester.recorded_marks.basis import OVERRIDE, Basis
+from labtools.semester.storage.basis import OVERRIDE, Basis
 from labtools.semester.storage.record import Account, Work
 
 

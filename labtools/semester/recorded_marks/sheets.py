@@ -1,9 +1,9 @@
 """The marks of a whole class, given as a sheet for each student."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from itertools import chain
 
-from labtools.catalog import LabId, order
+from labtools.catalog import LabId, labs_in_order, order
 from labtools.common.words import counted
 from labtools.datatypes.results import LabResult
 from labtools.grading.marks import Mark, Sheet
@@ -35,7 +35,3 @@ def most_by_lab(graded: dict[str, list[LabResult]]) -> dict[LabId, float]:
 
 def labs_of(sheets: list[Sheet]) -> list[LabId]:
     return labs_in_order(lab for sheet in sheets for lab in sheet.marks)
-
-
-def labs_in_order(labs: Iterable[LabId]) -> list[LabId]:
-    return sorted(set(labs), key=order)

@@ -6,12 +6,12 @@ today's, so it is not graded in every run, and says under KEPT what today's grad
 
 from dataclasses import replace
 
-from labtools.common.words import number
+from labtools.common.words import number, some
 from labtools.datatypes.results import NOT_FOUND, LabResult, Test
 from labtools.grading.marks import Mark
 from labtools.grading.reports.words import points
 from labtools.grading.submissions import rubrics
-from labtools.semester.recorded_marks.basis import (
+from labtools.semester.storage.basis import (
     KEPT,
     OVERRIDE,
     SCORING,
@@ -19,7 +19,6 @@ from labtools.semester.recorded_marks.basis import (
     edition_of,
     scoring,
 )
-from labtools.semester.reports.review import some
 from labtools.semester.storage.record import Work
 
 

@@ -12,8 +12,8 @@ from collections.abc import Iterable
 
 from labtools.common.words import plain
 from labtools.grading.submissions import Student
+from labtools.semester.inputs import identity
 from labtools.semester.storage.record import Account, Semester
-from labtools.semester.students import identity
 
 REMOVED = "a removed student"
 

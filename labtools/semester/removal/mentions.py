@@ -10,9 +10,9 @@ from collections.abc import Container, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.semester.migrations.settings import mask_reasons
 from labtools.semester.removal.census import REMOVED, Census
 from labtools.semester.similarity import comparison
+from labtools.semester.storage.formats.settings import mask_reasons
 from labtools.semester.storage.record import Semester
 
 _DAMAGED = ValueError, LookupError, TypeError, AttributeError

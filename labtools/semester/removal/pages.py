@@ -12,7 +12,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from labtools.grading.submissions import Student
-from labtools.semester.downloads import exports
+from labtools.semester.inputs import exports
 from labtools.semester.removal.census import Census
 
 _STUDENT_PART = re.compile(

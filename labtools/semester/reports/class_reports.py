@@ -5,7 +5,7 @@ from pathlib import Path
 from labtools.datatypes.results import LabResult
 from labtools.grading.marks import Overrides, Sheet
 from labtools.grading.reports import write
-from labtools.semester.downloads.splitting import Roster
+from labtools.semester.inputs.splitting import Roster
 from labtools.semester.overrides.rows import OPTIONAL, REQUIRED
 from labtools.semester.recorded_marks.sheets import describe_class, labs_of, most_by_lab
 from labtools.semester.reports import class_simulations, review, summaries

@@ -21,8 +21,8 @@ from labtools.datatypes.files import portable
 from labtools.grading.marks import Sheet
 from labtools.grading.reports.pages import render
 from labtools.grading.submissions.submission import Receipt, Student
-from labtools.semester.downloads.exports import CANVAS, MOODLE, TAKES_REPORT, moodle_owner
-from labtools.semester.students.class_lists import ClassList
+from labtools.semester.inputs.class_lists import ClassList
+from labtools.semester.inputs.exports import CANVAS, MOODLE, TAKES_REPORT, moodle_owner
 from labtools.semester.students.group_names import lines_of_group
 
 # Why a report is left out.

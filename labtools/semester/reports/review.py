@@ -74,12 +74,6 @@ class Overview:
         return sorted(changes, key=lambda change: -change[1].date)
 
 
-def some(names: list[str]) -> str:
-    """Return the first names of a list, and how many more it has."""
-    first = ", ".join(names[:10])
-    return f"{first} and {len(names) - 10} more" if len(names) > 10 else first
-
-
 def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[Reason]]]:
     """Yield each submission that needs a look, with the reasons."""
     due = set[LabId]()

@@ -16,7 +16,7 @@ from labtools.grading.marks import rounded
 from labtools.grading.submissions import Unusable
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.gradebook import columns
-from labtools.semester.recorded_marks.basis import hashed
+from labtools.semester.inputs.class_lists import ClassList
 from labtools.semester.removal import MissingStudents
 from labtools.semester.settings import due_labs, rule
 from labtools.semester.settings.lab_rubrics import LabRubrics
@@ -24,10 +24,10 @@ from labtools.semester.settings.request import Request
 from labtools.semester.settings.survey import Survey
 from labtools.semester.settings.table_files import TableFiles
 from labtools.semester.storage import saved_settings
+from labtools.semester.storage.basis import hashed
 from labtools.semester.storage.copies import Copies, reading
 from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, LabOptions, SavedSettings
-from labtools.semester.students.class_lists import ClassList
 
 
 @dataclass(frozen=True)

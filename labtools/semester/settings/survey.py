@@ -15,8 +15,8 @@ from labtools.grading import submissions
 from labtools.grading.loader import known
 from labtools.semester.downloads import hand_ins
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.downloads.splitting import collect
-from labtools.semester.recorded_marks.basis import hashed
+from labtools.semester.inputs.splitting import collect
+from labtools.semester.storage.basis import hashed
 from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, SavedSettings
 

@@ -6,11 +6,11 @@ from typing import Any
 
 from labtools.catalog import LabId
 from labtools.grading import reports
+from labtools.semester.inputs.class_lists import ClassList, read_class_list
 from labtools.semester.removal import MissingStudents
 from labtools.semester.storage.copies import Copies, as_typed
 from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, LabOptions, SavedFile, SavedSettings
-from labtools.semester.students.class_lists import ClassList, read_class_list
 
 
 class TableFiles:

@@ -1,39 +1,14 @@
-"""What the similarity report compares: which files of a folder, and which parts of their code."""
+"""Which parts of a source the similarity report compares."""
 
 import ast
 import re
 import warnings
-from collections.abc import Collection, Iterator
-from pathlib import Path
+from collections.abc import Iterator
 
 from labtools.common.parsing import UNPARSABLE, parse, tree_of
-from labtools.datatypes.files import is_litter, work_files
 
 Sources = dict[str, str]  # by the name of the file
 _BEFORE_ANNOTATION = re.compile(rb"(?::|->)\s*\Z")
-
-
-def source_files(folder: Path, suffixes: Collection[str]) -> list[Path]:
-    """Return the sources that an author has written in a lab's folder, at any depth."""
-    return sources_among(own_files(folder), suffixes)
-
-
-def sources_among(paths: list[Path], suffixes: Collection[str]) -> list[Path]:
-    """Return the files with one of these suffixes, without protoc's stubs."""
-    return [path for path in paths if path.suffix in suffixes and "_pb2" not in path.name]
-
-
-def own_files(folder: Path, other_labs: Collection[Path] = ()) -> list[Path]:
-    """Return the files of a lab's folder, without hidden ones and those of installed packages."""
-    paths = work_files(folder)
-    foreign = {path.parent for path in paths if path.name == "pyvenv.cfg"}.union(other_labs)
-
-    def is_own(path: Path) -> bool:
-        name = path.relative_to(folder)
-        places = (folder / parent for parent in name.parents[:-1])
-        return foreign.isdisjoint(places) and not any(map(is_litter, name.parts))
-
-    return list(filter(is_own, paths))
 
 
 def lines_of(source: str) -> list[str]:

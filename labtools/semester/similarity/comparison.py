@@ -12,11 +12,11 @@ from pathlib import Path
 from labtools import catalog
 from labtools.catalog import LabId
 from labtools.grading.loader import gaps, known
-from labtools.semester.downloads.hand_ins import source_of
-from labtools.semester.recorded_marks.basis import hashed
+from labtools.semester.downloads.sources import source_files, source_of
 from labtools.semester.reports.class_pages import render_encoded
-from labtools.semester.similarity.comparable import Sources, source_files
+from labtools.semester.similarity.comparable import Sources
 from labtools.semester.storage import cache
+from labtools.semester.storage.basis import hashed
 from labtools.semester.storage.record import Semester, Work
 lazy from labtools.semester.similarity.pairing import Comparison, Pair  # needs its extra
 

@@ -11,8 +11,8 @@ from numpy.typing import NDArray
 lazy from copydetect import utils  # It takes a second to import.
 lazy from pygments.lexers import find_lexer_class_for_filename  # type: ignore[import-untyped]
 
-from labtools.semester.recorded_marks.basis import hashed
 from labtools.semester.similarity.comparable import bare_code, lines_of
+from labtools.semester.storage.basis import hashed
 
 RUN = 25  # characters of reduced source, which is about two lines
 Runs = NDArray[np.int64]  # their hashes, which hold only in this process

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.grading.submissions import Unusable
-from labtools.semester.recorded_marks.basis import hashed
+from labtools.semester.storage.basis import hashed
 from labtools.semester.storage.journal import Journal
 from labtools.semester.storage.record import FOLDER
 from labtools.semester.storage.saved_settings import SavedFile

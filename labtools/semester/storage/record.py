@@ -7,6 +7,7 @@ added.
 
 import contextlib
 import json
+import re
 import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
@@ -14,17 +15,16 @@ from pathlib import Path
 
 import msgspec
 
-from labtools.catalog import LabId
+from labtools.catalog import LabId, labs_in_order
 from labtools.common import system
 from labtools.common.words import typed
 from labtools.datatypes.results import VERSION, LabResult, Points, Test
 from labtools.grading.marks import WHOLE_LAB, Mark, Override, Overrides
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads import starters
-from labtools.semester.downloads.splitting import CLASS_FILES, Roster
-from labtools.semester.migrations import accounts as migration
-from labtools.semester.recorded_marks.basis import (
+from labtools.semester.inputs.class_lists import ClassList
+from labtools.semester.inputs.splitting import CLASS_FILES, Roster
+from labtools.semester.storage.basis import (
     GRADER,
     KEPT,
     NEW_WORK,
@@ -36,16 +36,16 @@ from labtools.semester.recorded_marks.basis import (
     hashed,
     waives_same_rules,
 )
-from labtools.semester.recorded_marks.sheets import labs_in_order
+from labtools.semester.storage.formats import accounts as migration
 from labtools.semester.storage.history import Entry
 from labtools.semester.storage.journal import Journal
 from labtools.semester.storage.packed import pack
-from labtools.semester.students.class_lists import ClassList
 
 FORMAT = VERSION  # Raise it with any change of the stored fields; see migrations/.
 STUDENT_FILES = "results.json", "report.md", "report.html"  # in each student's folder
 FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
+_OPEN_GAP = re.compile(r'NotImplementedError(\("|: )milestone|TODO milestone .*\s+pass\b')
 
 
 @dataclass(eq=False)
@@ -93,7 +93,7 @@ class Work:
         """How much of the lab it has. Of two starters, that with fewer open gaps has more."""
         if self.content != STARTER:
             return self.content, 0
-        return self.content, -starters.open_gaps(self.sources.values())
+        return self.content, -sum(len(_OPEN_GAP.findall(text)) for text in self.sources.values())
 
     @property
     def tests(self) -> list[Test]:

@@ -15,7 +15,7 @@ from labtools.catalog import LabId
 from labtools.datatypes.editions import parse_edition
 from labtools.datatypes.results import Points
 from labtools.grading.submissions import Unusable, tables
-from labtools.semester.migrations import settings as migration
+from labtools.semester.storage.formats import settings as migration
 from labtools.semester.storage.record import FORMAT
 
 FILE = "settings.json"

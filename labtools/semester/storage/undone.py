@@ -16,9 +16,9 @@ import msgspec
 from labtools.grading import reports
 from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.tables import Row
-from labtools.semester.downloads.exports import MOODLE
+from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.overrides.override_files import normalized
-from labtools.semester.recorded_marks.basis import hashed
+from labtools.semester.storage.basis import hashed
 from labtools.semester.storage.record import Account, Exported, Semester, Work
 
 

@@ -16,12 +16,12 @@ from labtools.catalog import LabId
 from labtools.datatypes.files import portable
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads.exports import ANONYMOUS_IN_CANVAS, CANVAS, GRADESCOPE, MOODLE
+from labtools.semester.inputs import identity
+from labtools.semester.inputs.class_lists import ClassList, Line
+from labtools.semester.inputs.exports import ANONYMOUS_IN_CANVAS, CANVAS, GRADESCOPE, MOODLE
+from labtools.semester.inputs.identity import letters
 from labtools.semester.storage.record import PROGRAMS, Account, Semester
-from labtools.semester.students import identity
-from labtools.semester.students.class_lists import ClassList, Line
 from labtools.semester.students.group_names import lines_of_group
-from labtools.semester.students.identity import letters
 
 _GROUP = re.compile(
     r"(?i)(?<![^\W\d])(group|team|gruppe|groupe|équipe|grupp?o|equipo|groep|группа|команда)"

@@ -10,12 +10,13 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading.submissions import Student, Submission, Unusable
-from labtools.semester.downloads.exports import MOODLE
-from labtools.semester.downloads.splitting import Roster
+from labtools.semester.inputs import identity
+from labtools.semester.inputs.class_lists import Line
+from labtools.semester.inputs.exports import MOODLE
+from labtools.semester.inputs.splitting import Roster
 from labtools.semester.storage.record import NOTHING, Account, Run, Semester, Work
-from labtools.semester.students import identity, merging
+from labtools.semester.students import merging
 from labtools.semester.students.accounts import Directory, Members, add_aliases, removal
-from labtools.semester.students.class_lists import Line
 from labtools.semester.students.clones import Clones, Owner, slug
 
 _FORM = "ASSIGNMENT-submissions/ASSIGNMENT-LOGIN"

@@ -11,8 +11,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from labtools.semester.downloads.exports import CLONES
-from labtools.semester.students.class_lists import Line
+from labtools.semester.inputs.class_lists import Line
+from labtools.semester.inputs.exports import CLONES
 
 _LAB = re.compile(r"(.+-)?lab-?\d+[a-z]?")  # an assignment that needs no other evidence
 

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from labtools.common.words import listed
 from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads.exports import MOODLE, in_moodle_download, moodle_owner
-from labtools.semester.students.class_lists import Line
-from labtools.semester.students.identity import letters
+from labtools.semester.inputs.class_lists import Line
+from labtools.semester.inputs.exports import MOODLE, in_moodle_download, moodle_owner
+from labtools.semester.inputs.identity import letters
 
 
 def lines_of_group(lines: list[Line], title: str, lms: str) -> list[Line]:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from labtools.catalog import LabId
-from labtools.semester.recorded_marks.basis import NEW_WORK
+from labtools.semester.storage.basis import NEW_WORK
 from labtools.semester.storage.record import Account, Semester, Work
 from labtools.semester.students.accounts import add_aliases
 

@@ -6,12 +6,12 @@ Moodle keeps a participant's number when it reveals the name, and Canvas the id 
 from collections.abc import Iterator
 
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads.exports import ANONYMOUS_IN_CANVAS, CANVAS, MOODLE
 from labtools.semester.downloads.hand_ins import HandIn
+from labtools.semester.inputs.class_lists import ClassList
+from labtools.semester.inputs.exports import ANONYMOUS_IN_CANVAS, CANVAS, MOODLE
+from labtools.semester.inputs.identity import letters
 from labtools.semester.storage.record import Account, Semester
 from labtools.semester.students import merging
-from labtools.semester.students.class_lists import ClassList
-from labtools.semester.students.identity import letters
 
 _PSEUDONYMS = "Participant", ANONYMOUS_IN_CANVAS  # in a download
 

@@ -19,8 +19,8 @@ from pathlib import Path
 
 from labtools.catalog import LabId
 from labtools.grading.submissions import Student, Unusable, tables
-from labtools.semester.downloads.exports import CANVAS, MOODLE
-from labtools.semester.students.identity import is_placeholder
+from labtools.semester.inputs.exports import CANVAS, MOODLE
+from labtools.semester.inputs.identity import is_placeholder
 
 _PARTICIPANT = re.compile(r"([^\d]*[^\W\d]\W*)(\d+)(?:\.0)?")
 _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")

@@ -22,8 +22,8 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import archives
 from labtools.grading.submissions.folders import lab_in_name
 from labtools.grading.submissions.submission import Receipt, Submission, stem
-from labtools.semester.downloads import exports
-from labtools.semester.downloads.exports import Upload
+from labtools.semester.inputs import exports
+from labtools.semester.inputs.exports import Upload
 
 MAX_EXPORT = 20 << 30  # bytes in the archive of a whole class
 MAX_EXPORT_FILES = 1_000_000

@@ -8,11 +8,11 @@ from collections import Counter, defaultdict
 from collections.abc import Container, Mapping
 
 from labtools.catalog import LabId, label
-from labtools.semester.downloads.exports import MOODLE
+from labtools.common.words import some
 from labtools.semester.downloads.hand_ins import HandIn
-from labtools.semester.reports.review import some
+from labtools.semester.inputs.class_lists import ClassList, Line
+from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Semester, Work
-from labtools.semester.students.class_lists import ClassList, Line
 
 
 class Assignment:

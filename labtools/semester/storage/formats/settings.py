@@ -4,8 +4,8 @@ from collections.abc import Callable
 from pathlib import PurePosixPath
 
 from labtools.grading.submissions.tables import parse_lab
-from labtools.semester.migrations import steps
-from labtools.semester.migrations.steps import Steps, Stored
+from labtools.semester.storage.formats import steps
+from labtools.semester.storage.formats.steps import Steps, Stored
 
 
 def upgrade(settings: Stored) -> None:

@@ -6,8 +6,8 @@ again. So each step leaves alone what is already done.
 
 from labtools.datatypes.failures import gaps_due
 from labtools.datatypes.results import LOST
-from labtools.semester.migrations import steps
-from labtools.semester.migrations.steps import Steps, Stored
+from labtools.semester.storage.formats import steps
+from labtools.semester.storage.formats.steps import Steps, Stored
 
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by format
 

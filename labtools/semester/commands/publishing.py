@@ -7,18 +7,18 @@ from itertools import product
 from urllib.parse import quote
 
 from labtools.catalog import LabId, label, slug
-from labtools.common.words import counted
+from labtools.common.words import counted, some
 from labtools.grading.marks import WHOLE_LAB, Sheet
 from labtools.semester import gradebook
 from labtools.semester.migrations import replaced_rows, results_files
 from labtools.semester.overrides import holds, matching
-from labtools.semester.recorded_marks.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
 from labtools.semester.recorded_marks.notices import of_lab
 from labtools.semester.removal import REMOVED
 from labtools.semester.reports.class_reports import write_class
 from labtools.semester.reports.feedback import make_feedback
-from labtools.semester.reports.review import NEW_COMMENT, Overview, Reason, remaining_cap, some
+from labtools.semester.reports.review import NEW_COMMENT, Overview, Reason, remaining_cap
 from labtools.semester.similarity import comparison
+from labtools.semester.storage.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK
 from labtools.semester.storage.record import Account, Run, Semester
 from labtools.semester.students import accounts
 

@@ -8,8 +8,8 @@ from dataclasses import replace
 
 from labtools.catalog import LabId, label
 from labtools.semester.downloads.hand_ins import HandIn
+from labtools.semester.inputs.class_lists import Line
 from labtools.semester.storage.record import PROGRAMS, Account, Run, Semester, Work
-from labtools.semester.students.class_lists import Line
 from labtools.semester.students.group_names import is_of_group
 
 

@@ -4,9 +4,9 @@ import re
 
 from labtools.datatypes.results import NOT_FOUND, LabResult, from_json
 from labtools.grading.submissions import packages
-from labtools.semester.migrations import results, steps
-from labtools.semester.migrations.steps import Steps, Stored
-from labtools.semester.recorded_marks.basis import GRADER, KEPT, RUBRIC, Basis, edition_of
+from labtools.semester.storage.basis import GRADER, KEPT, RUBRIC, Basis, edition_of
+from labtools.semester.storage.formats import results, steps
+from labtools.semester.storage.formats.steps import Steps, Stored
 
 
 def upgrade(account: Stored, format_number: int) -> None:
