@@ -11,7 +11,7 @@ from labtools.datatypes.failures import Failure
 from labtools.datatypes.simulations import Simulation
 from labtools.records.trace import Event
 
-VERSION = 15  # the format of OUT
+VERSION = 16  # the format of OUT
 Points = int | float  # As a float, a stored 7 would come back as 7.0, which has another hash.
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"

@@ -2,11 +2,10 @@
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 
 from labtools.catalog import LabId
 from labtools.common.words import number
-from labtools.datatypes.results import IN_CHECK, NOT_FOUND, LabResult, Points, Result, Test, capping
+from labtools.datatypes.results import IN_CHECK, LabResult, Points, Result, Test, capping
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.submissions import Submission
 from labtools.grading.submissions.packages import lacking
@@ -22,6 +21,11 @@ def rounded(points: float) -> float:
     return round(points, 9)
 
 
+def possible_points(tests: list[Test], subject: str = WHOLE_LAB) -> float:
+    """Return what a lab, or one of its checks, is worth in a rubric."""
+    return rounded(sum(test.points for test in tests if subject in (WHOLE_LAB, test.test)))
+
+
 @dataclass
 class Override:
     """The decisions about one lab of one submission."""
@@ -31,22 +35,34 @@ class Override:
     commands: dict[str, list[str]] = field(default_factory=dict)  # by role
     comments: list[tuple[str, str]] = field(default_factory=list)  # (check or WHOLE_LAB, text)
     about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment
-    # What was missing when the mark went out all the same; see semester/storage/formats/accounts.py.
-    spared: list[str] = field(default_factory=list, repr=False)
+    accepts: bool = field(default=False, repr=False)  # An adjustment of 0 accepts the mark.
+    shares: list[str] = field(default_factory=list, repr=False)  # the `points` that are in percent
+    adjust_share: float = field(default=0, repr=False)  # in percent of the lab's possible points
 
     @property
     def findings(self) -> set[str]:
         """The comments on the whole lab, but for those like "A day late" that explain `adjust`."""
         return {text for test, text in self.comments if test == WHOLE_LAB} - {*self.about_adjust}
 
+    def in_points(self, tests: list[Test]) -> Override:
+        """Return the same decisions, with each share as the points that it is in this rubric."""
+        points = dict(self.points)
+        for subject in self.shares:
+            points[subject] = _part(points[subject], possible_points(tests, subject))
+        adjust = rounded(self.adjust + _part(self.adjust_share, possible_points(tests)))
+        return replace(self, points=points, adjust=adjust, shares=[], adjust_share=0)
+
+
+def _part(percent: float, most: float) -> float:
+    return most if percent == 100 else round(percent * most / 100, 2)
+
 
 @dataclass
 class Overrides:
-    """The content of an overrides file, by submission and lab."""
+    """The decisions about a class, by submission and lab."""
 
-    path: Path | None = None
     labs: dict[tuple[str, LabId], Override] = field(default_factory=dict)
-    held: set[tuple[str, LabId]] = field(default_factory=set)  # see semester/overrides/holds.py
+    held: set[tuple[str, LabId]] = field(default_factory=set)
 
     def of(self, name: str, lab: LabId) -> Override:
         return self.labs.get((name, lab), Override())
@@ -57,7 +73,9 @@ class Mark:
 
     def __init__(self, graded: LabResult, override: Override, is_held: bool = False) -> None:
         self.graded = graded
-        self.is_held = is_held  # See semester/overrides/holds.py.
+        self.is_held = is_held  # It waits for the teacher, so no report shows its points.
+        if override.shares or override.adjust_share:
+            override = override.in_points([result.test for result in graded.results])
         self.override = override
         points = override.points
         results = []
@@ -67,13 +85,12 @@ class Mark:
         self.lab = replace(graded, results=results)
         unadjusted = points.get(WHOLE_LAB, self.lab.score)
         self.score = rounded(max(0, unadjusted + override.adjust))
-        missing = lacking(graded, override.commands)
-        self.lacking = [name for name in missing if name not in override.spared]
+        self.lacking = lacking(graded, override.commands)
 
     @property
     def is_reviewed(self) -> bool:
-        """Whether the teacher has given the whole lab points or a comment. A penalty is neither."""
-        return self.is_reviewed_since(())
+        """Whether the teacher has accepted it, or given the whole lab points or a comment."""
+        return self.override.accepts or self.is_reviewed_since(())
 
     def is_reviewed_since(self, earlier_comments: Iterable[str]) -> bool:
         has_new_comment = bool(self.override.findings.difference(earlier_comments))
@@ -95,18 +112,17 @@ class Mark:
             return False
         if WHOLE_LAB in self.override.points:
             return True
-        if self.lacking and not self.override.findings:
+        if self.lacking and not self.override.accepts:
             return False
         undecided = {result.test.test for result in self.lab.results if result.status == "unjudged"}
         return undecided <= self.override.points.keys()
 
     @property
     def state(self) -> str:
-        """One of held, unjudged, overridden, absent, blocked and graded."""
+        """One of held, overridden, absent, blocked and graded."""
         if not self.judged:
-            return "held" if self.is_held else "unjudged"
-        has_kept_zero = self.override.adjust and NOT_FOUND in self.override.spared
-        if self.override.points or self.override.adjust > 0 or has_kept_zero:
+            return "held"
+        if self.override.points or self.override.adjust > 0:
             return "overridden"
         if not self.is_found:
             return "absent"
@@ -229,8 +245,12 @@ class Sheet:
 
     @property
     def score(self) -> float:
-        """The points so far. A held mark may yet be lower, and so adds none."""
-        return rounded(sum(mark.score for mark in self.marks.values() if not mark.is_held))
+        """The sum of its marks. No report shows that while one of them is held."""
+        return rounded(sum(mark.score for mark in self.marks.values()))
+
+    @property
+    def is_held(self) -> bool:
+        return any(mark.is_held for mark in self.marks.values())
 
     @property
     def most(self) -> float:

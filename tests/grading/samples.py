@@ -13,7 +13,8 @@ from labtools.grading.marks import Override, Overrides, Sheet
 from labtools.grading.submissions import Submission, tables
 from labtools.records.trace import Event
 from labtools.semester.inputs.splitting import Roster
-from labtools.semester.overrides.rows import OPTIONAL, REQUIRED, apply_row
+from labtools.semester.overrides.files import OPTIONAL, REQUIRED
+from labtools.semester.overrides.rows import apply_row
 from labtools.semester.reports.class_reports import write_class
 from labtools.semester.reports.review import Overview
 from labtools.semester.reports.student_reports import write_sheet
@@ -104,7 +105,7 @@ def a_class():
 
 def read_overrides(path, rubric):
     """Return the overrides of a file whose rows name each submission by its folder."""
-    decided = Overrides(path)
+    decided = Overrides()
     for place, row in tables.read_table(path, REQUIRED, OPTIONAL):
         with tables.located(place):
             lab = tables.parse_lab(row["lab"])

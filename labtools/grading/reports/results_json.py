@@ -26,7 +26,7 @@ def gradescope(sheet: Sheet) -> dict[str, Any]:
         if mark.lab.simulation:
             tests.append(_simulation_entry(mark.lab, mark.lab.simulation))
     return {
-        "score": sheet.score,
+        "score": None if sheet.is_held else sheet.score,
         "output": "\n\n".join(map(_overview, marks)),
         "output_format": "text",
         "test_output_format": "text",
@@ -44,9 +44,11 @@ def _overview(mark: Mark) -> str:
     lines += [f"Missing file: {name}" for name in missing_files(lab).values()]
     if cap := words.capped(lab, is_whole):
         lines.append(cap)
-        if is_whole:
+        if is_whole and not mark.is_held:
             lines.append(words.headline(lab, mark.score, mark.judged))
-    if not shown.judged:
+    if mark.is_held:
+        lines.append(words.mark_headline(mark))
+    elif not shown.judged:
         lines.append("Not all checks could be judged, and those count as 0: tell your teacher.")
     if lab.seed is not None:
         lines.append(f"Seed: {lab.seed}")
@@ -102,7 +104,7 @@ def _in_all(mark: Mark, shown: LabResult) -> str:
     """Return a lab's total, and what the withheld checks have changed in it."""
     lab = mark.lab
     before = {result.test.test: result.score for result in shown.results}
-    lines = [words.headline(lab, mark.score, mark.judged), words.capped(lab), *lab.notes]
+    lines = [words.mark_headline(mark), words.capped(lab), *lab.notes]
     for result in lab.results:
         if before.get(result.test.test, result.score) != result.score:
             lines.append(f"{result.test.name}: {words.status(result)}")

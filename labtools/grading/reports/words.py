@@ -11,11 +11,12 @@ from labtools.datatypes.jobs import WALK
 from labtools.datatypes.results import BUSY, LOST, NO_BUILD, NOT_FOUND, PASSED, LabResult, Result
 from labtools.diagrams.pictures import layout
 from labtools.grading.engine.order import simplest_first
-from labtools.grading.marks import Mark
+from labtools.grading.marks import Mark, Sheet
 from labtools.grading.reports import own_lines
 from labtools.grading.submissions.packages import installable, missing_files
 from labtools.records.trace import Event
 
+_HELD = "held until the teacher has decided"
 STATUS = {
     "passed": "passed",
     "unsteady": "passed, but not at the first try",
@@ -423,8 +424,12 @@ def headline(lab: LabResult, score: float, judged: bool = True, scope: str = "")
 
 def mark_headline(mark: Mark) -> str:
     if mark.is_held:
-        return f"Lab {label(mark.lab.lab)}: no mark until the teacher has decided"
+        return f"Lab {label(mark.lab.lab)}: {_HELD}"
     return headline(mark.lab, mark.score, mark.judged)
+
+
+def total(sheet: Sheet) -> str:
+    return _HELD if sheet.is_held else points(sheet.score, sheet.most, sheet.judged)
 
 
 def taken(lab: LabResult) -> str:

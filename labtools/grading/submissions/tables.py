@@ -5,6 +5,7 @@ import contextlib
 import csv
 import difflib
 import io
+import itertools
 import json
 import re
 import unicodedata
@@ -84,6 +85,15 @@ def read_table(
             if first and any(cells[len(header) :]):
                 raise ValueError("it has more cells than the header: quote cells that have a comma")
             yield place, filled(dict(zip(header, cells, strict=False)), required)
+
+
+def heading_of(path: Path, required: Sequence[str]) -> tuple[list[str], str]:
+    """Return the cells of a table's header and its delimiter; no cells if it has no header."""
+    for line, delimiter in itertools.product(read_text(path).splitlines(), DELIMITERS):
+        cells = next(csv.reader([line], delimiter=delimiter, skipinitialspace=True), [])
+        if _is_header(cells, required):
+            return cells, delimiter
+    return [], ","
 
 
 def read_cells(path: Path) -> list[list[str]]:

@@ -85,9 +85,7 @@ def _show_progress(sheets: Iterable[Sheet], total: int) -> None:
     """Print each submission's points."""
 
     def line(sheet: Sheet) -> str:
-        mark = f"has {reports.number(sheet.score)} points" if sheet.judged else "is not judged"
-        if any(own.is_held for own in sheet.marks.values()):
-            mark = "is graded, and held"
+        mark = "is held" if sheet.is_held else f"has {reports.number(sheet.score)} points"
         return f"{sheet.submission.name} {mark}"
 
     say(f"{reports.submissions(total)} to grade")

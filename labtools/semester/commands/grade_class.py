@@ -2,7 +2,7 @@
 
 A download keeps the options that you have given for it. For the others, each lab takes the values
 by which its class was graded. The same command continues a run that was stopped. The exit status is
-0 if every mark is in the gradebook. It is 2 if one is held back, and a line then says what to type.
+0 if every mark is in the gradebook. It is 2 if one is held, and the run then says what to type.
 """
 
 import argparse
@@ -10,6 +10,7 @@ import functools
 import importlib.util
 import sys
 import tempfile
+from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -24,15 +25,17 @@ from labtools.grading.marks import Sheet
 from labtools.grading.submissions import Unusable
 from labtools.semester.commands import batch, correcting, publishing, regrading, removing
 from labtools.semester.commands.batch import say
+from labtools.semester.commands.deciding import Decisions
 from labtools.semester.commands.undo import undo
-from labtools.semester.downloads import intake
+from labtools.semester.downloads import intake, statuses
 from labtools.semester.downloads.hand_ins import HandIn
+from labtools.semester.migrations import digests
 from labtools.semester.migrations.migration import Migration
-from labtools.semester.overrides import holds, matching
+from labtools.semester.overrides.advice import Advice
 from labtools.semester.recorded_marks.sheets import describe_class, most_by_lab
 from labtools.semester.removal import MissingStudents
 from labtools.semester.reports import class_simulations
-from labtools.semester.reports.review import Overview, lacks, undecided_packages
+from labtools.semester.reports.review import Overview, undecided_packages
 from labtools.semester.reports.student_reports import StudentReports
 from labtools.semester.settings import due_labs, lines, rule
 from labtools.semester.settings.request import REMEMBERED, Request
@@ -55,23 +58,30 @@ def grade_class(command: str, args: argparse.Namespace, scratch: Path) -> int:
                 f"earlier runs had a class list, which {semester.out} has not saved: give --roster "
                 "FILE, or --reset roster to go without one"
             )
-        resolver = Resolver(request, semester, saved, Copies(request.out, scratch), missing)
+        copies = Copies(request.out, scratch)
+        resolver = Resolver(request, semester, saved, copies, missing)
         settings = resolver.resolve()
         run = _new_run(resolver, settings)
         run.notices += migration.notices
-        hand_ins = intake.take_in(
-            semester, run, settings.subs, scratch, settings.options, settings.maps
-        )
+        hand_ins = intake.look_into(semester, run, settings.subs, scratch, settings.maps)
+        digests.fill_in(hand_ins)
+        intake.take_in(semester, run, hand_ins, settings.options, settings.maps)
+        decisions = Decisions(semester, settings, saved, migration)
         resolver.complete(settings, hand_ins, run.due)
-        correcting.correct_marks(resolver, settings, semester, hand_ins, run.due)
+        rubrics = correcting.correct_marks(resolver, settings, semester, hand_ins, run.due)
+        decisions.apply(rubrics, run)
+        intake.require_a_lab(semester, run, hand_ins, settings.subs)
+        statuses.enter(semester, run)
         _tell_settings(resolver, settings, semester, run, hand_ins)
         batch.require_sandbox(settings, semester, hand_ins)
         may_erase = removing.confirm(missing, semester.out)
         resolver.try_new_packages()
         semester.claim()  # Up to here, nothing of this run was written.
         migration.keep_reports(say)
+        resolver.begin(settings)
+        decisions.save(copies, run)
         resolver.save(settings, run.due)
-        migration.remove_unused_files()
+        migration.finish()
         run.named_labs = saved.named_labs()
         run.out_of = rule.out_of(semester, saved)
         semester.save()
@@ -83,7 +93,7 @@ def grade_class(command: str, args: argparse.Namespace, scratch: Path) -> int:
         # This comes before the pages are written, since they would name an erased classmate.
         removing.carry_out(missing, may_erase, semester.out, run)
         run.settings = list(lines.of_semester(saved, semester))
-        status = _publish(settings, semester, run, hand_ins, student_reports)
+        status = _publish(settings, semester, run, hand_ins, student_reports, decisions.advice())
         semester.journal.end()
         return status
 
@@ -91,9 +101,11 @@ def grade_class(command: str, args: argparse.Namespace, scratch: Path) -> int:
 def _new_run(resolver: Resolver, settings: Settings) -> Run:
     run = Run(list(settings.by_lab), bool(resolver.download.labs), class_list=settings.class_list)
     run.named_labs = resolver.saved.named_labs()
-    if settings.overrides:
-        *run.more_overrides, run.overrides = settings.overrides
-    run.stand_ins = settings.stand_ins
+    run.command = settings.command
+    run.resend = settings.resend
+    run.own_files = [*resolver.saved.overrides, *settings.given.get("overrides", [])]
+    if settings.class_list:
+        run.own_files.append(settings.class_list.path)
     run.remembered = REMEMBERED.keys() - settings.given.keys()
     run.to_regrade = functools.partial(regrading.commands, settings, run)
     run.to_run = functools.partial(regrading.to_run, settings, run)
@@ -130,6 +142,7 @@ def _publish(
     run: Run,
     hand_ins: list[HandIn],
     student_reports: StudentReports,
+    advice: Advice,
 ) -> int:
     most = most_by_lab(semester.graded())
     for account in semester:
@@ -139,8 +152,7 @@ def _publish(
         say(f"{name}: {doubt}")
     if run.left_out:
         run.facts.append(run.left_out)
-    run.facts += matching.unread_files(semester, settings.overrides)
-    overview = publishing.publish(semester, run)
+    overview = publishing.publish(semester, run, advice)
     student_reports.remember(most)
     overview.notices = [notice for notice in overview.notices if notice not in run.warnings]
     status = _conclude(settings, semester, run, overview)
@@ -172,27 +184,22 @@ def _conclude(settings: Settings, semester: Semester, run: Run, overview: Overvi
         say(f"submissions miss packages; if you know and allow them, add: --with {names}")
     if doubtful := overview.to_review(sheets):
         say(f'{counted(len(doubtful), "student")} under "Needs review" on that page')
-    for line in *_held(semester), *overview.holds:
+    for line in *_urgent(overview), *overview.holds:
         say(line)
-    unjudged = [sheet.submission.name for sheet in sheets if not _is_judged_or_held(sheet)]
-    if unjudged:
-        say(f"not judged, see the reports: {', '.join(unjudged)}")
-    has_all_marks = all(sheet.judged for sheet in sheets) and not overview.holds
-    return 0 if has_all_marks and overview.is_complete and not run.strays else 2
+    reasons = (reason for own in overview.urgent.values() for reason in own)
+    is_held = bool(overview.holds) or any(reason.is_hold for reason in reasons)
+    return 0 if overview.is_complete and not (is_held or run.strays) else 2
 
 
-def _held(semester: Semester) -> Iterator[str]:
-    """Yield what to type for each mark that waits for a decision on its student."""
-    for account in semester:
-        for lab in account.current:
-            for line in holds.unsettled(account, lab):
-                yield f"{account.name}: {line}"
-            for lack in lacks(account.mark(lab)):
-                yield f"{account.name}: Lab {label(lab)} is held: {lack}"
-
-
-def _is_judged_or_held(sheet: Sheet) -> bool:
-    return all(mark.judged or mark.is_held or mark.lacking for mark in sheet.marks.values())
+def _urgent(overview: Overview) -> Iterator[str]:
+    """Yield each hold with its steps, once for all members of a group. Other lines get none."""
+    students = defaultdict(list)
+    for name, reasons in sorted(overview.urgent.items()):
+        for reason in reasons:
+            students[reason].append(name)
+    for reason in sorted(students, key=lambda reason: reason.is_hold):
+        line = f"{', '.join(students[reason])}: {reason.text}"
+        yield f"{line}\n{reason.steps}".rstrip() if reason.is_hold else line
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -208,8 +215,10 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--column", action="append", default=[], metavar="LAB=COLUMN", help=named)
     folders = "CSV of submission, lab, path: where a lab is, if the grader takes the wrong folder"
     add("--map", type=parse_path, metavar="FILE", help=folders)
-    decisions = "CSV of your points, comments and command lines (default: OUT/overrides.csv)"
-    add("--overrides", type=parse_path, metavar="FILE", help=decisions)
+    decisions = "a CSV of your points and comments, which each run reads beside OUT/overrides.csv"
+    add("--overrides", action="append", type=parse_path, metavar="FILE", help=decisions)
+    resent = "fill in the held marks of a gradebook that you have not imported"
+    add("--resend", action="store_true", help=resent)
     add("--new-marks", action="store_true", help="regrade unchanged work with today's checks")
     cli.add_simulate(parser)
     cli.add_options(parser)

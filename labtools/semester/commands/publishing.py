@@ -1,17 +1,18 @@
 """Write what is derived from the record: the teacher's page, the exports, and the feedback."""
 
 import copy
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import product
 from urllib.parse import quote
 
 from labtools.catalog import LabId, label, slug
-from labtools.common.words import counted, some
-from labtools.grading.marks import WHOLE_LAB, Sheet
+from labtools.common.words import counted, number, some
+from labtools.grading.marks import WHOLE_LAB, Override, Sheet
 from labtools.semester import gradebook
-from labtools.semester.migrations import replaced_rows, results_files
-from labtools.semester.overrides import holds, matching
+from labtools.semester.migrations import results_files
+from labtools.semester.overrides import applying, holds
+from labtools.semester.overrides.advice import Advice
 from labtools.semester.recorded_marks.notices import of_lab
 from labtools.semester.removal import REMOVED
 from labtools.semester.reports.class_reports import write_class
@@ -27,32 +28,28 @@ _KEPT = "To settle this, give the lab points, or grade with --new-marks."
 _ONLY_ONCE = "This needs no decision, and the next run does not list it."
 
 
-def publish(semester: Semester, run: Run) -> Overview:
+def publish(semester: Semester, run: Run, advice: Advice) -> Overview:
     """Write the files of the class; return what its page says."""
     roster = semester.roster()
     graded = semester.graded()
-    # The page sends the teacher to this file, which is made anew if it is missing.
-    overrides = semester.overrides(None if run.overrides in run.stand_ins else run.overrides)
+    overrides = semester.overrides()
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
-    facts = [
-        *run.facts,
-        *matching.split_groups(semester, run.due),
-        *_remaining_caps(sheets, run.due),
-    ]
-    facts += matching.without_effect(semester, run.due)
+    facts = [*run.facts, *_split_groups(semester, run.due), *_remaining_caps(sheets, run.due)]
+    facts += applying.without_effect(advice.matches, run.due)
     overview = Overview(facts, notices=[*run.warnings, *run.notices, *_notices(semester, run)])
     overview.settings = run.settings
     overview.is_complete = not run.doubts
-    overview.holds += holds.awaiting_runs(semester, run)
-    gradebook.export(semester, run, overview)
-    feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list)
+    for account in semester:
+        overview.urgent[account.name] += _holds(account, advice, run)
+    gradebook.export(semester, run, advice, overview)
+    feedback, feedback_facts = make_feedback(sheets, run.due, run.class_list, overview.withheld)
     _write_feedback(semester, feedback, overview)
     overview.facts += feedback_facts
     for account in semester:
         overview.reasons[account.name] = [
             *(Reason(doubt) for name, doubt in run.doubts if name == account.name),
-            *_reasons(semester, account),
+            *_reasons(account, advice),
         ]
         overview.history[account.name] = copy.deepcopy(account.history)
     _compare(semester, run, overview)
@@ -60,8 +57,36 @@ def publish(semester: Semester, run: Run) -> Overview:
     for account in semester:
         for entry in account.history:
             entry.listed = True
-        semester.save(account)  # It also has the grades that were exported.
+        semester.save(account)
     return overview
+
+
+def _holds(account: Account, advice: Advice, run: Run) -> Iterator[Reason]:
+    for lab in account.current:
+        if hold := holds.of_mark(account, lab, advice, run):
+            yield Reason(hold.cause, steps=hold.steps, is_hold=True)
+
+
+def _split_groups(semester: Semester, due: list[LabId]) -> Iterator[str]:
+    """Yield a line for each group whose members' overrides give them different marks.
+
+    A lab that is not due is left out, unless one of these marks is new.
+    """
+    groups = defaultdict(list)
+    for account in semester:
+        for lab, work in account.current.items():
+            mark = account.last_mark(lab)
+            if work.receipt.group and mark and not work.mark().is_held:
+                groups[lab, work.receipt.group[0], work.digest].append((account, mark))
+    for (lab, group, _), members in groups.items():
+        is_news = lab in due or not all(mark.listed for _, mark in members)
+        has_rows = any(account.current[lab].override != Override() for account, _ in members)
+        if is_news and has_rows and len({mark.points for _, mark in members}) > 1:
+            marks = ", ".join(f"{account.name} {number(mark.points)}" for account, mark in members)
+            yield (
+                f"Lab {label(lab)}: an override that names a member of a group moves only that "
+                f"member ({marks}): write {group} for all"
+            )
 
 
 def _remaining_caps(sheets: list[Sheet], labs: list[LabId]) -> Iterator[str]:
@@ -106,15 +131,14 @@ def _described(account: Account) -> str:
     return f"{account.name} ({about})" if about else account.name
 
 
-def _reasons(semester: Semester, account: Account) -> Iterator[Reason]:
-    """Yield the changes of a student's marks that the teacher should see, and doubtful rows."""
+def _reasons(account: Account, advice: Advice) -> Iterator[Reason]:
+    """Yield a student's late submissions, and the changes of marks that the teacher should see."""
     for lab, work in account.current.items():
-        yield from map(Reason, holds.unsettled(account, lab))
+        if lateness := holds.of_lateness(account, lab, advice):
+            yield Reason(lateness.cause, steps=lateness.steps)
         yield from _changes(account, lab)
         if KEPT in work.basis and WHOLE_LAB not in work.override.points:
             yield Reason(f"Lab {label(lab)}: {work.basis[KEPT]}", _KEPT)
-        lines = *matching.combined(semester.out, work), *replaced_rows.reminders(account, lab)
-        yield from (Reason(f"Lab {label(lab)}: {line}") for line in lines)
 
 
 def _changes(account: Account, lab: LabId) -> Iterator[Reason]:

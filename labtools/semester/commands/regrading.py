@@ -68,9 +68,7 @@ def _unsaved_options(settings: Settings, run: Run, lab: LabId) -> list[object]:
     words: list[object] = []
     roster = settings.class_list
     # A worksheet of Moodle belongs to one assignment.
-    is_for_lab = roster and roster.lms and (roster.lms != MOODLE or lab in run.due)
-    # Typed, an export of Canvas would pass for a current one.
-    if roster and is_for_lab and (roster.lms == MOODLE or "roster" in settings.given):
+    if roster and roster.lms and (roster.lms != MOODLE or lab in run.due):
         words += ["--roster", roster.path]
     if settings.scheduler:
         words += ["--scheduler", settings.scheduler]

@@ -17,7 +17,6 @@ from labtools.semester.storage import saved_settings
 from labtools.semester.storage.journal import Journal, Step
 from labtools.semester.storage.later_runs import has_run_after
 from labtools.semester.storage.record import Account, Semester, locked, read_account
-from labtools.semester.storage.undone import Undone
 
 
 def undo(out: Path, number: int | None) -> int:
@@ -35,6 +34,10 @@ def undo(out: Path, number: int | None) -> int:
         discarded = semester.journal.undo()
         records = [path for path in sorted(discarded) if path == semester.file_of(path.stem)]
         changes = [line for path in records for line in _changes(discarded[path], path)]
+        overrides = out / saved_settings.OVERRIDES
+        kept = None
+        if overrides in discarded:  # The teacher may have edited it since.
+            kept = semester.journal.keep_aside(discarded[overrides], Path(overrides.name))
     with Semester(out) as restored:
         _write_deleted_reports(restored, {path.stem for path in records})
         absences = list(_absences(MissingStudents(restored)))
@@ -50,7 +53,10 @@ def undo(out: Path, number: int | None) -> int:
         else:
             _say("removed the settings, so give all your options again")
     _say(f"the replaced files are in {semester.journal.undone}, until a run changes something")
-    _say("Your own files are unchanged, so the next run applies the rows of your overrides again.")
+    if kept:
+        _say(f"The upgrade had rewritten {overrides}. Its last version is in {kept}.")
+    else:
+        _say("Your own files are unchanged, so the next run applies your overrides again.")
     if changes:
         _say(
             "If you have imported that run's marks, grade the class's download again with a new "
@@ -97,8 +103,6 @@ def _prepare(semester: Semester, step: Step) -> None:
             "first, where it was made, or correct the mistake by grading again"
         )
     MissingStudents(semester).set_aside(step)
-    changed = {name.stem for name in semester.journal.names("record/*.json", step)}
-    Undone(semester).note([account for account in semester if account.name in changed])
 
 
 def _absences(missing: MissingStudents) -> Iterator[str]:

@@ -59,6 +59,9 @@ class Assignment:
             return set(named[largest])
         return _of_most(handed_in) or set(self.samples)
 
+    def works_on(self, lab: LabId) -> list[Work]:
+        return [work for own in self._works.values() for work in own if work.lab == lab]
+
     def has(self, line: Line, account: Account, lab: LabId) -> bool:
         """Tell whether a student's mark in a lab belongs here.
 

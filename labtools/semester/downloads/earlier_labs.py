@@ -45,9 +45,11 @@ def _is_marked(account: Account, lab: LabId) -> bool:
     """Tell whether a lab has a mark for the student's own programs, or from the teacher."""
     if lab not in account.current:
         return False
-    mark = account.mark(lab)
-    has_programs = account.current[lab].content == PROGRAMS
-    return mark.state in ("overridden", "held") or (mark.is_given and has_programs)
+    work = account.current[lab]
+    mark = work.mark()
+    if work.awaits_decision or work.needs_run or mark.state == "overridden":
+        return True
+    return mark.is_given and work.content == PROGRAMS
 
 
 def notices(changed: dict[LabId, list[str]]) -> Iterator[str]:

@@ -3,6 +3,7 @@
 import hashlib
 import tempfile
 from collections import defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -23,7 +24,7 @@ from labtools.grading.submissions.packages import installable
 from labtools.semester.downloads import programs, starters
 from labtools.semester.downloads.sources import own_files, source_of, sources_among
 from labtools.semester.inputs.splitting import Roster
-from labtools.semester.overrides.matching import absent
+from labtools.semester.overrides.applying import not_handed_in
 from labtools.semester.overrides.rows import read_map
 from labtools.semester.recorded_marks import safety_violations, upgrades
 from labtools.semester.storage import basis
@@ -53,6 +54,8 @@ class Files:
     has_rival: bool = False  # another folder would fit as well
     is_begun: bool = False  # It is a starter, but its first milestone is done.
     programs: str = ""  # their digest; see programs.py
+    # If the programs have more files than `sources`, such as a .proto: `digest` of only all these.
+    bare_digest: str = ""
 
 
 @dataclass
@@ -132,7 +135,8 @@ class HandIn:
                 continue
             result = unjudged_if_busy(result)
             if _is_skipped(work, result):
-                result = absent(work.lab, options, "there is only a starter with open gaps")
+                why = "there is only a starter with open gaps"
+                result = not_handed_in(work.lab, options.tests(work.lab), why)
             today = basis.basis(work.lab, options, packages)
             checks = basis.checks(work.lab, options)
             result = safety_violations.with_earlier(result, account, work, today, checks)
@@ -144,7 +148,7 @@ class HandIn:
                 self.doubt(account, work.lab, f"could not be graded again ({_why_unjudged(new)})")
             elif not new_marks and upgrades.is_to_keep(work, result, today):
                 upgrades.keep(work, result, today)
-                work.needs_run = False
+                work.needs_run = work.has_other_total = False
             else:
                 if account.mark(work.lab).is_given and not new.is_given:
                     result = replace(result, notes=[*result.notes, _WITHDRAWN])
@@ -152,7 +156,7 @@ class HandIn:
                 work.sandbox = sandbox
                 work.basis = today
                 work.checks = checks
-                work.needs_run = False
+                work.needs_run = work.has_other_total = False
         accounts = {account.name: account for account, _ in self.works}
         return list(accounts.values())
 
@@ -330,7 +334,7 @@ def _scan(hand_in: HandIn, labs: list[LabId]) -> None:
 
 
 def _read(found: Found, lab_folders: list[Path]) -> Files:
-    digest = hashlib.sha256()
+    entries = {}
     is_built = bool(known.get(found.lab).lab.build)
     for path in work_files(found.folder):
         # No check gets a compiled file, so it does not make a submission new.
@@ -342,19 +346,27 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
         # A file manager writes these when the teacher only looks into a folder.
         is_litter = path.name in LITTER or path.name.startswith((".DS_Store", "._"))
         if not (is_archive or is_litter):
-            digest.update(ascii((name, submissions.digest(path))).encode())
+            entries[path] = ascii((name, submissions.digest(path)))
     own_paths = own_files(found.folder, set(lab_folders) - _homes(found))
     sources = _sources(found, own_paths)
     libraries = _of_libraries(found)
+    code, build_files = programs.files_of(found, own_paths)
+    of_programs = [path for path in entries if path in code or path in build_files]
+    has_more = len(of_programs) > len(sources)
     return Files(
         content=STARTER if starters.is_starter(found, sources) else PROGRAMS,
-        digest=digest.hexdigest() + libraries,
+        digest=_digest(entries.values()) + libraries,
         sources=sources,
         seed=seed_of(found),
         has_rival=bool(found.others),
         is_begun=starters.has_only_copied_lab_6(sources),
-        programs=programs.digest(found, own_paths) + libraries,
+        programs=programs.digest(found, code, build_files) + libraries,
+        bare_digest=_digest(map(entries.__getitem__, of_programs)) if has_more else "",
     )
+
+
+def _digest(entries: Iterable[str]) -> str:
+    return hashlib.sha256("".join(entries).encode()).hexdigest()
 
 
 def _homes(found: Found) -> set[Path]:

@@ -9,12 +9,10 @@ from labtools.grading.engine.grade import unjudged
 from labtools.grading.engine.options import Options
 from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads import anonymous, assignments, earlier_labs, groups, statuses
+from labtools.semester.downloads import anonymous, assignments, earlier_labs, groups
 from labtools.semester.downloads.hand_ins import HandIn, follow_maps, have_other_libraries, receive
 from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.inputs.splitting import collect
-from labtools.semester.migrations import digests
-from labtools.semester.overrides import holds, matching
 from labtools.semester.storage.copies import reading
 from labtools.semester.storage.record import NOTHING, PROGRAMS, Account, Run, Semester, Work
 from labtools.semester.students import accounts
@@ -24,20 +22,10 @@ from labtools.semester.students.classroom import ClassroomDirectory
 _Offer = tuple[HandIn, Work]
 
 
-def take_in(
-    semester: Semester,
-    run: Run,
-    subs: Path,
-    scratch: Path,
-    options: Options,
-    maps: dict[LabId, Path],
+def look_into(
+    semester: Semester, run: Run, subs: Path, scratch: Path, maps: dict[LabId, Path]
 ) -> list[HandIn]:
-    """Add SUBS, the class list and the overrides to the semester; raise Unusable for a mistake.
-
-    The tasks in `options` get what the record shows of their editions.
-    """
-    date_tasks(semester, options)
-    seen = {work for account in semester for work in account.works}
+    """Find the submissions in SUBS, with their students and labs; raise Unusable for a mistake."""
     lines = run.class_list.lines if run.class_list else []
     names_before = accounts.listed_names(semester)
     ids = {account.student.id for account in semester}
@@ -59,31 +47,29 @@ def take_in(
     if maps:
         with reading("map", "map" in run.remembered):
             follow_maps(semester, run, hand_ins, maps)
-    digests.fill_in(hand_ins)
+    own = [path.name for path in (*run.own_files, *maps.values())]
+    if has_logins:
+        own.append("scores.csv")  # Classroom 50 puts it beside the repositories.
+    run.strays = [name for name in roster.strays if name not in own]
+    return hand_ins
+
+
+def take_in(
+    semester: Semester, run: Run, hand_ins: list[HandIn], options: Options, maps: dict[LabId, Path]
+) -> None:
+    """Add the new submissions to the semester; raise Unusable for a mistake.
+
+    The tasks in `options` get what the record shows of their editions.
+    """
+    date_tasks(semester, options)
     if not run.are_labs_named:
         assignments.leave_out_strays(semester, run, hand_ins)
         earlier_labs.pass_over(hand_ins)
     _require_fitting_maps(hand_ins, maps)
     _enter(run, hand_ins, options, assignments.labs_of_others(semester, run.class_list))
-    due = {work for hand_in in hand_ins for _, work in hand_in.works}
-    for path in *run.more_overrides, run.overrides:
-        is_remembered = "overrides" in run.remembered and path != semester.out / "overrides.csv"
-        copy = run.stand_ins.get(path) if path else None
-        with reading("overrides", is_remembered):
-            run.notices += matching.tie(semester, path, options, seen, due, copy, run.class_list)
-    holds.update(semester, seen)
-    statuses.enter(semester, run)
     covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
     run.due = [lab for lab in run.labs if lab in covered]
-    _require_a_lab(semester, run, hand_ins, subs)
     _add_notices(semester, run, hand_ins, options)
-    roster_file = run.class_list and run.class_list.path
-    paths = *run.more_overrides, run.overrides, *maps.values(), roster_file
-    own = [path.name for path in paths if path]
-    if has_logins:
-        own.append("scores.csv")  # Classroom 50 puts it beside the repositories.
-    run.strays = [name for name in roster.strays if name not in own]
-    return hand_ins
 
 
 def date_tasks(semester: Semester, options: Options) -> None:
@@ -108,7 +94,7 @@ def _require_fitting_maps(hand_ins: list[HandIn], maps: dict[LabId, Path]) -> No
                 )
 
 
-def _require_a_lab(semester: Semester, run: Run, hand_ins: list[HandIn], subs: Path) -> None:
+def require_a_lab(semester: Semester, run: Run, hand_ins: list[HandIn], subs: Path) -> None:
     """Raise Unusable if SUBS has nothing to grade, with the reason if one is known."""
     works = (work for hand_in in hand_ins for _, work in hand_in.works)
     has_commands = any(work.override.commands for work in works)
@@ -154,12 +140,14 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[La
     for (account, lab), own in _offers(run, hand_ins, options, elsewhere).items():
         *others, (hand_in, work) = _in_order(own, account.works_on(lab))
         _offer(run, hand_in, account, work)
+        is_counted = (account, account.current[lab]) in hand_in.works
+        if is_counted:
+            account.current[lab].rival = ""
         for other, other_work in others:
             if other_work.programs in ("", work.programs):
                 continue
-            if other_work.receipt.place == work.receipt.place:
-                both = f"{other.submission.name} and {hand_in.submission.name}"
-                hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
+            if other_work.receipt.place == work.receipt.place and is_counted:
+                account.current[lab].rival = other.submission.name
             elif is_later(other_work, account.works_on(lab)):
                 _skip(run, other, account, other_work)  # Only a repeated download ranks above it.
 

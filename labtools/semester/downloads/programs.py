@@ -14,8 +14,12 @@ from labtools.grading.submissions.folders import MAX_SOURCE
 from labtools.semester.storage.basis import hashed
 
 
-def digest(found: Found, paths: list[Path]) -> str:
-    """Return a hash of a lab's sources and the data that they name, and one of its build files."""
+def digest(found: Found, code: set[Path], build_files: set[Path]) -> str:
+    return _hash(code, found.folder) + _hash(build_files, found.folder)
+
+
+def files_of(found: Found, paths: list[Path]) -> tuple[set[Path], set[Path]]:
+    """Return a lab's sources with the data that they name, and its build files."""
     lab = known.get(found.lab)
     build_files = {path for path in paths if path.suffix == ".proto"}
     if build_files:
@@ -26,7 +30,7 @@ def digest(found: Found, paths: list[Path]) -> str:
     sources.update(filter(Path.is_file, (found.folder / name for name in found.scripts.values())))
     quoted = {name for path in sources | build_files for name in _quoted_in(path)}
     data = {path for path in paths if path.name in quoted and _is_input(path)}
-    return _hash(sources | data, found.folder) + _hash(build_files, found.folder)
+    return sources | data, build_files
 
 
 def _quoted_in(path: Path) -> list[str]:

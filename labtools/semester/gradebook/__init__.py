@@ -3,10 +3,11 @@
 The marks are filled into the file of --roster. Only that file tells the ids and the scale that an
 LMS expects, so without it the gradebook is a table for people, which no LMS accepts.
 
-moodle   fills in Moodle's worksheet; assignments tells which marks belong in it
-canvas   fills in Canvas's export; columns finds the column of each lab
-cells    decides between our grade and one that a person has entered
-filling  collects what the teacher must know
+moodle       fills in Moodle's worksheet
+canvas       fills in Canvas's export; columns finds the column of each lab
+cells        decides between our grade and the one that a cell has
+differences  says how to settle a cell that has another grade
+filling      lists the grades that go out, and collects what the teacher must know
 """
 
 from collections.abc import Container
@@ -15,23 +16,27 @@ from labtools.catalog import LabId, label, labs_in_order, slug
 from labtools.common.words import number, some
 from labtools.grading.submissions.tables import escape_formulas
 from labtools.semester.gradebook import canvas, columns, moodle
-from labtools.semester.gradebook.cells import final_marks
-from labtools.semester.gradebook.filling import Filling
+from labtools.semester.gradebook.cells import Place, final_marks
+from labtools.semester.gradebook.filling import NOT_OURS, Filling
 from labtools.semester.inputs.class_lists import ClassList, Line
 from labtools.semester.inputs.exports import CANVAS, MOODLE
+from labtools.semester.overrides.advice import Advice
 from labtools.semester.reports.review import Overview
 from labtools.semester.reports.summaries import Table, as_csv
+from labtools.semester.storage.exported import list_cell
 from labtools.semester.storage.record import Account, Run, Semester
 
 _ROSTERS = {MOODLE: "Moodle's grading worksheet", CANVAS: "Canvas's gradebook export"}
 
 
-def export(semester: Semester, run: Run, overview: Overview) -> None:
+def export(semester: Semester, run: Run, advice: Advice, overview: Overview) -> None:
     """Give the overview the text of gradebook.csv, and what the teacher must know about it."""
     if not run.class_list:
         _export_new(semester, overview)
         return
-    filled = _fill(semester, run, run.class_list)
+    filled = Filling(semester, run, run.class_list, advice)
+    _fill(semester, filled)
+    filled.exported.save()  # A gradebook must never have a grade that the list lacks.
     overview.gradebook = as_csv(iter(filled.table), verbatim=True)
     # Canvas does not recognise "LastName" after a byte order mark, and misreads the columns.
     if run.class_list.lms == CANVAS and filled.table[0][0].strip() != "Student":
@@ -40,6 +45,12 @@ def export(semester: Semester, run: Run, overview: Overview) -> None:
     overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
     overview.holds += [f"gradebook.csv: {hold}" for hold in filled.holds()]
     overview.is_complete &= filled.is_complete
+    overview.withheld = set(semester.accounts) if filled.is_outdated else filled.withheld
+    if filled.withheld and run.class_list.lms:
+        names = some(sorted(filled.withheld))
+        overview.facts.append(f"feedback.zip leaves out {names}, whose cells have other grades")
+    for name, differences in filled.differences.items():
+        overview.urgent[name] += differences
 
 
 def _export_new(semester: Semester, overview: Overview) -> None:
@@ -77,28 +88,47 @@ def _labs_with_marks(accounts: list[Account]) -> list[LabId]:
     return labs_in_order(labs)
 
 
-def _fill(semester: Semester, run: Run, sheet: ClassList) -> Filling:
+def _fill(semester: Semester, filled: Filling) -> None:
     """Fill in a roster, in place."""
-    filled = Filling(semester, run, sheet)
+    sheet = filled.sheet
     if sheet.lms == MOODLE:
         moodle.fill(filled)
     elif sheet.lms == CANVAS:
         canvas.fill(filled, semester.labs)
     else:
         _fill_class_list(filled, semester.labs)
-    if filled.kept:
-        filled.doubts.append(
-            f"these grades are not from the grader, and stay: {'; '.join(filled.kept)}. To "
-            f"replace one, empty its cell in {sheet.path.name}, and repeat the run"
-        )
     _guard_against_formulas(sheet, filled)
-    listed = {account.name for _, account in filled.rows}
-    unlisted = (account for account in semester if account.name not in listed)
-    absent = [account.name for account in unlisted if final_marks(account, run.due)]
-    if absent:
-        filled.doubts.append(f"{sheet.path.name} has no row for the marks of: {some(absent)}")
+    _name_unlisted(semester, filled)
+
+
+def _name_unlisted(semester: Semester, filled: Filling) -> None:
+    """Name the students with marks whom the roster lacks.
+
+    They may have left the course. So only a mark of this download that has yet to go out is missed.
+    """
+    run = filled.run
+    listed = {account for _, account in filled.rows}
+    handed_in = {work for work, _ in run.handed_in}
+    latest_dates = filled.exported.latest_dates()
+    missed: list[str] = []
+    others: list[str] = []
+    for account in semester:
+        if account in listed or not final_marks(account, run.due):
+            continue
+        entries = (entry for entry in account.history if entry.lab in run.due)
+        changed = max((entry.date for entry in entries if not entry.has_gone_out), default=0)
+        is_here = not handed_in.isdisjoint(account.works)
+        is_missed = is_here and changed > latest_dates.get(account.name, 0)
+        (missed if is_missed else others).append(account.name)
+    lacks = f"{filled.sheet.path.name} has no row for the marks of"
+    if others:
+        filled.facts.append(f"{lacks}: {some(others)}")
+    if missed:
+        filled.doubts.append(
+            f"{lacks}: {some(missed)}. Give a roster that has them or, if they have left the "
+            "course, take them out of the download"
+        )
         filled.is_complete = False
-    return filled
 
 
 def _guard_against_formulas(sheet: ClassList, filled: Filling) -> None:
@@ -122,10 +152,11 @@ def _fill_class_list(filled: Filling, labs: list[LabId]) -> None:
         column = columns.of_lab(filled.sheet, lab)
         if column is None:
             column = _append_column(filled.table, f"Lab {label(lab)}")
-        for cell in filled.cells(lab, column):
-            text = filled.decide(cell, lab in filled.run.due)
-            if text is not None:
-                cell.line.cells[column] = text
+        for line, account in filled.rows:
+            most = {lab: filled.out_of(account, lab)}
+            cell = filled.cell(Place(line, account, column, list_cell(lab, account.name), most))
+            if cell.text.upper() not in NOT_OURS and filled.decide(cell):
+                line.cells[column] = number(cell.grade)
     _put_late_labs(filled.rows, labs, filled.table)
 
 

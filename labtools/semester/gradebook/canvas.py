@@ -1,23 +1,18 @@
 """Fill in Canvas's export, and cut it down to the rows and columns that have news.
 
 Canvas takes each cell that differs from its own grade, even an empty one. So a cell that is only
-copied from the export would undo what a tutor has entered since. An export that OUT has remembered
-may be outdated in any cell, and so only a new override goes out with it.
+copied from the export would undo what a tutor has entered since.
 """
 
 from dataclasses import dataclass
 
 from labtools.catalog import LabId, label
+from labtools.common.words import number
 from labtools.semester.gradebook import columns
-from labtools.semester.gradebook.cells import Cell, Verdict
-from labtools.semester.gradebook.filling import Filling, scaling
+from labtools.semester.gradebook.cells import Cell, Place
+from labtools.semester.gradebook.filling import NOT_OURS, Filling, scaling, with_ids
 from labtools.semester.inputs.class_lists import Line, number_in
-
-_NOT_OURS = "EX", "N/A"  # the cells of a student who is excused or was not assigned
-_LEFT_OUT = (
-    "it leaves out the marks that went out before the upgrade; if you have not imported them, give "
-    "a new export as --roster"
-)
+from labtools.semester.storage.exported import canvas_cell
 
 
 @dataclass
@@ -31,27 +26,22 @@ class _Column:
 def fill(filling: Filling, labs: list[LabId]) -> None:
     sheet = filling.sheet
     found = [column for lab in labs if (column := _column_of(filling, lab))]
-    # Canvas skips no row, so one cell can show that a whole gradebook was imported.
-    filling.export.imported = {cell.arrival for column in found for cell in column.cells}
-    is_outdated = "roster" in filling.run.remembered
+    filling.check_date(cell for column in found for cell in column.cells)
     places = []
     news: list[Line] = []
-    for column in found:
-        lines = _fill_column(filling, column, is_outdated)
-        if lines or (column.lab in filling.run.due and not is_outdated):
+    for column in [] if filling.is_outdated else found:
+        lines = _fill_column(filling, column)
+        if lines or column.lab in filling.run.due:
             places.append(column.place)
         news += lines
-    if is_outdated and len(places) > 1:  # Each row would have outdated cells too.
-        filling.outdated += news
-        news = []
     needed = {line.student.id for line in news}
     for line in sheet.lines:
         if line.student.id not in needed:
             line.cells.clear()
-    filling.table = [row for row in sheet.table if row]
+    filling.table = [row for row in filling.table if row]
     for row in filling.table:
         row[:] = [row[place] for place in (*sheet.identifying, *sorted(places))]
-    if found and not (news or filling.outdated or _LEFT_OUT in filling.facts):
+    if found and not (news or filling.is_outdated):
         filling.facts.append(f"it has no row, as there is nothing to change in {sheet.path.name}")
 
 
@@ -68,40 +58,54 @@ def _column_of(filling: Filling, lab: LabId) -> _Column | None:
         filling.is_complete &= not is_due
         return None
     maximum = number_in(sheet.maxima[place]) if sheet.maxima else None
-    cells = filling.cells(lab, place, maximum)
-    ours = [cell for cell in cells if cell.text.upper() not in _NOT_OURS]
-    return _Column(lab, place, maximum, ours)
+    is_for_resit = _is_for_resit(filling, lab, place, maximum)
+    cells = []
+    for line, account in filling.rows:
+        most = maximum if maximum and is_for_resit else filling.out_of(account, lab)
+        name = canvas_cell(lab, line.student.id)
+        cell = filling.cell(Place(line, account, place, name, {lab: most}, maximum))
+        if cell.text.upper() not in NOT_OURS:
+            cells.append(cell)
+    return _Column(lab, place, maximum, cells)
 
 
-def _fill_column(filling: Filling, column: _Column, is_outdated: bool) -> list[Line]:
+def _is_for_resit(filling: Filling, lab: LabId, place: int, maximum: float | None) -> bool:
+    """Tell whether the teacher has named a column with a resit's points, and no other grades."""
+    handed_in = [work for work, _ in filling.run.handed_in if work.lab == lab]
+    fits = all(filling.is_resit(work) and work.result.most == maximum for work in handed_in)
+    if not (handed_in and fits and lab in filling.sheet.named):
+        return False
+    graded = (account for line, account in filling.rows if line.cells[place].strip())
+    works = (account.current[lab] for account in graded if lab in account.current)
+    return all(map(filling.is_resit, works))
+
+
+def _fill_column(filling: Filling, column: _Column) -> list[Line]:
     """Fill in one lab; return the rows that the import needs for it."""
     title = filling.sheet.table[0][column.place]
     is_due = column.lab in filling.run.due
     if is_due and not column.maximum:
         filling.doubts.append(f'"{title}" has no Points Possible, so nothing is scaled')
+    handed_in = {work for work, _ in filling.run.handed_in}
     scaled = ""
     news = []
+    left_empty = []
     for cell in column.cells:
+        line = cell.place.line
         if cell.marks:
             scaled = scaling(cell.most, column.maximum or cell.most)
-        if is_outdated and not cell.is_newly_decided:
-            _leave_out(filling, cell)
-            continue
-        text = filling.decide(cell, is_due)
-        if text is not None and cell.needs_import(number_in(text)):
-            cell.line.cells[column.place] = text
-            news.append(cell.line)
+        # A tutor may have emptied the cell, or the column may be that of a resit.
+        is_elsewhere = cell.place.account.current.get(column.lab) not in handed_in
+        if cell.marks and cell.is_empty and is_elsewhere and not cell.is_new:
+            left_empty.append(line)
+        elif filling.decide(cell) and cell.needs_import:
+            line.cells[column.place] = number(cell.grade)
+            news.append(line)
     if is_due or news:
         filling.facts.append(f'"{title}" is lab {label(column.lab)}{scaled}')
+    if left_empty:
+        filling.facts.append(
+            f'"{title}" stays empty for {with_ids(left_empty)}, whose grades have gone out before. '
+            "If you have not imported them, grade their download again"
+        )
     return news
-
-
-def _leave_out(filling: Filling, cell: Cell) -> None:
-    if cell.verdict in (Verdict.NO_MARK, Verdict.KEPT):
-        is_wanted = cell.leave_out() is not None
-    else:
-        is_wanted = cell.needs_import(cell.grade)
-    if is_wanted and not cell.went_out_before_upgrade:
-        filling.outdated.append(cell.line)
-    elif is_wanted and _LEFT_OUT not in filling.facts:
-        filling.facts.append(_LEFT_OUT)

@@ -5,10 +5,11 @@ import time
 from labtools.catalog import LabId, labs_in_order
 from labtools.common.words import number, some
 from labtools.semester.downloads.assignments import Assignment
-from labtools.semester.gradebook.cells import Cell
-from labtools.semester.gradebook.filling import Filling, named, scaling, with_ids
+from labtools.semester.gradebook.cells import Cell, Place
+from labtools.semester.gradebook.differences import named
+from labtools.semester.gradebook.filling import Filling, scaling, with_ids
 from labtools.semester.inputs.class_lists import ClassList, Line, number_in
-from labtools.semester.inputs.exports import MOODLE
+from labtools.semester.storage.exported import moodle_cell
 from labtools.semester.storage.record import Account
 
 _NO = {  # in the language of the teacher's Moodle
@@ -22,19 +23,24 @@ def fill(filling: Filling) -> None:
     sheet = filling.sheet
     assignment = Assignment(filling.rows, run.handed_in)
     allowed = assignment.labs(run.named_labs)
-    most = {lab: filling.out_of(work) for lab, work in assignment.samples.items() if lab in allowed}
+    maximum = number_in(sheet.lines[0].cells[sheet.grade + 1]) or 0
+    labs = [lab for lab in assignment.samples if lab in allowed]
+    most = _possible_points(filling, assignment, labs, maximum)
     if most.keys().isdisjoint(run.due):
         filling.doubts.append(f"{sheet.path.name} is the worksheet of another assignment")
         filling.is_complete = False
         return
-    _describe_grade(filling, most, labs_in_order(assignment.samples.keys() - most))
+    cells = [_cell(filling, line, account, most, maximum) for line, account in filling.rows]
+    filling.check_date(cells)
+    if filling.is_outdated:
+        return
+    _describe_grade(filling, most, maximum, labs_in_order(assignment.samples.keys() - most))
     elsewhere = []
     reopened = []
-    newer = []  # than the worksheet
-    for line, account in filling.rows:
-        cell = _cell(filling, line, account, most)
+    for cell in cells:
+        line = cell.place.line
         given = [mark.lab.lab for mark in cell.marks]
-        here = [lab for lab in given if assignment.has(line, account, lab)]
+        here = [lab for lab in given if assignment.has(line, cell.place.account, lab)]
         if given and not here:
             elsewhere.append(line.student.name)
         elif given and line.is_reopened:
@@ -45,30 +51,48 @@ def fill(filling: Filling) -> None:
                 "so that grade is not filled in"
             )
             filling.is_complete = False
-        elif _put_grade(filling, cell) > sheet.date:
-            newer.append(line)
+        elif filling.decide(cell, is_locked=_changeable(sheet, line) in _NO):
+            _put_grade(filling, cell)
     lists = {
         "left out, with no submission to this assignment": some(elsewhere),
         "left out, since their marks are for an attempt before it was reopened": with_ids(reopened),
-        "the import overwrites what a tutor has entered since you downloaded "
-        f"{sheet.path.name}, if anything, for these students with a new override": with_ids(newer),
     }
     filling.facts += [f"{heading}: {names}" for heading, names in lists.items() if names]
     _check_language(sheet, filling)
 
 
-def _cell(filling: Filling, line: Line, account: Account, most: dict[LabId, float]) -> Cell:
-    column = filling.sheet.grade
-    own = {lab: filling.out_of(work) for lab, work in account.current.items() if lab in most}
-    maximum = number_in(line.cells[column + 1])
-    name = f"{MOODLE} {line.student.id}"
-    return Cell(filling.export, line, column, account, name, most | own, maximum)
+def _possible_points(
+    filling: Filling, assignment: Assignment, labs: list[LabId], maximum: float
+) -> dict[LabId, float]:
+    """Return the points that each lab counts out of in this assignment.
+
+    A resit that has an assignment of its own counts out of its own points, unless that assignment
+    has the class's points as its maximum.
+    """
+    of_class = {lab: filling.of_class(lab) or assignment.samples[lab].result.most for lab in labs}
+    if sum(of_class.values()) == maximum:
+        return of_class
+    own = {}
+    for lab in labs:
+        works = [work for work in assignment.works_on(lab) if not work.is_empty]
+        if works and all(map(filling.is_resit, works)):
+            own[lab] = max(work.result.most for work in works)
+    return of_class | own
 
 
-def _describe_grade(filling: Filling, most: dict[LabId, float], left_out: list[LabId]) -> None:
+def _cell(
+    filling: Filling, line: Line, account: Account, most: dict[LabId, float], maximum: float
+) -> Cell:
+    works = (work for lab, work in account.current.items() if lab in most)
+    own = {work.lab: work.result.most for work in works if not filling.is_resit(work)}
+    name = moodle_cell(line.student.id)
+    return filling.cell(Place(line, account, filling.sheet.grade, name, most | own, maximum))
+
+
+def _describe_grade(
+    filling: Filling, most: dict[LabId, float], maximum: float, left_out: list[LabId]
+) -> None:
     """Say which labs add up to the grade, and how they are scaled."""
-    sheet = filling.sheet
-    maximum = number_in(sheet.lines[0].cells[sheet.grade + 1]) or 0
     total = sum(most.values())
     fact = f"the grade is {named(labs_in_order(most))}{scaling(total, maximum)}"
     if left_out:
@@ -82,31 +106,14 @@ def _describe_grade(filling: Filling, most: dict[LabId, float], left_out: list[L
         filling.facts.append(fact)
 
 
-def _put_grade(filling: Filling, cell: Cell) -> float:
-    """Fill in a row; return its new date, or 0 if it is left alone."""
+def _put_grade(filling: Filling, cell: Cell) -> None:
+    """Moodle skips a row if the grade was changed after the row's date, even by our own import."""
     sheet = filling.sheet
-    line = cell.line
-    if _changeable(sheet, line) in _NO:
-        if cell.marks and number_in(cell.text) != cell.grade:
-            filling.doubts.append(
-                f"the grade of {line.student.name} cannot be changed to {number(cell.grade)}: it "
-                "is locked or overridden in Moodle's gradebook. Release it, and download the "
-                "worksheet again"
-            )
-            filling.is_complete = False
-        return 0
-    text = filling.decide(cell)
-    if text == "":
-        filling.to_clear.append(line)
-    if not text:
-        return 0
-    date = cell.date_for_moodle()
-    line.cells[sheet.grade] = text
+    row = cell.place.line.cells
+    date = filling.date if cell.may_have_another else sheet.date
+    row[sheet.grade] = number(cell.grade)
     # Moodle reads this form in every language.
-    line.cells[sheet.modified] = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(date))
-    if date == sheet.date and cell.may_have_another(number_in(text)):  # It would skip the row.
-        filling.outdated.append(line)
-    return date
+    row[sheet.modified] = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(date))
 
 
 def _changeable(sheet: ClassList, line: Line) -> str:

@@ -49,10 +49,13 @@ def is_same(work: Work, upload: str, files: Files, receipt: Receipt) -> bool:
         return False
     if work.upload and work.upload == upload:
         return True
+    recorded = work.digest.partition("+")[0]
+    if recorded and recorded in (files.digest.partition("+")[0], files.bare_digest):
+        return True
+    if recorded and files.bare_digest:  # The change may be in a .proto, which `sources` lacks.
+        return False
     if work.sources:
         return work.sources == files.sources
-    if work.digest and work.digest.partition("+")[0] == files.digest.partition("+")[0]:
-        return True
     if not work.upload and work.receipt.serial and receipt.serial:
         return work.receipt.serial == receipt.serial
     # The seed is a hash of the programs, unless the teacher has given one.

@@ -1,28 +1,62 @@
-"""The grades that older formats have exported. Up to 12, only the history of marks shows them."""
+"""Carry the grades that formats 13 to 15 have exported over to today's list.
 
-from labtools.catalog import LabId
-from labtools.datatypes.editions import release_order
-from labtools.semester.storage.record import Account, Exported
+Formats up to 12 have only the history of marks, which gradebook/cells.py reads in its place.
+"""
 
-_FIRST_TO_RECORD_EXPORTS = release_order("1.15.0")
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+from labtools.catalog import slug
+from labtools.semester.inputs.exports import CANVAS, MOODLE
+from labtools.semester.storage.basis import hashed
+from labtools.semester.storage.exported import Exported, Sent, moodle_cell
+from labtools.semester.storage.formats.accounts import date_of
+from labtools.semester.storage.record import Account, Semester
 
 
-def is_older(exported: Exported) -> bool:
-    """Tell whether a grade went out with format 14 or before. The upgrade must not hold it."""
-    return exported.cell is None
+def carry_over(semester: Semester, exported: Exported) -> None:
+    undone = _read_undone(semester)
+    for account in semester:
+        for cell, grade, date in *account.older_grades, *_undone_of(account, semester, undone):
+            exported.add(_todays_name(cell, account), Sent(date, grade, account.name))
+        account.older_grades = []
 
 
-def unrecorded(account: Account, most: dict[LabId, float]) -> dict[float, tuple[float, float]]:
-    """Return by date the sum of the points in some labs, and the sum of their maxima.
+def remove_unused_files(semester: Semester) -> None:
+    """Delete what --undo has kept in format 15. The journal would keep a removed student's part."""
+    for name in "exports", "ties":
+        _in_journal(semester, name).unlink(missing_ok=True)
 
-    Args:
-        most: those labs, with the points that each can bring today.
-    """
-    points = dict.fromkeys(most, 0.0)
-    sums = {}
-    for entry in account.history:
-        if entry.lab in most and release_order(entry.release) < _FIRST_TO_RECORD_EXPORTS:
-            points[entry.lab] = entry.points
-            most = most | {entry.lab: entry.most}
-            sums[entry.date] = sum(points.values()), sum(most.values())
-    return sums
+
+def _in_journal(semester: Semester, name: str) -> Path:
+    return semester.folder / "undo" / name
+
+
+def _read_undone(semester: Semester) -> dict[str, list[tuple[float, float]]]:
+    """Return the grades and dates of runs that were taken back, by a hash of student and cell."""
+    try:
+        stored = json.loads(_in_journal(semester, "exports").read_bytes())
+    except FileNotFoundError, ValueError:  # Without it, those grades look like a tutor's.
+        return {}
+    return {key: [(one["grade"], date_of(one)) for one in grades] for key, grades in stored.items()}
+
+
+def _undone_of(
+    account: Account, semester: Semester, undone: dict[str, list[tuple[float, float]]]
+) -> Iterator[tuple[str, float, float]]:
+    if not undone:
+        return
+    student = account.student
+    cells = [f"{lms} {slug(lab)}".strip() for lab in semester.labs for lms in ("", CANVAS)]
+    cells += map(moodle_cell, {student.id, *account.aliases})
+    for cell in cells:
+        key = hashed(student.name, "" if account.lms == MOODLE else student.id, cell)
+        yield from ((cell, grade, date) for grade, date in undone.get(key, []))
+
+
+def _todays_name(cell: str, account: Account) -> str:
+    """Those formats have the grades in a student's record, so most names lack the student."""
+    if cell.startswith(f"{MOODLE} "):
+        return cell
+    return f"{cell} {account.student.id if cell.startswith(f'{CANVAS} ') else account.name}"

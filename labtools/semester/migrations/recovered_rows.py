@@ -1,25 +1,20 @@
 """Recover the teacher's overrides from a results.json, when OUT has no record of them.
 
-OUT does not tell which file the rows came from. So they count like the rows of a file that is gone,
-until the teacher gives a file that seems to be that one.
+OUT does not tell which file the rows came from. override_files.py decides what becomes of them.
 """
 
 import contextlib
 import re
-from collections.abc import Iterator
 from typing import Any
 
-from labtools.catalog import LabId, label
+from labtools.catalog import label
 from labtools.common.words import number
-from labtools.datatypes.results import LabResult, Test
-from labtools.grading.marks import HIDDEN_SUM, Mark, Override
+from labtools.datatypes.results import LabResult
+from labtools.grading.marks import Mark, Override
 from labtools.grading.submissions.tables import Row
-from labtools.semester.overrides.override_files import has_points
 from labtools.semester.overrides.rows import apply_row
-from labtools.semester.overrides.titles import checks_called
-from labtools.semester.storage.record import Work
+from labtools.semester.storage.record import OlderRows, Work
 
-FILE = "an older grader's report"  # in the place of a file's name
 _DECISION = re.compile(
     r"Points set to (?P<points>[\d.]+)\.|Points changed by (?P<adjust>[-+][\d.]+)\."
     r"|The (?P<program>\S+) was started as: (?P<command>.+)|(?P<comment>.+)"
@@ -29,49 +24,13 @@ _DECISION = re.compile(
 def recover(work: Work, stored: dict[str, Any], given: float) -> None:
     """Give a submission the rows that a results.json shows, and that explain the mark `given`."""
     rows = _of_checks(work.result, stored) + _of_lab(work.result, stored)
-    override = _override(work, rows)
+    override = override_of(work, rows)
     mark = Mark(work.result, override)
     if mark.judged and mark.score != given:
         rows = [{"adjust": number(given - work.result.score)}]
-        override = _override(work, rows)
-    if rows:
-        work.rows = rows
-        work.rows_by_file = {FILE: rows}
-        work.override = override
-
-
-def hand_over(work: Work, file: str, rows: list[Row], is_first_run: bool) -> None:
-    """Give the recovered rows to a file that is being read, if they seem to have come from it.
-
-    Args:
-        is_first_run: since the upgrade. It is likely to have the teacher's usual file.
-    """
-    if FILE not in work.rows_by_file or file in work.rows_by_file or not rows:
-        return
-    recovered = Mark(work.result, _override(work, work.rows_by_file[FILE]))
-    read = Mark(work.result, _override(work, rows))
-    if recovered.score == read.score or (is_first_run and any(map(has_points, rows))):
-        work.rows_by_file[file] = work.rows_by_file.pop(FILE)
-
-
-def names_group_by_member(work: Work) -> bool:
-    """Tell whether a row for one member stands for the group, as it did in formats 1 and 2."""
-    return work.adopted
-
-
-def notices(files: set[str]) -> Iterator[str]:
-    """Yield a line if such rows are among those in force, which come from these files."""
-    if FILE in files:
-        yield (
-            "the overrides that an older grader has applied still count, as the students' reports "
-            "show them. To change one, repeat its row with other points, or with adjust 0"
-        )
-
-
-def is_in_hidden_sum(row: Row, lab: LabId, tests: list[Test]) -> bool:
-    """Tell whether a row is about a hidden check, of which a results.json has only the sum."""
-    has_sum = any(test.test == HIDDEN_SUM for test in tests)
-    return has_sum and "test" in row and not checks_called(row["test"], lab, tests)
+        override = override_of(work, rows)
+    work.older_rows = OlderRows([(None, row) for row in rows])
+    work.override = override
 
 
 def _of_checks(result: LabResult, stored: dict[str, Any]) -> list[Row]:
@@ -97,13 +56,13 @@ def _of_lab(result: LabResult, stored: dict[str, Any]) -> list[Row]:
             rows.append({column: cell for column, cell in decision.groupdict().items() if cell})
     adjustments = [row for row in rows if "adjust" in row]
     comments = [row for row in rows if "comment" in row]
-    if adjustments and len(comments) == 1:  # By its comment, a later row can correct it.
+    if adjustments and len(comments) == 1:  # It explains that, and is no review.
         rows.remove(comments[0])
         adjustments[0].update(comments[0])
     return rows
 
 
-def _override(work: Work, rows: list[Row]) -> Override:
+def override_of(work: Work, rows: list[Row]) -> Override:
     override = Override()
     for row in rows:
         with contextlib.suppress(ValueError):  # A file's row is reported when it is applied.

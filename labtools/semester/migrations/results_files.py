@@ -159,9 +159,11 @@ def _enter(account: Account, receipt: Receipt, result: LabResult, path: Path) ->
     scores = [row["score"] for row in own]
     points = rounded(sum(scores)) if scores else result.score
     recovered_rows.recover(work, stored, points)
-    if result.version <= 14:
-        work.override.spared = spared_files(result)
-        work.has_own_scale = True
+    work.has_own_scale = result.version <= 14
+    lacking = set(account.mark(result.lab).lacking)
+    is_spared = result.version <= 14 and lacking <= set(spared_files(result))
+    has_comment = result.version <= 15 and work.override.findings
+    work.override.accepts = bool(lacking and (is_spared or has_comment))
     if not account.mark(result.lab).judged:
         return
     count = len(account.works_on(result.lab))

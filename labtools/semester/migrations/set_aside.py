@@ -11,17 +11,17 @@ from itertools import product
 from pathlib import Path
 
 from labtools.common.words import some
-from labtools.grading.marks import Mark, Override
+from labtools.grading.marks import Mark
+from labtools.grading.submissions.tables import Row
 from labtools.semester.downloads import intake
 from labtools.semester.downloads.hand_ins import Files
 from labtools.semester.inputs import identity
 from labtools.semester.inputs.exports import MOODLE
-from labtools.semester.migrations import digests
-from labtools.semester.overrides.rows import apply_row
+from labtools.semester.migrations import digests, recovered_rows
 from labtools.semester.recorded_marks.upgrades import have_same_rows
 from labtools.semester.storage.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.semester.storage.history import Entry
-from labtools.semester.storage.record import Account, Semester, Work, read_account
+from labtools.semester.storage.record import Account, OlderRows, Semester, Work, read_account
 from labtools.semester.students.accounts import add_aliases
 
 _ONE_RUN = 1.0  # s within which a run has renamed all its files
@@ -161,25 +161,24 @@ def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
             old.basis = new.basis
             old.checks = new.checks
             old.sandbox = new.sandbox
-        if new.rows:
-            old.rows = new.rows
-            old.rows_file = new.rows_file
-            old.rows_by_file = new.rows_by_file
+        if _rows_of(new):
+            old.older_rows = new.older_rows
             old.override = new.override
         return True
     if any(repeats) or (works and not intake.is_later(new, works)):
         return False
     # The older grader could not know which overrides were written for an earlier submission.
-    earlier_rows = [row for work in works for row in work.rows]
-    own = [row for row in new.rows if row not in earlier_rows]
-    if own != new.rows:
-        new.rows = own
-        new.rows_by_file = {new.rows_file: own} if own else {}
-        new.override = Override()
-        for row in own:
-            apply_row(row, new.override, new.lab, new.tests)
+    earlier_rows = [cells for work in works for _, cells in _rows_of(work)]
+    own = [(file, cells) for file, cells in _rows_of(new) if cells not in earlier_rows]
+    if own != _rows_of(new):
+        new.older_rows = OlderRows(own)
+        new.override = recovered_rows.override_of(new, [cells for _, cells in own])
     account.works.append(new)
     return True
+
+
+def _rows_of(work: Work) -> list[tuple[str | None, Row]]:
+    return work.older_rows.in_force if work.older_rows else []
 
 
 def _is_requested_regrade(old: Work, new: Work, marks: list[Entry]) -> bool:

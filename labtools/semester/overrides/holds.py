@@ -1,92 +1,159 @@
-"""Hold back each mark that would rest on a guess, and say what releases it.
+"""Say why a mark is held, and what releases it. gradebook/ holds the cells of a roster."""
 
-A held mark goes into no gradebook, and the run exits with status 2. It has one of two causes:
-
-- New programs have replaced a submission that had points, an adjustment or a command. Only the
-  teacher knows whether that decision goes for them too.
-- The rubric or the task's edition has changed, and the stored results do not tell the new mark.
-
-A lab that is not judged has no mark to hold. gradebook/ holds a mark for one cell of a roster.
-"""
-
-from collections.abc import Container, Iterator
+import contextlib
+import copy
+from dataclasses import replace
+from typing import NamedTuple
 
 from labtools.catalog import LabId, label
-from labtools.common.words import number, some, with_commands
-from labtools.grading.submissions.tables import Row
-from labtools.semester.overrides import override_files
-from labtools.semester.overrides.override_files import name_of, normalized, quoted, said
-from labtools.semester.storage.record import Account, Run, Semester, Work
+from labtools.common.words import counted, with_commands
+from labtools.grading.marks import Mark
+from labtools.grading.reports import words
+from labtools.grading.submissions import tables
+from labtools.grading.submissions.packages import installable
+from labtools.semester.overrides import matching
+from labtools.semester.overrides.advice import Advice, Edit
+from labtools.semester.overrides.files import decision
+from labtools.semester.overrides.matching import Match
+from labtools.semester.overrides.rows import apply_row, as_shares
+from labtools.semester.storage.record import Account, Run, Work
+
+_ACCEPT = {"adjust": "0"}
 
 
-def update(semester: Semester, seen: Container[Work]) -> None:
-    """Note the rows that new submissions leave unsettled, and drop those that are settled now.
-
-    Args:
-        seen: the submissions that the record had before this run.
-    """
-    for account in semester:
-        for lab in account.current:
-            *earlier, current = account.works_on(lab)
-            if earlier and current not in seen and earlier[-1] in seen:
-                in_doubt = filter(_may_be_for_later_work, earlier[-1].rows)
-                current.unsettled_rows = [*earlier[-1].unsettled_rows, *in_doubt]
-            written = [normalized(row) for work in earlier for row in work.rows]
-            current.unsettled_rows = [
-                row
-                for row in current.unsettled_rows
-                if normalized(row) in written and not override_files.is_overruled(row, current)
-            ]
+class Hold(NamedTuple):
+    cause: str
+    steps: str  # indented lines with rows to paste, or commands to run
 
 
-def _may_be_for_later_work(row: Row) -> bool:
-    # A higher number tells a row from earlier submissions. A 1 can only tell it from later ones.
-    return bool(said(row)) and normalized(row).get("work") != 1
+def of_mark(account: Account, lab: LabId, advice: Advice, run: Run) -> Hold | None:
+    """Return the first cause for which a mark is held. Settling it may bring up the next."""
+    work = account.current[lab]
+    mark = work.mark()
+    if not mark.is_held:
+        return None
+
+    def give_points(purpose: str) -> str:
+        return advice.way(purpose, advice.to_give(account, lab, mark.score, mark.lab.most))
+
+    def grade_again(purpose: str) -> str:
+        return with_commands(f"  {purpose}, run:", run.to_run([work]))
+
+    if work.awaits_decision:
+        cause, steps = _earlier_decisions(account, work, advice)
+    elif work.needs_run and not work.has_points:
+        cause = "the stored results do not tell the mark by your new options"
+        steps = grade_again("To run the checks again")
+    elif work.rival:
+        cause = f"both {work.rival} and {work.receipt.name} are this student's"
+        steps = grade_again("Take one of them out of the download, and then")
+    elif causes := _why_not_judged(mark):
+        cause = f"not all checks were judged: {'; '.join(causes)}"
+        own_points = give_points("To decide yourself, with your own number under `points`")
+        steps = f"{grade_again('Once that cause is gone')}\n{own_points}"
+    else:
+        cause = _lacks(mark)
+        purpose = f"Supply that and grade again. Or, to accept {counted(mark.score, 'point')}"
+        steps = advice.way(purpose, [advice.new_row(account, lab, _ACCEPT)])
+    return Hold(f"Lab {label(lab)} is held: {cause}", steps)
 
 
-def is_unsettled(row: Row, work: Work) -> bool:
-    return normalized(row) in map(normalized, work.unsettled_rows)
+def _why_not_judged(mark: Mark) -> list[str]:
+    lab = mark.lab
+    undecided = (result for result in lab.results if result.test.test not in mark.override.points)
+    unjudged = (result for result in undecided if result.status == "unjudged")
+    return list(dict.fromkeys(words.cause(result.seen or lab.fault) for result in unjudged))
 
 
-def unsettled(account: Account, lab: LabId) -> Iterator[str]:
-    """Yield a line for each row that holds a student's mark back."""
-    *earlier, current = account.works_on(lab)
-    points = f" ({number(current.result.score)} points)" if current.result.judged else ""
-    for work in earlier:
-        for file, row in override_files.in_force(work):
-            if not is_unsettled(row, current):
-                continue
-            again = f". Then grade with {name_of(file)} as --overrides" if file else ""
-            yield (
-                f"Lab {label(lab)} is held, since your row in {name_of(file)} ({quoted(row)}) may "
-                f"not be meant for the new submission{points}: {_choices(account, work)}{again}"
-            )
+def _lacks(mark: Mark) -> str:
+    packages = installable(mark.lab)
+    parts = []
+    if files := [name for name in mark.lacking if name not in packages]:
+        parts.append(f"missing file: {', '.join(files)}")
+    if packages:
+        allow = "--with allows it, unless it is the student's own file"
+        parts.append(f"a program cannot import {', '.join(packages)} ({allow})")
+    return "; ".join(parts)
 
 
-def _choices(account: Account, replaced: Work) -> str:
-    """Return how to settle a row. In a row for a group, `work` counts the group's submissions."""
-    works = account.works_on(replaced.lab)
-    group = replaced.receipt.group[:1]
-    if not group or all(work.receipt.group[:1] == group for work in works):
-        return f"if it is, write {len(works)} under `work`; if not, delete the row"
-    return (
-        f"if it is, copy it for {account.name} alone, with {len(works)} under `work`; if not, "
-        "write the number of the submission that it was for under `work`"
+def _earlier_decisions(account: Account, latest: Work, advice: Advice) -> Hold:
+    """Offer to carry the last decisions over to the latest submission, or to leave them behind."""
+    lab = latest.lab
+    works = account.works_on(lab)
+    own = advice.matches[account, lab]
+    unsettled = matching.unsettled(own, latest)
+    earlier = max(filter(None, (found.work for found in unsettled)), key=works.index)
+    last_decisions = [found for found in unsettled if found.work is earlier]
+    carried = _carried_over(last_decisions, earlier, latest)
+    team = _team(account, latest, advice, unsettled)
+
+    if_so = []
+    if_not = []
+    for found in unsettled:
+        numbered = [] if "work" in found.cells else [_with_number(found, found.row.cells, 1)]
+        if_not += numbered
+        can_move = found.number_of_latest and advice.students_of(found.row) == team
+        if found in carried and can_move:
+            if_so.append(_with_number(found, carried[found], found.number_of_latest))
+            continue
+        if_so += numbered
+        if found in carried:
+            if_so.append(advice.new_row(account, lab, carried[found]))
+    if not any(found.work is latest and decision(found.cells) for found in own):
+        members = sorted(team, key=lambda member: member.name)
+        if_not += [advice.new_row(member, lab, _ACCEPT) for member in members]
+
+    rows = " and ".join(f"{found.row.place} ({decision(found.cells)})" for found in last_decisions)
+    mark = Mark(latest.result, latest.override)
+    state = _lacks(mark) or f"the checks give it {counted(latest.result.score, 'point')}"
+    cause = f"your decision in {rows} is for an earlier submission than the latest"
+    if latest.result.judged:
+        cause += f" ({state})"
+    if not carried:
+        return Hold(cause, advice.way("To leave it with the earlier one", if_not))
+    ways = advice.way("If it goes for the latest too", if_so), advice.way("If not", if_not)
+    return Hold(cause, "\n".join(ways))
+
+
+def _with_number(found: Match, cells: tables.Row, number: int) -> Edit:
+    return Edit(replace(found.row, cells=cells | {"work": str(number)}), is_new=False)
+
+
+def _carried_over(decisions: list[Match], earlier: Work, latest: Work) -> dict[Match, tables.Row]:
+    """Return the cells that mean the same for the latest submission, where its rows allow them."""
+    carried = {}
+    override = copy.deepcopy(latest.override)
+    for found in decisions:
+        cells = as_shares(found.cells, latest.lab, earlier.tests, latest.tests)
+        with contextlib.suppress(ValueError):
+            apply_row(cells, override, latest.lab, latest.tests)
+            carried[found] = cells
+    return carried
+
+
+def _team(account: Account, latest: Work, advice: Advice, unsettled: list[Match]) -> set[Account]:
+    """Return a whole group if one piece of advice settles all its members, or else the student."""
+    lab = latest.lab
+    members = advice.students_of(unsettled[0].row)
+    rows = [found.row for found in advice.matches[account, lab]]
+    for member in members:
+        own = advice.matches[member, lab]
+        has_same_rows = [found.row for found in own] == rows
+        if not has_same_rows or not all(found.number_of_latest for found in own):
+            return {account}
+    return members
+
+
+def of_lateness(account: Account, lab: LabId, advice: Advice) -> Hold | None:
+    """Return the rows that settle a late submission. Its mark goes out all the same."""
+    work = account.current[lab]
+    mark = work.mark()
+    if not work.receipt.late or mark.is_held or mark.is_reviewed or mark.override.adjust:
+        return None
+    penalty = advice.new_row(account, lab, {"adjust": "-10%", "comment": "Late"})
+    accepted = advice.new_row(account, lab, {"comment": "Handed in late"})
+    ways = (
+        advice.way("For a penalty, with your own share under `adjust`", [penalty]),
+        advice.way("If it costs nothing, or your LMS takes the points", [accepted]),
     )
-
-
-def awaiting_runs(semester: Semester, run: Run) -> Iterator[str]:
-    """Yield for each lab the commands that release the marks whose checks have to run."""
-    for lab in semester.labs:
-        works = {account.name: account.current.get(lab) for account in semester}
-        held = {name: work for name, work in works.items() if work and _awaits_run(work)}
-        if held:
-            text = (
-                f"Lab {label(lab)} is held for {some(sorted(held))}, since the stored results do "
-                "not tell the marks by your new options. To run the checks again:"
-            )
-            yield with_commands(text, run.to_run(list(held.values())))
-
-
-def _awaits_run(work: Work) -> bool:
-    return work.needs_run and work.is_held
+    return Hold(f"Lab {label(lab)} was handed in late", "\n".join(ways))

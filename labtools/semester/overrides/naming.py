@@ -9,6 +9,9 @@ from labtools.catalog import LabId, label
 from labtools.grading.submissions.submission import Receipt, Submission
 from labtools.semester.inputs.exports import in_moodle_download
 from labtools.semester.inputs.splitting import Roster
+from labtools.semester.storage.record import Semester
+
+_Handed = tuple[str, LabId, Receipt]  # with the student's folder in OUT
 
 
 @dataclass(frozen=True)
@@ -18,14 +21,14 @@ class _Party:
     members: tuple[str, ...]  # by their folders in OUT
     names: tuple[str, ...]
     other_words: tuple[str, ...]  # such as ids, email addresses and earlier names
-    is_group: bool = False
+    group: str = ""  # its title
 
     def is_named(self, word: str) -> bool:
         return word in self.names
 
     def is_named_alike(self, word: str) -> bool:
         spellings = {_as_typed(word)}
-        if self.is_group:
+        if self.group:
             spellings.add(_as_typed(in_moodle_download(word)))
         return not spellings.isdisjoint(map(_as_typed, self.names))
 
@@ -38,14 +41,19 @@ class Names:
 
     Args:
         listed_groups: the names of groups that may have handed in nothing so far.
+        earlier: the receipts of submissions that later ones have replaced.
     """
 
-    def __init__(self, roster: Roster, listed_groups: Iterable[str] = ()) -> None:
+    def __init__(
+        self, roster: Roster, listed_groups: Iterable[str] = (), earlier: Iterable[_Handed] = ()
+    ) -> None:
+        self._receipts = list(earlier)
+        for folder, submission in roster.submissions.items():
+            self._receipts += [(folder, *item) for item in submission.receipts.items()]
         self._group_names = set(listed_groups)
-        for submission in roster.submissions.values():
-            for receipt in submission.receipts.values():
-                self._group_names.update(receipt.group_names)
-        self._roster = roster
+        for _, _, receipt in self._receipts:
+            self._group_names.update(receipt.group_names)
+        self._fits: dict[tuple[str, LabId], list[_Party]] = {}
         self._students = list(map(_student, roster.submissions.values()))
         self._groups: dict[LabId, list[_Party]] = {}
 
@@ -72,15 +80,22 @@ class Names:
         choices = ", ".join(filter(None, clear_words))
         raise ValueError(f"{word} fits several submissions: write one of {choices}")
 
-    def is_group(self, word: str, lab: LabId) -> bool:
-        return all(party.is_group for party in self._fitting(word, lab))
+    def group(self, word: str, lab: LabId) -> str:
+        """Return the title of the group that a word means; nothing if it means a student."""
+        fitting = self._fitting(word, lab)
+        return fitting[0].group if len(fitting) == 1 else ""
 
-    def group_of(self, folder: str, lab: LabId) -> list[str]:
-        """Return the members of the group in which a student has handed in a lab."""
-        groups = (party for party in self._parties(lab) if party.is_group)
-        return next((list(group.members) for group in groups if folder in group.members), [])
+    def word_for(self, folder: str, lab: LabId) -> str:
+        """Return a word that means only this student."""
+        [student] = [party for party in self._students if party.members == (folder,)]
+        return self._clear_word(student, lab) or folder
 
     def _fitting(self, word: str, lab: LabId) -> list[_Party]:
+        if (word, lab) not in self._fits:
+            self._fits[word, lab] = self._search(word, lab)
+        return self._fits[word, lab]
+
+    def _search(self, word: str, lab: LabId) -> list[_Party]:
         """Return those with exactly this name, or else a name like it, or else such an id."""
         for fits in _Party.is_named, _Party.is_named_alike, _Party.is_known_as:
             by_members = {party.members: party for party in self._parties(lab) if fits(party, word)}
@@ -97,7 +112,7 @@ class Names:
 
     def _parties(self, lab: LabId) -> list[_Party]:
         if lab not in self._groups:
-            self._groups[lab] = _groups(self._roster, lab)
+            self._groups[lab] = _groups(self._receipts, lab)
         return self._students + self._groups[lab]
 
 
@@ -107,19 +122,31 @@ def _student(submission: Submission) -> _Party:
     return _Party((submission.name,), names, (*emails, *sorted(submission.aliases())))
 
 
-def _groups(roster: Roster, lab: LabId) -> list[_Party]:
+def _groups(receipts: list[_Handed], lab: LabId) -> list[_Party]:
     """Return the groups that have handed in a lab."""
-    receipts: dict[str, dict[str, Receipt]] = defaultdict(dict)  # by group and member
-    for folder, submission in roster.submissions.items():
-        receipt = submission.receipts.get(lab, Receipt())
-        if receipt.group:
-            receipts[receipt.group[0]][folder] = receipt
+    by_title = defaultdict(list)
+    for folder, own_lab, receipt in receipts:
+        if own_lab == lab and receipt.group:
+            by_title[group_of(receipt)].append((folder, receipt))
     groups = []
-    for by_member in receipts.values():
-        names = dict.fromkeys(name for own in by_member.values() for name in own.group_names)
-        words = {word for own in by_member.values() for word in own.group if word}
-        groups.append(_Party(tuple(by_member), tuple(names), tuple(sorted(words)), is_group=True))
+    for title, handed in by_title.items():
+        members = sorted({folder for folder, _ in handed})
+        names = dict.fromkeys(name for _, receipt in handed for name in receipt.group_names)
+        words = {word for _, receipt in handed for word in receipt.group if word}
+        groups.append(_Party(tuple(members), tuple(names), tuple(sorted(words)), title))
     return groups
+
+
+def group_of(receipt: Receipt) -> str:
+    """Return the title of a submission's group, if any. Its folder may have other names."""
+    return receipt.group[1] if receipt.group else ""
+
+
+def of_semester(semester: Semester, listed_groups: Iterable[str]) -> Names:
+    """Return the words for all who have handed in anything. A row may be for any submission."""
+    works = ((account, work) for account in semester for work in account.works)
+    receipts = [(account.name, work.lab, work.receipt) for account, work in works]
+    return Names(semester.roster(), listed_groups, receipts)
 
 
 def _as_typed(word: str) -> str:

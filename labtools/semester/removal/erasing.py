@@ -10,8 +10,9 @@ from labtools.semester.removal.files import MATCHES, Files, owner
 from labtools.semester.removal.mentions import Mentions
 from labtools.semester.removal.pairs import Pairs
 from labtools.semester.similarity import comparison
-from labtools.semester.storage import cache
+from labtools.semester.storage import cache, saved_settings
 from labtools.semester.storage.copies import ALL_COPIES
+from labtools.semester.storage.exported import Exported
 from labtools.semester.storage.record import Semester
 
 
@@ -28,6 +29,7 @@ class Eraser:
         # Its students are not removed but taken back, so it must not count in the census.
         self._files.versions[:0] = self._semester.journal.undone_versions()
         cache.clear(self._semester)
+        self._cut_exported_grades()
         self._cut_mentions()
         self._cut_reports()
         # The census is taken from the files below. They go last, so that a killed run is continued.
@@ -36,9 +38,18 @@ class Eraser:
         self._delete_own_files()
         self._cut("summary.csv", sheets.cut_summary)
 
+    def _cut_exported_grades(self) -> None:
+        census = self._census
+        exported = Exported(self._semester)
+        exported.forget(lambda name: name in census.removed or census.is_removed_word(name))
+        exported.save()
+
     def _cut_mentions(self) -> None:
+        out = self._semester.out
+        saved = saved_settings.read(out)
+        overrides = [out / saved_settings.OVERRIDES, *(saved.overrides if saved else [])]
         named: set[str] = set()
-        for path in *self._files.find(ALL_COPIES), self._semester.out / "overrides.csv":
+        for path in *self._files.find(ALL_COPIES), *overrides:
             named |= sheets.named_in(path, self._files.labs)
         mentions = Mentions(self._semester, self._census, named)
         mentions.cut_accounts()

@@ -56,7 +56,7 @@ class Files:
     def teachers_tables(self) -> list[Path]:
         """Return the copies that we have made of the teacher's files."""
         paths = list(self.find(ALL_COPIES))
-        for version in self.older_graders:
+        for version in self.versions[:-1]:  # The present one is the teacher's own.
             paths += version.files("overrides.csv").values()
         return paths
 

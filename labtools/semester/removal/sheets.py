@@ -11,7 +11,7 @@ from pathlib import Path
 from labtools.catalog import LabId
 from labtools.grading.submissions import Student, Unusable, rubrics, tables
 from labtools.semester.inputs.class_lists import ClassList, read_class_list
-from labtools.semester.overrides.rows import OPTIONAL, REQUIRED
+from labtools.semester.overrides.files import OPTIONAL, REQUIRED
 from labtools.semester.removal.census import Census
 from labtools.semester.reports.summaries import as_csv
 

@@ -4,9 +4,7 @@ from pathlib import Path
 
 from labtools.datatypes.results import LabResult
 from labtools.grading.marks import Overrides, Sheet
-from labtools.grading.reports import write
 from labtools.semester.inputs.splitting import Roster
-from labtools.semester.overrides.rows import OPTIONAL, REQUIRED
 from labtools.semester.recorded_marks.sheets import describe_class, labs_of, most_by_lab
 from labtools.semester.reports import class_simulations, review, summaries
 from labtools.semester.reports.class_pages import render_encoded
@@ -21,13 +19,10 @@ def write_class(
     overview: review.Overview,
     writer: Writer,
 ) -> None:
-    """Write the reports of the class, and an empty overrides file if it has none."""
+    """Write the reports of the class."""
     most = most_by_lab(graded)
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides, most) for name in graded]
     sheets.sort(key=lambda sheet: sheet.submission.name)
-    overrides_file = overrides.path or out / "overrides.csv"
-    if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again
-        write(overrides_file, f"\ufeff{','.join(REQUIRED + OPTIONAL)}\n")
     page = render_encoded(
         "index.html",
         heading=describe_class(sheets),
@@ -40,7 +35,6 @@ def write_class(
         packages=review.undecided_packages(sheets),
         rates=review.failure_rates(sheets),
         searched=class_simulations.of_class(sheets),
-        overrides_file=overrides_file.name,
     )
     writer(out / "junit.xml", summaries.junit(sheets))
     writer(out / "summary.csv", summaries.as_csv(summaries.summary(sheets)))

@@ -13,7 +13,7 @@ import re
 import tarfile
 import zipfile
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, field, replace
 
 from labtools.catalog import LabId, slug
@@ -79,14 +79,16 @@ class _Feedback:
 
 
 def make_feedback(
-    sheets: list[Sheet], labs: list[LabId], class_list: ClassList | None
+    sheets: list[Sheet], labs: list[LabId], class_list: ClassList | None, withheld: Container[str]
 ) -> tuple[bytes | None, list[str]]:
     """Return the zip with the final reports on these labs, and what the teacher must know of it.
 
-    The zip is None if no LMS would take any report.
+    The zip is None if no LMS would take any report. It lacks those of the students `withheld`.
     """
     by_lms = defaultdict(list)
     for sheet in sheets:
+        if sheet.submission.name in withheld:
+            continue
         for report in _reports(sheet, labs):
             # The receipt of a folder that the teacher has made for a group names no LMS.
             by_lms[report.receipt.lms or sheet.submission.lms].append(report)

@@ -18,7 +18,7 @@ from labtools.grading.submissions.packages import installable, missing_files
 from labtools.semester.storage.history import Entry
 
 MANY = 5  # checks with one cause, which may be a valid convention that the checks do not know
-ANY_COMMENT = "To settle this, give the lab points, or a comment in a row without adjust."
+ANY_COMMENT = "To settle this, give the lab points, adjust 0, or a comment in a row without adjust."
 NEW_COMMENT = "To settle this, give the lab points, or a new comment in a row without adjust."
 
 
@@ -39,6 +39,8 @@ class Reason(NamedTuple):
     text: str
     hint: str = ""  # what takes it off the list, unless the text says so
     link: str = ""  # to a page in OUT that shows more
+    steps: str = ""  # indented lines with rows to paste, or commands to run
+    is_hold: bool = False
 
 
 @dataclass
@@ -48,10 +50,13 @@ class Overview:
     facts: list[str] = field(default_factory=list)
     notices: list[str] = field(default_factory=list)  # for review, about no one student
     reasons: dict[str, list[Reason]] = field(default_factory=dict)  # for review, by student
+    # By student: those that the terminal shows too, on held marks and on cells with other grades.
+    urgent: dict[str, list[Reason]] = field(default_factory=lambda: defaultdict(list))
+    withheld: set[str] = field(default_factory=set)  # whose reports stay out of the feedback
     history: dict[str, list[Entry]] = field(default_factory=dict)  # by student
     files: list[str] = field(default_factory=list)  # to upload, beside the gradebook
     gradebook: str = ""  # the text of gradebook.csv
-    holds: list[str] = field(default_factory=list)  # what to type for the marks that are held
+    holds: list[str] = field(default_factory=list)  # commands that release many marks
     is_complete: bool = True  # the gradebook has a place for each mark
     settings: list[str] = field(default_factory=list)  # that are in force
 
@@ -61,7 +66,8 @@ class Overview:
         listed = []
         for sheet in sheets:
             name = sheet.submission.name
-            reasons = [*self.reasons.get(name, []), *of_results.get(name, [])]
+            sources = self.urgent, self.reasons, of_results
+            reasons = [reason for source in sources for reason in source.get(name, [])]
             if reasons:
                 listed.append((sheet, reasons))
         return listed
@@ -96,7 +102,7 @@ def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[Reason]]]:
 def _reasons(mark: Mark) -> list[Reason]:
     lab = mark.lab
     if not mark.judged:
-        return [*_why_not_judged(mark), *map(Reason, lab.notes)]
+        return list(map(Reason, lab.notes))  # The hold itself is among the urgent reasons.
     reasons = [] if mark.is_reviewed else [Reason(text, ANY_COMMENT) for text in _doubts(mark)]
     if mark.score > lab.most:
         excess = f"your adjustment gives {words.points(mark.score, lab.most)}"
@@ -115,35 +121,6 @@ def _doubts(mark: Mark) -> list[str]:
     if NO_PROGRAM in lab.found:
         doubts.append(lab.found)
     return [*doubts, *_doubts_about_verdicts(lab), *lab.notes]
-
-
-def _why_not_judged(mark: Mark) -> list[Reason]:
-    """Return each cause for which the results give no mark, once."""
-    lab = mark.lab
-    if WHOLE_LAB in mark.override.points:
-        return []
-    undecided = (result for result in lab.results if result.test.test not in mark.override.points)
-    unjudged = (result for result in undecided if result.status == "unjudged")
-    causes = dict.fromkeys(words.cause(result.seen or lab.fault) for result in unjudged)
-    hint = (
-        "To settle this, grade again without that cause, or give points for the check or the lab."
-    )
-    reasons = [Reason(f"not judged: {cause}", hint) for cause in causes]
-    return reasons + [Reason(f"not judged: {lack}") for lack in lacks(mark)]
-
-
-def lacks(mark: Mark) -> Iterator[str]:
-    """Yield the missing files and packages that hold a mark back, with the ways to release it."""
-    if not mark.lacking or mark.is_reviewed:
-        return
-    points = number(mark.score)
-    ways = f"give points, or accept the {points} points by a comment in a row without adjust"
-    packages = installable(mark.lab)
-    if files := [name for name in mark.lacking if name not in packages]:
-        yield f"{_no_file(files)}; add it to the submission, {ways}"
-    if packages:
-        allow = "allow it with --with unless it is the student's own file"
-        yield f"a program cannot import {', '.join(packages)}; {allow}, {ways}"
 
 
 def _no_file(files: Iterable[str]) -> str:

@@ -27,7 +27,8 @@ class StudentReports:
 
     def update(self, account: Account, most: Mapping[LabId, float]) -> None:
         """Bring the reports of a saved account up to date. `most` has the points of each lab."""
-        if not account.works:
+        if not account.works:  # It may have had points for a lab that was not handed in.
+            self._semester.remove_reports(account.name)
             return
         digest, most_before = self._written.get(account.name, ("", []))
         if digest != self._digest(account):

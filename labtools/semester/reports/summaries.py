@@ -67,16 +67,19 @@ def summary(sheets: list[Sheet]) -> Table:
     for sheet in sheets:
         submission = sheet.submission
         marks = sheet.marks
-        scores = {lab: mark.score for lab, mark in marks.items() if not mark.is_held}
-        points = [number(scores[lab]) if lab in scores else "" for lab in labs]
+        points = [_points(marks[lab]) if lab in marks else "" for lab in labs]
         unjudged = " ".join(slug(lab) for lab in marks if not marks[lab].judged)
-        row = [submission.name, *points, number(sheet.score), number(sheet.most), unjudged]
+        row = [submission.name, *points, _points(sheet), number(sheet.most), unjudged]
         if from_lms:
             row += [submission.title, submission.ids]
         if has_late:
             row.append(_late(sheet))
         row += [class_simulations.cell(sheet, lab) for lab in searched]
         yield row
+
+
+def _points(marks: Mark | Sheet) -> str:
+    return number(marks.score) if marks.judged else "held"
 
 
 def _late(sheet: Sheet) -> str:

@@ -6,7 +6,7 @@ request       what the teacher has typed
 survey        which of the saved downloads SUBS is
 rule          the options of each lab: the download's own, or else those of its class
 lab_rubrics   reads the rubric of each lab, and keeps hidden checks hidden
-table_files   reads the roster, the maps and the overrides
+table_files   reads the roster and the maps
 due_labs      which labs a download is for
 resolver      joins all these into the settings of the run, and saves them
 lines         puts settings into words

@@ -31,10 +31,8 @@ def of_run(resolver: Resolver, settings: Settings, due: list[LabId]) -> Iterator
         yield "roster: none"
     if settings.class_list and (columns := settings.class_list.named):
         yield line("column", ", ".join(f"{label(lab)}={columns[lab]}" for lab in columns))
-    if resolver.saved.overrides and settings.overrides:
-        gone = settings.stand_ins
-        files = (_GONE.format(path) if path in gone else str(path) for path in settings.overrides)
-        yield line("overrides", ", ".join(files))
+    if files := resolver.saved.overrides:
+        yield line("overrides", ", ".join(str(as_typed(path)) for path in files))
     if settings.no_sandbox:
         yield line("no_sandbox", _NO_SANDBOX)
 
@@ -94,8 +92,8 @@ def of_semester(saved: SavedSettings, semester: Semester) -> Iterator[str]:
     yield f"Class list: {class_list}"
     for lab, title in saved.columns.items():
         yield f"Column of lab {label(lab)}: {title}"
-    if saved.overrides:
-        yield f"Overrides: {from_out(saved.overrides.path, semester.out)}"
+    for path in saved.overrides:
+        yield f"Overrides: {from_out(path, semester.out)}"
     if saved.no_sandbox:
         yield f"--no-sandbox: {_NO_SANDBOX}"
 

@@ -31,7 +31,9 @@ class Request:
     subs: Path
     out: Path
     given: dict[str, Any]  # None stands for the default
+    resets_overrides: bool
     new_marks: bool
+    resend: bool
     jobs: int | None
     deadline: float | None
     scheduler: str | None
@@ -42,15 +44,13 @@ class Request:
         given = {name: values[name] for name in REMEMBERED if _was_typed(values[name])}
         if given.get("rubric") == DEFAULT_RUBRIC:
             given["rubric"] = None
-        if given.get("overrides") == args.out / "overrides.csv":  # It is read without the option.
-            del given["overrides"]
         for name, flag in REMEMBERED.items():
-            if flag in args.reset:
+            if flag in args.reset and name != "overrides":  # That forgets only the missing files.
                 if given.get(name) is not None:
                     raise Unusable(f"give either --{flag} or --reset {flag}")
                 given[name] = None
-        for_one_run = args.new_marks, args.jobs, args.deadline, args.scheduler
-        return cls(command, args.subs, args.out, given, *for_one_run)
+        for_one_run = args.new_marks, args.resend, args.jobs, args.deadline, args.scheduler
+        return cls(command, args.subs, args.out, given, "overrides" in args.reset, *for_one_run)
 
 
 def _was_typed(value: object) -> bool:

@@ -9,11 +9,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labtools.catalog import PACKAGE, REQUIRED, LabId, label
+from labtools.datatypes.results import Test
 from labtools.grading.commands import cli
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
 from labtools.grading.marks import rounded
-from labtools.grading.submissions import Unusable
+from labtools.grading.submissions import Unusable, rubrics
+from labtools.grading.submissions.folders import LABS
 from labtools.semester.downloads.hand_ins import HandIn
 from labtools.semester.gradebook import columns
 from labtools.semester.inputs.class_lists import ClassList
@@ -38,13 +40,11 @@ class Settings(Request):
     options: Options  # for the engine, with each lab's checks from its own rubric
     class_list: ClassList | None
     maps: dict[LabId, Path]
-    overrides: list[Path]  # in the order in which they are read
-    stand_ins: dict[Path, Path]  # the copies of those that are gone
     no_sandbox: bool  # programs may run on a machine that has none
 
 
 class Resolver:
-    """Call `resolve`, then `complete` once the labs of the download are known, and then `save`."""
+    """Call `resolve`, then `complete` once the download's labs are known, `begin` and `save`."""
 
     def __init__(
         self,
@@ -67,12 +67,13 @@ class Resolver:
         self.choices: dict[LabId, rule.Choice] = {}
         self._tried_packages = [options.packages for options in saved.lab_options()]
         self._of_class: list[LabId] = []  # the labs whose class this download was before the run
+        self._class_before: dict[LabId, LabOptions] = {}  # of the labs that are due
 
     def resolve(self) -> Settings:
         """Return the settings; raise Unusable for a mistake."""
         request = self.request
         given = dict(request.given)
-        for name in "rubric", "roster", "map", "overrides":
+        for name in "rubric", "roster", "map":
             if given.get(name):
                 given[name] = self._copies.entry(given[name])
         if "labs" in given:
@@ -81,14 +82,14 @@ class Resolver:
             due_labs.load_own(self.download.labs, self.saved)
         wanted = self.download.labs or list(REQUIRED)
         for lab in wanted:
-            self.choices[lab] = rule.choose(self._semester, self.saved, self.download, lab, given)
+            choice = rule.choose(self._semester, self.saved, self.download, lab, given)
+            self.choices[lab] = self._with_corrected_rubric(lab, choice)
             self.rubrics.add(lab, self.choices[lab], bool(self.download.labs))
         by_lab = {lab: self.choices[lab].options for lab in self.rubrics.by_lab}
         with reading("roster", "roster" not in given):
             class_list = self.tables.roster(given)
         with reading("map", "map" not in given):
             maps = self.tables.maps(by_lab)
-        overrides, stand_ins = self.tables.overrides(given)
         self.saved.no_sandbox = bool(given.get("no_sandbox", self.saved.no_sandbox))
         return Settings(
             **vars(request),
@@ -96,8 +97,6 @@ class Resolver:
             options=self._engine_options(wanted),
             class_list=class_list,
             maps=maps,
-            overrides=overrides,
-            stand_ins=stand_ins,
             no_sandbox=self.saved.no_sandbox,
         )
 
@@ -130,6 +129,18 @@ class Resolver:
                 if options.tests(lab):
                     yield key, options
 
+    def rubric_of_class(self, lab: LabId) -> list[Test]:
+        """Return a lab's checks for its class; none if this run cannot read them."""
+        of_class = rule.class_of(self._semester, self.saved, lab)
+        return self._checks(lab, of_class.options[lab]) if of_class else []
+
+    def replaced_rubric(self, lab: LabId) -> list[Test]:
+        """Return the checks that a lab's class has had, if this run gives it others."""
+        of_class = rule.class_of(self._semester, self.saved, lab)
+        before = self._class_before.get(lab)
+        is_replaced = of_class and before and before.rubric != of_class.options[lab].rubric
+        return self._checks(lab, before) if before and is_replaced else []
+
     def try_new_packages(self) -> None:
         """Raise Unusable if new packages cannot be installed, so that no typo is remembered."""
         packages = self.request.given.get("packages")
@@ -137,13 +148,16 @@ class Resolver:
             with cli.installed(packages):
                 pass
 
+    def begin(self, settings: Settings) -> None:
+        """Name this run in the journal, before its first change to OUT."""
+        key = hashed(self.survey.digest, self.download, self.saved.columns, settings.new_marks)
+        self._semester.journal.begin(settings.command, key)
+
     def save(self, settings: Settings, due: list[LabId]) -> None:
-        """Begin this run's changes to OUT with its settings, which now hold for the labs `due`."""
+        """Save this run's settings, which now hold for the labs `due`."""
         saved = self.saved
         download = self.download
         journal = self._semester.journal
-        key = hashed(self.survey.digest, download, saved.columns, settings.new_marks)
-        journal.begin(settings.command, key)
         for table in self.tables.opened:
             self._copies.save(table, journal)
         for rubric in filter(None, (download.options[lab].rubric for lab in due)):
@@ -155,9 +169,13 @@ class Resolver:
     def _enter_options(self, settings: Settings, hand_ins: list[HandIn], due: list[LabId]) -> None:
         saved = self.saved
         download = self.download
-        self._of_class = [
-            lab for lab in due if rule.class_of(self._semester, saved, lab) is download
-        ]
+        for lab in due:
+            if of_class := rule.class_of(self._semester, saved, lab):
+                self._class_before[lab] = of_class.options[lab]
+            else:
+                saved.corrected_rubric = None  # The next lab follows this one.
+            if of_class is download:
+                self._of_class.append(lab)
         saved.downloads[self._key] = download
         download.path = settings.subs.resolve()
         before = download.options.copy()
@@ -167,11 +185,29 @@ class Resolver:
             download.options[lab] = options
             if lab in self._of_class:
                 rule.pass_on(saved, lab, download, before[lab], settings.given)
+                if "rubric" in settings.given and options.rubric != before[lab].rubric:
+                    saved.corrected_rubric = options.rubric
         for lab in download.labs:
             folder = known.get(lab).folder
             if folder and not folder.is_relative_to(PACKAGE):
                 saved.lab_folders[lab] = folder
         self._claim_marks(hand_ins)
+
+    def _with_corrected_rubric(self, lab: LabId, choice: rule.Choice) -> rule.Choice:
+        """Give a new lab the rubric that an earlier lab's class has got last, if it has the lab."""
+        corrected = self.saved.corrected_rubric
+        if not corrected or not choice.is_new_lab or "rubric" in choice.options.typed:
+            return choice
+        with reading("rubric", is_remembered=True):
+            has_lab = rubrics.rows_of(self._copies.to_read(self._copies.newest(corrected)), lab)
+        return rule.with_rubric(choice, corrected) if has_lab else choice
+
+    def _checks(self, lab: LabId, options: LabOptions) -> list[Test]:
+        if "rubric" not in options.lost and lab in LABS:
+            with contextlib.suppress(Unusable):  # A run on that download says what is wrong.
+                rubric = self.rubrics.read(options.rubric)
+                return cli.options_of([lab], rubric, options.task_edition).tests(lab)
+        return []
 
     def _engine_options(self, wanted: list[LabId]) -> Options:
         options = Options(wanted, [], hurried=bool(self.request.deadline))

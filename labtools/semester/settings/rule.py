@@ -1,13 +1,14 @@
 """The rule for the options that decide a lab's marks. Nothing here reads or changes a file.
 
 A download keeps the options that were typed or reset for it. For any other option, a lab takes the
-value of its class. A lab without marks has no class, and takes that of the newest lab.
+value of its class. A lab without marks has no class, and takes that of the newest lab. But it takes
+the rubric of an earlier lab's class if that was corrected since.
 """
 
 import math
 from collections import Counter
 from collections.abc import Container
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from labtools.catalog import LabId, label, order
@@ -17,6 +18,7 @@ from labtools.semester.storage.saved_settings import (
     LAB_OPTIONS,
     Download,
     LabOptions,
+    SavedFile,
     SavedSettings,
 )
 
@@ -28,9 +30,12 @@ class Choice:
     options: LabOptions
     is_new_lab: bool
     class_origin: str  # where those come from that were not typed; "" if they are the defaults
+    has_corrected_rubric: bool = False
 
     def origin_of(self, name: str) -> str:
         """Return where an option comes from that this run's command line leaves out."""
+        if name == "rubric" and self.has_corrected_rubric:
+            return "as you have corrected it for an earlier lab"
         return "kept by this download" if name in self.options.typed else self.class_origin
 
 
@@ -59,6 +64,13 @@ def choose(
         origin = "as for the class" if own_class else f"as for lab {label(source_lab)}"
         origin += f" in {as_typed(source.path)}" if source.path else ""
     return Choice(options, not own_class, origin)
+
+
+def with_rubric(choice: Choice, corrected: SavedFile) -> Choice:
+    options = choice.options
+    options.rubric = corrected
+    options.lost = [name for name in options.lost if name != "rubric"]
+    return replace(choice, has_corrected_rubric=True)
 
 
 def class_of(semester: Semester, saved: SavedSettings, lab: LabId) -> Download | None:

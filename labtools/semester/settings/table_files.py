@@ -1,4 +1,4 @@
-"""Read the roster, the maps and the overrides: with the teacher's edits, or else from a copy."""
+"""Read the roster and the maps: with the teacher's edits, or else from a copy."""
 
 import shutil
 from pathlib import Path
@@ -8,7 +8,7 @@ from labtools.catalog import LabId
 from labtools.grading import reports
 from labtools.semester.inputs.class_lists import ClassList, read_class_list
 from labtools.semester.removal import MissingStudents
-from labtools.semester.storage.copies import Copies, as_typed
+from labtools.semester.storage.copies import Copies
 from labtools.semester.storage.record import Semester
 from labtools.semester.storage.saved_settings import Download, LabOptions, SavedFile, SavedSettings
 
@@ -42,30 +42,6 @@ class TableFiles:
             self._saved.class_list = file
         return roster
 
-    def overrides(self, given: dict[str, Any]) -> tuple[list[Path], dict[Path, Path]]:
-        """Return the files to read in their order, and the copies of those that are gone."""
-        if "overrides" in given:
-            self._saved.overrides = self._download.overrides = given["overrides"]
-        if given.get("overrides"):
-            return [self._open(given["overrides"])], {}
-        own = self._download.overrides
-        last = self._saved.overrides
-        self._download.overrides = own and self._copies.newest(own)
-        self._saved.overrides = last and self._copies.newest(last)
-        files = [self._saved.overrides]
-        if self._download.overrides not in (own, *files):  # The download's own file was edited.
-            files.insert(0, self._download.overrides)
-        in_out = self._semester.out / "overrides.csv"
-        paths = [in_out] if in_out.exists() else []
-        stand_ins = {}
-        for file in filter(None, files):
-            if file.path.exists():
-                paths.append(self._open(file))
-            elif file.copy.exists():  # If that is gone too, the record has its rows.
-                paths.append(as_typed(file.path))
-                stand_ins[as_typed(file.path)] = self._open(file)
-        return paths, stand_ins
-
     def maps(self, by_lab: dict[LabId, LabOptions]) -> dict[LabId, Path]:
         """Return where to read the map of each lab that has one."""
         maps = {}
@@ -86,7 +62,7 @@ class TableFiles:
         if text is None:
             return table
         shortened = self._copies.spool(table.name, reports.encoded(text))
-        shutil.copystat(table, shortened)  # The date tells the later of two files.
+        shutil.copystat(table, shortened)  # A roster's date is that of its download.
         return shortened
 
     def _remembered_roster(self) -> SavedFile | None:

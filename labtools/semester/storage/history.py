@@ -22,6 +22,7 @@ class Entry:
     listed: bool = False  # a run has ended since, and has shown it
     comments: list[str] = field(default_factory=list)  # that the teacher had written before it
     release: str = ""  # whose checks gave it
+    has_gone_out: bool = False  # with an older format, which has not listed that grade
 
     @property
     def is_change(self) -> bool:

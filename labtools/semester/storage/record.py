@@ -1,7 +1,7 @@
 """The record of a semester: each student's submissions, and each mark that was ever given.
 
 OUT/record has one file for each student, which is replaced in one step. So a run that is killed
-leaves each student's record as it was before or after a change. Submissions and marks are only
+leaves each student's record as it was before or after a change. Uploads and marks are only
 added.
 """
 
@@ -22,6 +22,7 @@ from labtools.datatypes.results import VERSION, LabResult, Points, Test
 from labtools.grading.marks import WHOLE_LAB, Mark, Override, Overrides
 from labtools.grading.submissions import Student, Submission, Unusable
 from labtools.grading.submissions.submission import Receipt
+from labtools.grading.submissions.tables import Row
 from labtools.semester.inputs.class_lists import ClassList
 from labtools.semester.inputs.splitting import CLASS_FILES, Roster
 from labtools.semester.storage.basis import (
@@ -45,7 +46,17 @@ FORMAT = VERSION  # Raise it with any change of the stored fields; see migration
 STUDENT_FILES = "results.json", "report.md", "report.html"  # in each student's folder
 FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
+NO_UPLOAD = "nothing"  # see `Work.is_empty`
 _OPEN_GAP = re.compile(r'NotImplementedError(\("|: )milestone|TODO milestone .*\s+pass\b')
+
+
+@dataclass
+class OlderRows:
+    """The rows of the overrides that a format up to 15 has recorded for a submission."""
+
+    in_force: list[tuple[str | None, Row]]  # each with its file, if that is known
+    overruled: list[Row] = field(default_factory=list)
+    holding: list[Row] = field(default_factory=list)  # of earlier submissions
 
 
 @dataclass(eq=False)
@@ -60,27 +71,22 @@ class Work:
     sources: dict[str, str] = field(default_factory=dict)  # for the similarity report
     basis: Basis = field(default_factory=dict)  # of the result
     sandbox: str = ""  # what the sandbox lacked, if anything
-    rows: list[dict[str, str]] = field(default_factory=list)  # of the overrides, those in force
-    rows_file: str = ""  # the absolute path of the last file in `rows_by_file`, or empty
-    override: Override = field(default_factory=Override)  # what they say
+    override: Override = field(default_factory=Override)  # Each run makes it anew from the rows.
     like: str = ""  # the submission that the teacher has been told it resembles
     comments_before_like: list[str] = field(default_factory=list)  # These do not explain it.
     adopted: bool = False  # it comes from an OUT without a record
     checks: str = ""  # that gave the result; see basis.checks
-    # Its rows as each file has them, the file that was edited last at the end.
-    rows_by_file: dict[str, list[dict[str, str]]] = field(default_factory=dict)
-    # By file: the rows that another file has replaced; see migrations/replaced_rows.py.
-    replaced_rows: dict[str, list[dict[str, str]]] = field(default_factory=dict)
     download: str = ""  # the key of the saved download whose options it has
     programs: str = ""  # their digest; see programs.py
     # The digests of the programs that came in beside a new lab, and so did not replace it.
     passed_over: list[str] = field(default_factory=list)
     earlier_downloads: list[str] = field(default_factory=list)  # that `download` has named
-    # When "points" and "adjust" of its override were last changed; see gradebook/cells.py.
-    decided: dict[str, float] = field(default_factory=dict)
-    # These two hold its mark back; see holds.py.
-    unsettled_rows: list[dict[str, str]] = field(default_factory=list)
-    needs_run: bool = False
+    # These hold its mark; overrides/holds.py says how to release it.
+    awaits_decision: bool = False  # A decision on an earlier submission may go for this one too.
+    needs_run: bool = False  # The stored results do not tell the mark by today's options.
+    has_other_total: bool = False  # In that case, today's rubric has other possible points.
+    rival: str = ""  # another submission of this student in the same download
+    older_rows: OlderRows | None = None  # until the upgrade; see migrations/older_rows.py
     # An LMS gets its share of its own rubric's points, and not of the class's; see migrations/.
     has_own_scale: bool = False
 
@@ -101,29 +107,26 @@ class Work:
         return [result.test for result in self.result.results]
 
     @property
-    def is_held(self) -> bool:
-        has_points = WHOLE_LAB in self.override.points
-        return bool(self.unsettled_rows) or (self.needs_run and not has_points)
+    def is_empty(self) -> bool:
+        """Whether it only stands for a lab that was not handed in, so that points can count."""
+        return self.upload == NO_UPLOAD
 
-    def hash_of(self, override: Override) -> str:
-        """Return how the history identifies an override of this submission."""
-        return hashed(self.basis.get(OVERRIDE, ""), override)
+    @property
+    def has_points(self) -> bool:
+        """Whether the teacher's points for the whole lab make its results irrelevant."""
+        return WHOLE_LAB in self.override.points and not self.has_other_total
 
+    def mark(self) -> Mark:
+        mark = Mark(self.result, self.override)
+        is_in_doubt = bool(self.needs_run or self.rival) and not self.has_points
+        mark.is_held = self.awaits_decision or is_in_doubt or not mark.judged
+        return mark
 
-@dataclass
-class Exported:
-    """A grade that a run has had for a cell of a roster; see gradebook/cells.py."""
-
-    grade: Points
-    share: Points  # of the possible points. Unlike the grade, it is the same on every scale.
-    roster: float  # the date of the last roster that lacked it
-    date: float  # of the first run that had it
-    overruled: str = ""  # the grade of a person that it has replaced
-    is_override: bool = False  # An edit of the student's overrides has made it.
-    cell: str | None = None  # what that roster had in its place; older formats do not tell
-    modified: str = ""  # Moodle's words for the date of `cell`
-    was_left_out: bool = False  # of a later gradebook, although it had not arrived
-    withdrawn: float = 0  # when --undo or an edit of the overrides took it back
+    def hash_of_override(self) -> str:
+        """Return how the history identifies its override."""
+        override = self.override
+        shares = [override.shares, override.adjust_share]
+        return hashed(self.basis.get(OVERRIDE, ""), override, *(shares if any(shares) else []))
 
 
 @dataclass(eq=False)
@@ -136,7 +139,8 @@ class Account:
     aliases: list[str] = field(default_factory=list)  # each name and id that the student has had
     works: list[Work] = field(default_factory=list)  # the last of each lab counts
     history: list[Entry] = field(default_factory=list)
-    exported: dict[str, list[Exported]] = field(default_factory=dict)  # by the name of the cell
+    # Cell, grade and date of what a format up to 15 has exported; see migrations/.
+    older_grades: list[tuple[str, Points, float]] = field(default_factory=list)
     pseudonym: str = ""  # what the LMS called the student before it revealed the names
 
     def works_on(self, lab: LabId) -> list[Work]:
@@ -152,8 +156,7 @@ class Account:
         return next((entry for entry in reversed(self.history) if entry.lab == lab), None)
 
     def mark(self, lab: LabId) -> Mark:
-        work = self.works_on(lab)[-1]
-        return Mark(work.result, work.override, work.is_held)
+        return self.works_on(lab)[-1].mark()
 
     def enter_marks(self) -> None:
         """Add each mark to the history that is new."""
@@ -162,7 +165,7 @@ class Account:
             mark = self.mark(lab)
             count = len(self.works_on(lab))
             if mark.judged:
-                decided = work.hash_of(work.override)
+                decided = work.hash_of_override()
                 basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
                 release = work.result.release
                 entry = Entry(lab, count, mark.score, mark.lab.most, date, basis, release=release)
@@ -179,8 +182,9 @@ class Account:
         if last:
             keys = (key for key in basis if key not in (KEPT, SCORING))
             causes = [key for key in keys if last.basis.get(key, basis[key]) != basis[key]]
-            if NEW_WORK in causes and OVERRIDE in causes and not self.current[entry.lab].rows:
-                causes.remove(OVERRIDE)  # The override is unchanged, but was for earlier work.
+            has_no_rows = self.current[entry.lab].override == Override()
+            if NEW_WORK in causes and OVERRIDE in causes and has_no_rows:
+                causes.remove(OVERRIDE)  # The rows are unchanged, but were for earlier work.
             if RUBRIC in causes and TASK in causes and waives_same_rules(last.basis, basis):
                 causes.remove(TASK)  # One rubric may state the edition that the other implies.
             if KEPT in last.basis and KEPT not in basis and GRADER not in causes:
@@ -210,7 +214,9 @@ class Run:
     named_labs: dict[str, list[LabId]] = field(default_factory=dict)
     due: list[LabId] = field(default_factory=list)  # of its downloads
     class_list: ClassList | None = None
-    overrides: Path | None = None
+    command: str = ""  # as a line to paste
+    resend: bool = False
+    own_files: list[Path] = field(default_factory=list)  # the teacher's, which may lie in SUBS
     strays: list[str] = field(default_factory=list)
     notices: list[str] = field(default_factory=list)  # for review, about no one student
     doubts: list[tuple[str, str]] = field(default_factory=list)  # (account, why it is ungraded)
@@ -223,8 +229,6 @@ class Run:
     to_run: Callable[[list[Work]], list[str]] = lambda works: []
     # By download and lab: the points of the class's rubric, if that download has another.
     out_of: dict[tuple[str, LabId], float] = field(default_factory=dict)
-    more_overrides: list[Path] = field(default_factory=list)  # that are read before `overrides`
-    stand_ins: dict[Path, Path] = field(default_factory=dict)  # copies of overrides that are gone
     remembered: set[str] = field(default_factory=set)  # the options that were not typed
     settings: list[str] = field(default_factory=list)  # lines on what is in force
     warnings: list[str] = field(default_factory=list)  # notices that also end the run's output
@@ -312,9 +316,9 @@ class Semester(contextlib.ExitStack):
             results[name] = [work.result for work in account.current.values()]
         return results
 
-    def overrides(self, path: Path | None = None) -> Overrides:
+    def overrides(self) -> Overrides:
         """Return the overrides of the submissions that count."""
-        return overrides_of(self, path)
+        return overrides_of(self)
 
     def claim(self) -> None:
         """Lock a new OUT before the first write; raise Unusable if another run was first."""
@@ -344,6 +348,12 @@ class Semester(contextlib.ExitStack):
         while self._restored and not accounts:
             self.journal.remove(self._restored.pop(0))
 
+    def remove_reports(self, name: str) -> None:
+        for file in STUDENT_FILES:
+            self.journal.remove(self.out / name / file)
+        with contextlib.suppress(OSError):  # the teacher has put a file there
+            (self.out / name).rmdir()
+
     def _remove(self, name: str) -> None:
         path = self.file_of(name)
         # On Windows and macOS, Ann.json is also ann.json, and ann may be the merged account.
@@ -351,10 +361,7 @@ class Semester(contextlib.ExitStack):
         alike = map(self.file_of, namesakes)
         if path.exists() and any(map(path.samefile, alike)):
             return
-        for file in STUDENT_FILES:
-            self.journal.remove(self.out / name / file)
-        with contextlib.suppress(OSError):  # the teacher has put a file there
-            (self.out / name).rmdir()
+        self.remove_reports(name)
         self.journal.remove(path)
         self._saved.pop(name, None)
 
@@ -392,12 +399,12 @@ class Semester(contextlib.ExitStack):
             self.to_regrade.add(account.name)
 
 
-def overrides_of(accounts: Iterable[Account], path: Path | None = None) -> Overrides:
-    overrides = Overrides(path)
+def overrides_of(accounts: Iterable[Account]) -> Overrides:
+    overrides = Overrides()
     for account in accounts:
         for lab, work in account.current.items():
             overrides.labs[account.name, lab] = work.override
-            if work.is_held:
+            if work.mark().is_held:
                 overrides.held.add((account.name, lab))
     return overrides
 

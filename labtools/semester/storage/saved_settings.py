@@ -19,6 +19,7 @@ from labtools.semester.storage.formats import settings as migration
 from labtools.semester.storage.record import FORMAT
 
 FILE = "settings.json"
+OVERRIDES = "overrides.csv"
 LAB_OPTIONS = "rubric", "map", "seed", "packages", "task_edition", "simulate"
 
 
@@ -60,7 +61,6 @@ class Download(_Part):
     path: Path | None = None  # where it was last; results of formats 1 and 2 do not tell
     labs: list[LabId] = []  # if --labs has named them
     roster: SavedFile | None = None  # that its last run had
-    overrides: SavedFile | None = None  # that were given for it
     options: dict[LabId, LabOptions] = {}
 
     def __post_init__(self) -> None:
@@ -71,7 +71,8 @@ class SavedSettings(_Part):
     format: int = FORMAT  # in which they were read
     class_list: SavedFile | None = None  # never the roster of an LMS
     columns: dict[LabId, str] = {}
-    overrides: SavedFile | None = None  # unless that is OUT/overrides.csv
+    overrides: list[Path] = []  # the files that each run reads beside OUT/overrides.csv
+    corrected_rubric: SavedFile | None = None  # of a class, since the newest lab was first graded
     no_sandbox: bool = False
     lab_folders: dict[LabId, Path] = {}  # of a teacher's own labs
     # By the digest of the content that each had at first; the earliest download comes first.

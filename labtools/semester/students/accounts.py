@@ -162,6 +162,10 @@ class Directory:
             # A newcomer's folder may have the name of one that another student has handed in.
             if account and line and not lms and self._is_another(account, line):
                 account = None
+        if line and self._list and not (account or is_common or self._list.lms):
+            # The row may have an account from an earlier run that only its name finds.
+            known = self._known(line, "")
+            account = known if known and not (lms and known.lms) else None
         listed = self._semester.accounts.get(line.account if line else "")
         if listed and not (is_common or lms == listed.lms == CANVAS):
             account = account or listed

@@ -16,7 +16,6 @@ def merge(semester: Semester, account: Account, other: Account, labs: list[LabId
         semester.to_regrade.discard(account.name)
     for lab in labs:
         _merge_lab(account, other, lab)
-    account.exported = other.exported | account.exported
     add_aliases(account, {other.name, *other.aliases})
     semester.drop(other.name)
 

@@ -98,9 +98,18 @@ def _by_number(by_label: Stored) -> Stored:
     return {str(parse_lab(label)): value for label, value in by_label.items()}
 
 
+def _list_overrides(settings: Stored) -> None:
+    """Keep only the file that each run has read. The record names the others."""
+    for download in settings.get("downloads", {}).values():
+        download.pop("overrides", None)
+    last = settings.get("overrides")
+    settings["overrides"] = [last["path"]] if last else []
+
+
 STEPS: Steps = {
     10: _give_options_to_downloads,
     11: _add_following,
     13: _note_typed_options,
     14: _number_labs,
+    15: _list_overrides,
 }
