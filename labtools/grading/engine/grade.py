@@ -37,7 +37,7 @@ from labtools.grading.engine.tries import Tries, with_notice_of_doubt
 from labtools.grading.loader import known
 from labtools.grading.runner.examples import has_examples
 from labtools.grading.runner.machine import Machine
-from labtools.grading.submissions import Found, Unusable, own_modules
+from labtools.grading.submissions import Found, Unusable, lost_protos, own_modules
 
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
 _SIMULATION_TIME = 1800.0  # s; a last resort, as runner/simulating.py limits its processor time
@@ -166,8 +166,12 @@ class Grader:
         tests = self.options.tests(lab) if chosen is None else chosen
         if found:
             result = LabResult(lab, submissions.describe(found, top), notes=list(found.notes))
-            self._run_tests(result, self._job(found), tests)
-            result.notes += own_modules.notes(result, found.folder, top)
+            job = self._job(found)
+            if protos := lost_protos.find(found):
+                _block_for_protos(result, job, protos, tests)
+            else:
+                self._run_tests(result, job, tests)
+                result.notes += own_modules.notes(result, found.folder, top)
         else:
             signs = "neither a folder with its name and programs nor a source file that mentions it"
             fault = f"Lab {label(lab)} was not found in the submission."
@@ -389,6 +393,17 @@ def _block(lab: LabResult, gate: Outcome, tests: list[Test]) -> None:
     status = "unjudged" if is_unjudged else "blocked"
     seen = gate.seen if is_unjudged else ""
     lab.results = [Result(test, 0, status, seen=seen, tried=gate.tried) for test in tests]
+
+
+def _block_for_protos(lab: LabResult, job: Job, protos: list[str], tests: list[Test]) -> None:
+    """Block a lab that lacks .proto files. Its checks would fail, and show lines that are right."""
+    lab.fault = (
+        f"Missing: {', '.join(protos)}. The checks read the RPCs from the .proto;"
+        " the generated *_pb2*.py files do not replace it."
+    )
+    lab.seed = job.seed
+    lab.notes += own_modules.notes_on_protos(protos)
+    lab.results = [Result(test, 0, "blocked") for test in tests]
 
 
 def _place(batch: list[Test], tests: list[Test]) -> int:

@@ -6,6 +6,7 @@ submission   whose it is, and how it came in
 archives     unpacks untrusted zip and tar files
 finding      chooses the folder of each lab; folders rates how well one folder fits a lab
 own_modules  recognises a module that cannot be imported as a file of the lab, and not a package
+lost_protos  finds the .proto files of which a lab has only the stubs
 packages     describes what a program cannot import
 tasks        finds out which edition of the task a student had
 rubrics      reads a rubric

@@ -43,8 +43,13 @@ def notes(lab: LabResult, folder: Path, top: Path) -> list[str]:
         lines.append(f"The programs cannot find {module}{path.suffix or '/'}: {why}")
     if lab.fault:  # A gate may miss the .proto before it starts a program.
         protos = _missing_protos([*work_files(folder), *known_lab.given.values()])
-        lines += [_NO_PROTO + name for name in protos]
+        lines += notes_on_protos(protos)
     return lines
+
+
+def notes_on_protos(names: list[str]) -> list[str]:
+    """Return the notes that make these .proto files count as missing, which holds the mark."""
+    return [_NO_PROTO + name for name in names]
 
 
 def noted(lab: LabResult) -> dict[str, str]:
