@@ -7,6 +7,7 @@ import itertools
 import os
 import re
 import shlex
+import time
 from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
@@ -70,6 +71,13 @@ class Teacher:
         """Save a file, a day after the one before."""
         path = put(self.folder, {name: content}) / name
         date = next(self._days) * DAY
+        os.utime(path, (date, date))
+        return path
+
+    def export(self, name, content, age=0):
+        """Save a roster that was downloaded from the LMS just now, or some seconds ago."""
+        path = put(self.folder, {name: content}) / name
+        date = time.time() - age
         os.utime(path, (date, date))
         return path
 

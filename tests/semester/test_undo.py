@@ -15,6 +15,7 @@ from tests.grading.samples import contents
 from tests.semester.conftest import Killed, offered
 from tests.semester.works import RUBRIC, canvas
 
+NOT_UNDONE = {"undo", "cache", "exported", "overrides.csv"}
 MISTAKE = "late.zip out --rubric other.csv"
 
 
@@ -34,11 +35,11 @@ def week1(teacher):
 
 
 def semester(out="out"):
-    """Return the files of OUT, without the journal, the cache and temporary files."""
+    """Return the files of OUT, without those that --undo leaves alone, and temporary ones."""
     return {
         path: content
         for path, content in contents(Path(out)).items()
-        if {"undo", "cache"}.isdisjoint(path.parts) and path.suffix != ".new"
+        if NOT_UNDONE.isdisjoint(path.parts) and path.suffix != ".new"
     }
 
 
