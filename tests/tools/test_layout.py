@@ -53,7 +53,7 @@ def imports():
     return found
 
 
-@pytest.mark.parametrize("contract, place", [("tools", 0), ("grader", 1)])
+@pytest.mark.parametrize("contract, place", [("tools", 0), ("grader", 1), ("class", 2)])
 def test_the_docs_show_the_layers_of_a_contract_in_their_order(contract, place):
     contracts = configparser.ConfigParser()
     contracts.read(ROOT / ".importlinter")

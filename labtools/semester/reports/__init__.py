@@ -1,6 +1,5 @@
 """The files of OUT that people read. docs/teachers/reports.md describes them.
 
-publishing         writes all that is derived from the record; begin reading here
 class_reports      writes index.html, and the other files about the whole class
 class_pages        fills the teacher's pages in templates/
 review             what the teacher should see before the marks are released
