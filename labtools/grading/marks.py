@@ -37,7 +37,7 @@ class Override:
     about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment
     accepts: bool = field(default=False, repr=False)  # An adjustment of 0 accepts the mark.
     shares: list[str] = field(default_factory=list, repr=False)  # the `points` that are in percent
-    adjust_share: float = field(default=0, repr=False)  # in percent of the lab's possible points
+    adjust_share: Points = field(default=0, repr=False)  # in percent of the lab's possible points
 
     @property
     def findings(self) -> set[str]:

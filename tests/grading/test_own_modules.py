@@ -12,6 +12,7 @@ from labtools.grading.loader import known
 from labtools.grading.marks import Sheet
 from labtools.grading.reports import gradescope, words
 from labtools.grading.submissions import Submission, own_modules
+from labtools.semester.overrides import holds
 from labtools.semester.reports import review
 from tests.grading.samples import lab, lab_files, put, result
 from tests.grading.scripted import ScriptedMachine, lab1
@@ -24,10 +25,10 @@ def told(top, module):
     graded = lab(result("acks", "blocked"), fault=f"No module named '{module}'")
     graded.notes = own_modules.notes(graded, top, top)
     sheet = Sheet.of(Submission("ann", top), [graded])
-    [(_, reasons)] = review.needs_review([sheet])
+    [mark] = sheet.marks.values()
     packages = review.undecided_packages([sheet])
     return (
-        "\n".join(reason.text for reason in reasons),
+        "\n".join([holds.lacks(mark), *graded.notes]),
         words.first_step(graded),
         list(packages),
         sheet.judged,

@@ -78,17 +78,20 @@ def test_overrides_change_every_mark_but_not_the_stored_results(tmp_path):
     assert files["overrides.csv"] == OVERRIDES
 
 
-def test_a_case_leaves_the_review_list_when_the_teacher_has_decided(tmp_path):
-    overrides = "submission,lab,points,comment\ncy,1,5,\ndi,1,,Not handed in\ned,1,,Asked for a zip"
+@pytest.mark.parametrize(
+    "cells, stays", [("5,,", False), (",0,", False), (",,Seen", False), (",-1,Late", True)]
+)
+def test_a_case_leaves_the_review_list_when_the_teacher_has_decided(tmp_path, cells, stays):
+    overrides = f"submission,lab,points,adjust,comment\ncy,1,{cells}"
     review = review_list(write_reports(tmp_path, a_class(), overrides))
-    assert "Needs review: 1" in review and "ed.rar cannot be unpacked" in review
+    assert (">cy<" in review) == stays and ">di<" in review
 
 
 @pytest.mark.parametrize(
     "graded, reason",
     [
         (lab(result("acks", "unsteady")), "flaky, passed only on a retry: It acks"),
-        (lab(result("acks", "failed", seen="No module named 'rich'")), "cannot import rich"),
+        (lab(result("acks", "failed", seen="No module named 'rich'")), "--with rich"),
         (lab(result("acks", "failed", seen="no datagram")), "no points; first seen: no datagram"),
         (
             lab(

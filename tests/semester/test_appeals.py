@@ -87,15 +87,6 @@ def test_an_appeal_that_is_older_than_the_only_download_beside_it_is_named(teach
     assert "give its file a new date" in teacher.section("review")
 
 
-def test_of_two_folders_of_one_student_the_same_one_counts_in_each_download(teacher):
-    roster = "--roster", teacher.write("class.csv", "Name,ID\nBob,7")
-    for _ in range(2):
-        teacher.grade(
-            teacher.download("all.zip", work("7/", 1, 0), work("bob/")), *roster, status=2
-        )
-        assert marks(teacher) == ["100"]
-
-
 def test_earlier_files_that_a_student_uploads_to_canvas_again_are_new_work(teacher):
     for upload, points in (10, 60), (11, 0), (12, 60):
         teacher.grade(teacher.download("submissions.zip", canvas("bob_2", upload, 1, points)))

@@ -6,6 +6,7 @@ import pytest
 
 from labtools.semester.storage.record import Semester
 from tests.grading.samples import put
+from tests.semester.test_holds import LEAVE, follow
 from tests.semester.works import canvas, work
 
 HEADER = "identifier,github_username,github_id,name"
@@ -118,12 +119,14 @@ def test_overrides_and_own_folders_take_a_username_or_an_identifier(teacher):
     assert filled(teacher) == {ANN: "7,", MARY: "57,100", BOB: "8,40", CY: "9,"}
 
 
-def test_after_a_run_without_the_roster_the_joined_mark_is_a_change(teacher):
+def test_after_a_run_without_the_roster_the_joined_mark_is_held_and_then_a_change(teacher):
     teacher.decide("bob,1,0")
     teacher.grade(clone(teacher, "udp", {"ann": 100}), *roster(teacher))
     subs = clone(teacher, "udp", {"bob": 60})
     teacher.grade(subs, "--reset", "roster")
-    assert f"{BOB}: Lab 1: changed from 0 to 60" in teacher.grade(subs, *roster(teacher))
+    follow(teacher.grade(subs, *roster(teacher), status=2), LEAVE)
+    teacher.grade(subs)
+    assert filled(teacher)[BOB] == "60" and "Changed marks: 1" in teacher.section("changes")
 
 
 def test_a_new_username_or_identifier_keeps_the_row(teacher):

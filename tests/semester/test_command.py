@@ -29,9 +29,10 @@ def arguments(subs, out, rubric):
 def test_a_right_submission_has_all_points_and_a_wrong_one_gets_reasons(arguments, out):
     result = python("labtools", "grade", *arguments, "--jobs", 3)
     assert result.returncode == 2, result.stderr  # the teacher has to decide on bob's package
-    assert scores(out) == {"ann": 25, "bob": 20}
+    assert scores(out) == {"ann": 25, "bob": None}
+    assert "to accept 20 points" in result.stderr
     assert "No module named 'yaml'" in (out / "bob/report.md").read_text()
-    assert result.stderr.count("--with") == 1
+    assert result.stderr.count("--with pyyaml") == 1
 
 
 def test_only_what_has_changed_is_graded_again(machine, arguments, subs, out):
@@ -44,7 +45,7 @@ def test_only_what_has_changed_is_graded_again(machine, arguments, subs, out):
     lab1(subs / "bob/week 1")
     assert gates() == 1
     (out / "overrides.csv").write_text(
-        "submission,lab,points,command\nann,1,3,\nbob,1,,server.py 1"
+        "submission,lab,points,command,work\nann,1,3,\nbob,1,,server.py 1,2"
     )
     assert gates() == 1
     assert machine.jobs["gate"][0].arguments == {"server": ["1"]}

@@ -12,7 +12,7 @@ DRAFT = "Draft (not submitted)"
 
 def drafts(teacher, subs, roster):
     """Grade lab 1 with all statuses "Neu" turned into drafts; return the line on the drafts."""
-    path = teacher.write("roster.csv", roster.replace("Neu", DRAFT))
+    path = teacher.export("roster.csv", roster.replace("Neu", DRAFT))
     said = teacher.grade(subs, "--labs", "1", "--roster", path)
     return next((line for line in said.splitlines() if "only a draft" in line), "")
 

@@ -9,7 +9,7 @@ from tests.semester.works import moodle, work
 
 def grade(teacher, groups, *works, status=0):
     teacher.download("week1.zip", *works)
-    roster = teacher.write("w.csv", worksheet(11, groups))
+    roster = teacher.export("w.csv", worksheet(11, groups))
     return teacher.grade("week1.zip", "--roster", roster, status=status)
 
 

@@ -1,166 +1,167 @@
-"""The rows of several files of overrides add up, and none counts twice."""
+"""Each run applies all rows of all files of overrides, and their numbers keep their meaning."""
 
+import os
 import shutil
 
 import pytest
 
-from tests.semester.works import work
+from tests.semester.test_holds import CARRY, LEAVE, follow
+from tests.semester.works import CORRECTED, RUBRIC, work
 
-LATE = ",,-3,Late"
+DOUBLED = RUBRIC.replace("60", "120").replace("40", "80")
+CORRECTION = "week1.zip out --rubric corrected.csv"
 
 
 @pytest.fixture
-def teacher(teacher):
-    teacher.download("week1.zip", work("ann/"))
+def teacher(teacher, monkeypatch):
+    monkeypatch.chdir(teacher.folder)
+    teacher.download("week1.zip", work("ann/"), work("bob/", 1, 60))
     return teacher
 
 
 def table(teacher, name, *rows):
-    lines = ["submission,lab,test,points,adjust,comment", *(f"ann,1,{row}" for row in rows)]
-    return teacher.write(name, "\n".join(lines))
+    return teacher.write(name, "\n".join(["submission,lab,test,points,adjust,work", *rows]))
 
 
-def mark_with(teacher, name, *rows):
+def given(teacher, name, *rows):
     teacher.grade("week1.zip", "--overrides", table(teacher, name, *rows))
-    return int(teacher.marks()["ann"][0])
 
 
-@pytest.mark.parametrize(
-    "first, second, mark, notice",
-    [
-        (LATE, ",,,The mark stands", 97, "still counts"),
-        (LATE, ",,-1,Style", 96, "still counts"),
-        (LATE, ",50,,", 47, "still counts"),
-        (LATE, ",,-2,Late", 98, "is overruled"),
-        (LATE, ",,-3.0,Late", 97, "Needs review: nothing"),
-        (",50,-3,", ",80,,", 77, "is overruled"),
-        ("file_is_saved,10,,", "start_is_acked,20,,", 30, "still counts"),
-    ],
-)
-def test_a_later_file_overrules_only_what_it_decides(teacher, first, second, mark, notice):
-    mark_with(teacher, "1.csv", first)
-    assert mark_with(teacher, "2.csv", second) == mark
-    assert notice in teacher.section("review")
-    assert mark_with(teacher, "1.csv", first) == mark
+# Files
 
 
-def test_a_row_is_withdrawn_in_its_file_or_in_a_copy_of_that(teacher):
-    assert mark_with(teacher, "1.csv", LATE, ",,-1,Style") == 96
-    assert mark_with(teacher, "2.csv", LATE) == 96
-    assert mark_with(teacher, "1.csv", LATE) == 97
-    assert mark_with(teacher, "2.csv", LATE) == 97
-    assert mark_with(teacher, "2.csv") == 100
+def test_each_run_reads_every_file_that_was_ever_given(teacher):
+    given(teacher, "1.csv", "ann,1,,,-3")
+    given(teacher, "2.csv")
+    table(teacher, "1.csv", "ann,1,,,-5", "ann,1,,,-5")
+    table(teacher, "out/overrides.csv", "bob,1,,50")
+    teacher.grade(teacher.download("week2.zip", work("ann/", 2)))
+    assert teacher.marks() == {"ann": ["90", "100"], "bob": ["50", ""]}
 
 
-def test_without_the_option_both_the_last_file_and_that_in_out_are_read(teacher):
-    mark_with(teacher, "1.csv")
-    path = table(teacher, "1.csv", LATE)
-    table(teacher, "out/overrides.csv", ",,-1,Style")
-    teacher.grade("week1.zip")
-    assert teacher.marks() == {"ann": ["96"]}
-    path.unlink()
-    teacher.grade("week1.zip")
-    assert teacher.marks() == {"ann": ["96"]} and not path.exists()
+@pytest.mark.parametrize("name", ["1.csv", "out/overrides.csv"])
+def test_two_files_with_rows_for_one_student_s_lab_stop_the_run(teacher, name):
+    given(teacher, name, "ann,1,,,-3")
+    table(teacher, "2.csv", "bob,1,,,-3", "ann,1,,,-3")
+    said = teacher.stopped("week1.zip out --overrides 2.csv")
+    assert f"ann, lab 1: {name}, line 2 and 2.csv, line 3" in said
+    teacher.run("week1.zip out")
+    assert teacher.points() == {"ann": 97, "bob": 60}
 
 
-def test_a_run_names_the_files_that_it_has_not_read(teacher):
-    mark_with(teacher, "1.csv", LATE)
-    table(teacher, "out/overrides.csv", ",,-1,Style")
-    said = teacher.grade("week1.zip", "--overrides", table(teacher, "2.csv"))
-    assert "rows of 1.csv still count" in said and "overrides.csv has rows that do not" in said
+@pytest.mark.parametrize("name", ["1.csv", "out/overrides.csv"])
+def test_a_missing_file_stops_the_run_and_a_reset_forgets_only_that(teacher, name):
+    given(teacher, name, "ann,1,,,-3")
+    given(teacher, "2.csv", "bob,1,,,-3")
+    os.remove(name)
+    assert f"your overrides in {name} are missing" in teacher.stopped("week1.zip out")
+    for options in "--reset overrides", "":
+        teacher.run(f"week1.zip out {options}")
+        assert teacher.points() == {"ann": 100, "bob": 57}
+
+
+def test_a_file_that_has_moved_is_given_again_in_one_run(teacher):
+    given(teacher, "1.csv", "ann,1,,,-3")
+    os.rename("1.csv", "2.csv")
+    teacher.run("week1.zip out --reset overrides --overrides 2.csv")
+    assert teacher.points()["ann"] == 97
 
 
 def test_a_file_is_still_the_same_after_the_course_has_moved(teacher, tmp_path_factory):
-    mark_with(teacher, "1.csv", LATE)
+    given(teacher, "1.csv", "ann,1,,,-3")
     teacher.folder = shutil.copytree(teacher.folder, tmp_path_factory.mktemp("moved") / "course")
     teacher.out = teacher.folder / "out"
-    assert mark_with(teacher, "1.csv") == 100
+    given(teacher, "1.csv")
+    assert teacher.points()["ann"] == 100
 
 
-def test_a_file_is_still_the_same_after_out_has_moved(teacher, tmp_path_factory):
-    mark_with(teacher, "1.csv", LATE)
-    teacher.out = teacher.out.rename(tmp_path_factory.mktemp("moved") / "out")
-    assert mark_with(teacher, "1.csv") == 100
+def test_lost_settings_lose_no_row_unseen(teacher):
+    given(teacher, "1.csv", "ann,1,,,-3")
+    os.remove("out/settings.json")
+    assert "had overrides for ann" in teacher.stopped("week1.zip out --rubric rubric.csv")
+    teacher.grade("week1.zip", "--overrides", "1.csv")
+    assert teacher.points()["ann"] == 97
 
 
-def test_a_penalty_in_a_record_of_format_9_stays(teacher):
-    teacher.resume("one_file_of_overrides/a penalty", "1.10.0")
-    assert mark_with(teacher, "2.csv", ",,,The mark stands") == 97
-    assert mark_with(teacher, "1.csv") == 100
+# Submissions
 
 
-@pytest.mark.parametrize(
-    "file, rows, mark",
-    [
-        ("1.csv", [], 97),
-        ("2.csv", [LATE, ",,-3,Lat"], 94),
-        ("2.csv", [LATE, ",,0,Lat"], 97),
-    ],
-    ids=["deleted", "both are meant", "cancelled"],
-)
-def test_a_mark_from_two_files_needs_review_until_it_is_settled(teacher, file, rows, mark):
-    mark_with(teacher, "1.csv", ",,-3,Lat")
+@pytest.mark.parametrize("number", ["0", "1.5", "2"])
+def test_a_row_for_a_submission_that_does_not_exist_stops_the_run(week1, number):
+    table(week1, "out/overrides.csv", f"ann,1,,0,,{number}")
+    assert "line 2: 'work' takes 1" in week1.stopped("week1.zip out")
+
+
+def test_a_penalty_for_a_lab_that_was_not_handed_in_is_named_until_it_applies(teacher):
+    teacher.decide("ann,2,,-10,Late")
     for _ in range(2):
-        assert mark_with(teacher, "2.csv", LATE) == 94
-        assert "combines your rows in 1.csv" in teacher.section("review")
-    assert mark_with(teacher, file, *rows) == mark
-    assert "combines" not in teacher.section("review")
+        assert "line 2 (adjust -10) changes nothing so far" in teacher.grade("week1.zip")
+    teacher.grade(teacher.download("week2.zip", work("ann/", 2)))
+    assert teacher.marks()["ann"] == ["100", "90"]
 
 
-def test_a_file_that_extends_another_or_only_comments_combines_nothing(teacher):
-    mark_with(teacher, "2.csv", LATE, ",,-1,Style")
-    mark_with(teacher, "1.csv", LATE)
-    assert mark_with(teacher, "3.csv", ",,,The mark stands") == 96
-    assert "combines" not in teacher.section("review")
+@pytest.mark.parametrize("way, mark", [(CARRY, "0"), (LEAVE, "100")])
+def test_points_for_missing_work_make_a_first_submission_and_hold_the_next(week1, way, mark):
+    week1.decide("bob,2,0")
+    week1.grade(week1.download("week2.zip", work("ann/", 2)))
+    assert week1.marks()["bob"] == ["60", "0"]
+    follow(week1.grade(week1.download("late.zip", work("bob/", 2)), status=2), way)
+    week1.grade("late.zip")
+    assert week1.marks()["bob"] == ["60", mark]
 
 
-def test_the_copy_of_a_file_that_is_gone_has_the_row_for_late_work(teacher):
-    path = teacher.write("1.csv", "submission,lab,adjust\nann,1,-1\nann,2,-3\n")
-    teacher.grade("week1.zip", "--overrides", path)
-    path.unlink()
-    teacher.grade(teacher.download("late.zip", work("ann/", 2)))
-    assert teacher.marks() == {"ann": ["99", "97"]}
-    assert mark_with(teacher, "1.csv") == 100
+def test_that_empty_submission_goes_with_its_points(week1):
+    week1.download("week2.zip", work("ann/", 2))
+    for rows, cell in (["bob,2,0"], "0"), (["bob,2,,-10"], ""):
+        week1.decide(*rows)
+        week1.grade("week2.zip")
+        assert week1.marks()["bob"] == ["60", cell]
+    week1.grade(week1.download("late.zip", work("bob/", 2)))
+    assert week1.marks()["bob"] == ["60", "90"]
+
+
+# Numbers
 
 
 @pytest.mark.parametrize(
-    "second_row, mark",
+    "cells, before, after",
     [
-        ("another penalty", 99),
-        ("a smaller penalty", 99),
-        ("another comment", 97),
-        ("points", 100),
-        ("only a comment", 100),
-        ("after a check", 97),
+        (",85,", "85", "170"),
+        (",,-10", "50", "100"),
+        ("file_is_saved,15,", "75", "150"),
+        (',"33,3",-0.1', "33.2", "66.4"),
     ],
 )
-def test_a_row_that_an_older_release_has_replaced_stays_replaced(teacher, second_row, mark):
-    teacher.resume(f"two_files_of_overrides/{second_row}", "1.10.0")
-    for name in ["1.csv", "2.csv"] * 2:
-        saved_again = teacher.write(name, (teacher.folder / name).read_bytes())
-        teacher.grade("week1.zip", "--overrides", saved_again)
-        assert teacher.marks() == {"ann": [str(mark)]}
-        assert "your row in 1.csv" in teacher.section("review")
-    assert mark_with(teacher, "1.csv") == mark
-    assert "your row in 1.csv" not in teacher.section("review")
-    assert mark_with(teacher, "3.csv", ",,-10,Style") == mark - 10
+def test_other_possible_points_stop_the_run_until_numbers_are_shares(week1, cells, before, after):
+    table(week1, "out/overrides.csv", f"bob,1,{cells}")
+    week1.run("week1.zip out")
+    week1.write("corrected.csv", DOUBLED)
+    follow(week1.stopped(CORRECTION), "To keep their meaning")
+    for command, mark in ("week1.zip out", before), (CORRECTION, after):
+        week1.run(command)
+        assert week1.marks()["bob"] == [mark]
 
 
-def test_a_mark_that_1_11_has_added_up_needs_review(teacher):
-    teacher.resume("replaced_row_added_again", "1.11.0")
-    assert mark_with(teacher, "1.csv", LATE) == 96
-    assert "combines your rows" in teacher.section("review")
+@pytest.mark.parametrize("cells, mark", [(",0,", 0), (",,0", 70), ("file_is_saved,15,", 85)])
+def test_a_zero_or_points_for_an_unchanged_check_stop_no_correction(week1, cells, mark):
+    table(week1, "out/overrides.csv", f"bob,1,{cells}")
+    week1.write("corrected.csv", CORRECTED)
+    week1.run(CORRECTION)
+    assert week1.points()["bob"] == mark
 
 
-def test_a_comment_beside_points_can_be_corrected_in_a_new_file_after_an_upgrade(teacher):
-    teacher.resume("one_file_of_overrides/a misspelt comment", "1.10.0")
-    assert mark_with(teacher, "2.csv", ",35,,Reason") == 35
-    assert "Reason" in (teacher.out / "ann/report.md").read_text()
+@pytest.mark.parametrize("row", ["cy,1,,50", "cy,1,,,-10", "di,1,,50"])
+def test_a_row_on_missing_or_late_work_stops_a_correction_too(teacher, row):
+    roster = teacher.write("class.csv", "Name\nann\nbob\ncy\ndi")
+    teacher.grade("week1.zip", "--roster", roster)
+    teacher.download("late.zip", work("di/"))
+    table(teacher, "out/overrides.csv", row)
+    teacher.run("late.zip out")
+    teacher.write("corrected.csv", DOUBLED)
+    assert f"{row}%" in teacher.stopped(CORRECTION)
 
 
-def test_a_new_decision_counts_although_an_older_release_once_gave_the_same_mark(teacher):
-    teacher.resume("one_file_of_overrides/80, then 50", "1.10.0")
-    appeal = table(teacher, "2.csv", ",80,,Appeal granted")
-    appeal.touch()
-    teacher.grade("week1.zip", "--overrides", appeal)
-    assert teacher.marks() == {"ann": ["80"]}
+def test_a_row_on_a_check_that_the_rubric_drops_gets_no_share(week1):
+    table(week1, "out/overrides.csv", "bob,1,file_is_saved,15")
+    week1.write("corrected.csv", "lab,test,points\n1,start_is_acked,100")
+    assert "has no check 'file_is_saved'" in week1.stopped(CORRECTION)

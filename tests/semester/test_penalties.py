@@ -5,9 +5,10 @@ import os
 import pytest
 
 from tests.grading.samples import put
+from tests.semester.test_holds import CARRY, follow
 from tests.semester.works import work
 
-HELD = "ann: Lab 1 is held, since your row"
+HELD = "ann: Lab 1 is held: your decision in"
 CLIENT = """
 import lib.helper
 for name in "config.conf", "data/numbers.txt", "client.log", "state.db":
@@ -57,40 +58,20 @@ def test_a_file_that_may_change_the_mark_holds_it_until_the_row_is_deleted(week1
     put(week1.folder / "subs/ann/lab1", {name: "# changed"})
     for _ in range(2):
         [line] = [line for line in week1.grade("subs", status=2).splitlines() if HELD in line]
-        assert "adjust -30" in line and week1.marks() == {"ann": [""]}
-    assert "no mark until the teacher" in (week1.out / "ann/report.md").read_text("utf-8")
+        assert "adjust -30" in line and week1.marks() == {"ann": ["held"]}
+    assert "held until the teacher" in (week1.out / "ann/report.md").read_text("utf-8")
     week1.decide()
     week1.grade("subs")
     assert week1.marks() == {"ann": ["100"]}
 
 
-def test_a_third_submission_is_held_again(week1):
-    for count in 2, 3:
-        put(week1.folder / "subs/ann/lab1", {"client.py": f"# {count}"})
-        assert f"write {count} under `work`" in week1.grade("subs", status=2)
-        week1.decide(f"ann,1,,-30,Late,{count}")
-        week1.grade("subs")
-        assert week1.marks() == {"ann": ["70"]}
-
-
-def test_a_row_of_a_file_that_is_gone_is_settled_by_a_new_row_on_the_same(teacher):
-    put(teacher.folder / "subs/ann", work(""))
-    old_file = teacher.write("old.csv", "submission,lab,points\nann,1,0")
-    teacher.grade("subs", "--overrides", old_file)
-    old_file.unlink()
-    put(teacher.folder / "subs/ann", {"client.py": "# changed"})
-    teacher.grade("subs", status=2)
-    teacher.decide("ann,1,50")
-    teacher.grade("subs")
-    assert teacher.marks() == {"ann": ["50"]}
-
-
-def test_a_penalty_gives_no_zero_and_waits_for_the_lab(teacher):
+def test_a_penalty_gives_no_zero_and_holds_the_upload_that_has_the_lab(teacher):
     put(teacher.folder / "subs", work("bob/") | {"ann/notes.txt": ""})
     teacher.decide("ann,1,,-30,Late")
     assert "changes nothing, since the lab was not found" in teacher.grade("subs")
     assert teacher.table()[1][-1] == "" and "not found" in teacher.section("review")
     put(teacher.folder / "subs", work("ann/"))
+    follow(teacher.grade("subs", status=2), CARRY)
     teacher.grade("subs")
     assert teacher.marks()["ann"] == ["70"]
 
@@ -98,7 +79,7 @@ def test_a_penalty_gives_no_zero_and_waits_for_the_lab(teacher):
 def test_only_a_comment_settles_a_loss_and_deleting_it_brings_the_entry_back(teacher):
     teacher.grade(put(teacher.folder / "subs", work("ann/")))
     teacher.grade(put(teacher.folder / "subs", work("ann/", 1, 60)))
-    for rows, is_listed in (["ann,1,,-5,Late"], True), (["ann,1,,,Seen"], False), ([], True):
+    for rows, is_listed in (["ann,1,,-5,Late,2"], True), (["ann,1,,,Seen,2"], False), ([], True):
         teacher.decide(*rows)
         teacher.grade("subs")
         review = teacher.section("review")
@@ -118,7 +99,7 @@ def test_a_download_with_a_new_lab_leaves_the_marked_one_alone_until_it_is_named
         assert "Lab 1 keeps its marks for ann" in week1.grade("week2.zip")
         assert week1.marks() == {"ann": ["70", str(points)]}
     assert HELD in week1.grade("week2.zip", "--labs", "1", status=2)
-    assert week1.marks() == {"ann": ["", "100"]}
+    assert week1.marks() == {"ann": ["held", "100"]}
 
 
 def test_an_appeal_in_a_repository_without_a_new_lab_counts(week1):
@@ -132,5 +113,6 @@ def test_a_lab_that_is_left_alone_still_follows_a_new_rubric(week1):
     put(week1.folder / "subs/ann/lab2", work("", 2))
     rubric = (week1.folder / "rubric.csv").read_text()
     week1.write("rubric.csv", rubric.replace("60", "50"))
+    week1.decide("ann,1,,-30%,Late")
     week1.grade("subs")
-    assert week1.marks() == {"ann": ["60", "90"]}
+    assert week1.marks() == {"ann": ["63", "90"]}

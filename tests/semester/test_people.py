@@ -6,7 +6,7 @@ import pytest
 
 from tests.grading.samples import put
 from tests.semester.test_gradebooks import worksheet
-from tests.semester.works import moodle, work
+from tests.semester.works import canvas, moodle, work
 
 BEFORE = "red red blue blue"
 SWAPPED = "red blue red blue"
@@ -113,7 +113,7 @@ def test_a_run_that_is_killed_between_two_members_leaves_none_out(week1, monkeyp
 def test_moodle_s_worksheet_with_new_groups_gets_the_marks_of_the_old(teacher):
     teacher.download("week1.zip", moodle("Team A_5"), moodle("Team B_6", 1, 40))
     for groups in "AAB", "ABA":
-        sheet = teacher.write("w.csv", worksheet(11, [f"Team {group}" for group in groups]))
+        sheet = teacher.export("w.csv", worksheet(11, [f"Team {group}" for group in groups]))
         teacher.grade("week1.zip", "--roster", sheet)
         assert [row[5] for row in teacher.table()[1:]] == ["20", "20", "8"]
 
@@ -145,7 +145,7 @@ def test_two_rows_that_may_be_one_student_need_review(teacher, later):
 def test_a_new_address_in_moodle_s_worksheet_is_named_until_the_old_row_is_removed(teacher):
     teacher.download("week1.zip", moodle("Ann Lee_11"))
     for login in "ann", "lee":
-        sheet = teacher.write("w.csv", worksheet(11, [""], [("Ann Lee", login)]))
+        sheet = teacher.export("w.csv", worksheet(11, [""], [("Ann Lee", login)]))
         said = teacher.grade("week1.zip", "--roster", sheet)
     assert len(teacher.marks()) == 1 and "one student" not in said  # The id is the same.
     teacher.download("week2.zip", moodle("Ann Lee_21", 2, 40))
@@ -153,7 +153,7 @@ def test_a_new_address_in_moodle_s_worksheet_is_named_until_the_old_row_is_remov
     assert "may be one student" in teacher.grade("week2.zip", "--roster", second)
     shutil.rmtree(teacher.out / "Ann Lee_11_assignsubmission_file")
     (teacher.out / "record/Ann Lee_11_assignsubmission_file.json").unlink()
-    sheet = teacher.write("w.csv", worksheet(11, [""], [("Ann Lee", "new")]))
+    sheet = teacher.export("w.csv", worksheet(11, [""], [("Ann Lee", "new")]))
     assert "one student" not in teacher.grade("week1.zip", "--roster", sheet)
     assert list(teacher.marks().values()) == [["100", "40"]]
 
@@ -163,3 +163,32 @@ def test_namesakes_in_one_download_or_class_list_are_two_students(teacher):
     assert "one student" not in gradescope(teacher, 1, *twins) + gradescope(teacher, 2, twins[0])
     listed = teacher.write("class.csv", "Name,Email\nAnn Lee,ann@x.org\nBob,b@x.org\nBob,c@x.org")
     assert "one student" not in teacher.grade("2.zip", "--roster", listed)
+
+
+@pytest.mark.parametrize(
+    "late", [work("Ann Lee/"), moodle("Ann Lee_11"), canvas("leeann_1", 10), work("lee_ann/")]
+)
+def test_a_class_list_with_only_names_joins_a_late_student_with_her_zero(teacher, late):
+    teacher.decide("Ann Lee,1,0")
+    roster = "--roster", teacher.write("class.csv", "Name\nAnn Lee\nBob Roe")
+    teacher.grade(teacher.download("week1.zip", work("Bob Roe/")), *roster)
+    teacher.grade(teacher.download("late.zip", late), status=2)
+    assert teacher.marks() == {"Ann Lee": ["held"], "Bob Roe": ["100"]}
+
+
+@pytest.mark.parametrize("listed", ["Ann Lee", '"Lee, Ann"', "Ann  LEE"])
+@pytest.mark.parametrize(
+    "first, late",
+    [
+        (moodle("Ann Lee_11"), moodle("Ann Lee_21", 2)),
+        (canvas("leeann_1", 10), work("ann_lee/", 2)),
+        (work("annlee/"), moodle("Ann Lee_21", 2)),
+    ],
+)
+def test_it_does_so_in_a_later_week_however_it_spells_the_name(teacher, listed, first, late):
+    roster = "--roster", teacher.write("class.csv", f"Name\n{listed}\nBob")
+    teacher.grade(teacher.download("week1.zip", first), *roster)
+    teacher.decide(f"{listed},2,0")
+    teacher.grade(teacher.download("week2.zip", work("Bob/", 2)))
+    teacher.grade(teacher.download("late.zip", late), status=2)
+    assert sorted(teacher.marks().values()) == [["", "100"], ["100", "held"]]

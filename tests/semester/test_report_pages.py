@@ -30,8 +30,8 @@ def test_the_teacher_sees_what_needs_a_look_and_clicks_through_to_a_diagram(
     look(browser, width)
     browser.get((tmp_path / "index.html").as_uri())
     marks = ".row td:nth-child(2)"
-    assert texts(browser, marks) == ["20", "10", "blocked", "absent", "unjudged"]
-    assert texts(browser, "#review dt") == ["ed", "cy", "di"]
+    assert texts(browser, marks) == ["20", "10", "blocked", "absent", "held"]
+    assert texts(browser, "#review dt") == ["cy", "di"]
     assert texts(browser, "#packages pre") == ["--with pillow"]
     assert texts(browser, ".rate > :last-child") == ["50 % (1 of 2)", "0 % (0 of 2)"]
     bar = element(browser, ".bar i").rect["width"]
@@ -39,7 +39,7 @@ def test_the_teacher_sees_what_needs_a_look_and_clicks_through_to_a_diagram(
     assert bar == pytest.approx(whole / 2, abs=1)
     for _ in range(2):
         element(browser, "th:nth-child(2)").click()
-    assert texts(browser, marks) == ["unjudged", "blocked", "absent", "10", "20"]
+    assert texts(browser, marks) == ["held", "blocked", "absent", "10", "20"]
     element(browser, "[data-value^=bob]").click()
     element(browser, ".report.open summary").click()
     assert fits_the_window(browser)

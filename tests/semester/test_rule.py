@@ -155,7 +155,7 @@ def test_a_correction_reaches_a_download_for_which_the_same_file_was_typed(week1
 
 def test_a_new_edition_holds_the_marks_that_it_may_change_until_they_have_run(appealed):
     said = appealed.run("week1.zip out --task-edition 1.3", status=2)
-    assert "Lab 1 is held for ann" in said and appealed.marks()["ann"] == [""]
+    assert "ann: Lab 1 is held" in said and appealed.marks()["ann"] == ["held"]
     [command] = offered(said)
     appealed.run(command)
     assert appealed.marks()["ann"] == ["100"] and appealed.graded == 1
@@ -179,6 +179,26 @@ def test_a_correction_of_one_lab_leaves_another_alone(week1):
     for command in "week2.zip out", CORRECTION, "week2.zip out":
         week1.run(command)
     assert week1.marks()["bob"] == ["110", "100"]
+
+
+@pytest.mark.parametrize("has_lab, mark", [(True, "7"), (False, "5")])
+def test_a_correction_of_an_earlier_lab_reaches_the_next_lab_if_it_has_that(week1, has_lab, mark):
+    row = "4,server_reverses,{}\n"
+    week1.write("rubric.csv", RUBRIC + row.format(5))
+    week1.write("corrected.csv", CORRECTED + has_lab * row.format(7))
+    week1.download("week4.zip", {"ann/lab4/server.py": "# grpc reverse", "ann/lab4/client.py": ""})
+    for command in "week2.zip out", CORRECTION, "late.zip out", "week2.zip out":
+        week1.run(command)
+    for _ in range(2):
+        week1.run("week4.zip out --labs 4")
+        assert week1.marks()["ann"] == ["0", "100", mark]
+
+
+def test_a_half_edited_correction_stops_only_a_new_lab(week1):
+    week1.run(CORRECTION)
+    week1.write("corrected.csv", "lab,test\nhalf done")
+    week1.run("late.zip out")
+    assert "That is the --rubric of an earlier run" in week1.stopped("week2.zip out")
 
 
 @pytest.mark.parametrize("order", [("week1.zip", "week2.zip"), ("week2.zip", "week1.zip")])

@@ -66,6 +66,7 @@ def test_a_week_without_an_option_ends_like_a_week_with_it(teacher, forgotten):
 def test_each_option_has_a_way_back_to_its_default(teacher):
     teacher.run(f"week1.zip out --labs 1 {' '.join(OPTIONS.values())}")
     resets = " ".join(f"--reset {name}" for name in ("labs", *OPTIONS))
+    os.remove("decided.csv")
     teacher.run(f"week1.zip out {resets}")
     teacher.run(f"week1.zip twin {resets}")
     assert stored() | {"rubrics": []} == stored("twin") | {"rubrics": []}
@@ -190,7 +191,7 @@ def test_a_run_parses_its_rubric_once(teacher, monkeypatch):
 
 @pytest.mark.parametrize(
     "option, content",
-    [("map", "ann,1,lab1"), ("overrides", "submission,lab,adjust"), ("roster", "Name\nann\nbob")],
+    [("map", "ann,1,lab1"), ("roster", "Name\nann\nbob")],
 )
 def test_a_remembered_file_that_is_broken_stops_the_run(teacher, option, content):
     teacher.write("table.csv", content)
@@ -199,25 +200,6 @@ def test_a_remembered_file_that_is_broken_stops_the_run(teacher, option, content
     assert "earlier run" not in teacher.stopped(f"week2.zip out --{option} table.csv")
     assert f"or --reset {option}" in teacher.stopped("week2.zip out")
     teacher.run(f"week2.zip out --reset {option}")
-
-
-def test_an_edit_of_a_download_s_own_overrides_takes_effect(week1):
-    for week in 1, 2:
-        week1.write(f"week{week}.csv", "submission,lab,adjust\n")
-        week1.run(f"week{week}.zip out --labs {week} --overrides week{week}.csv")
-    week1.write("week1.csv", "submission,lab,adjust\nann,1,-5\n")
-    for _ in range(2):
-        week1.run("week1.zip out")
-        assert week1.marks()["ann"] == ["55", "100"]
-
-
-def test_the_copy_of_the_overrides_has_their_last_edit(week1):
-    week1.run("week1.zip out --overrides decided.csv")
-    week1.write("decided.csv", "submission,lab,adjust\nann,2,-9\n")
-    week1.run("week1.zip out")
-    os.remove("decided.csv")
-    assert "the saved copy of decided.csv" in week1.run("week2.zip out --labs 2")
-    assert week1.marks()["ann"] == ["60", "91"]
 
 
 # Maps and packages

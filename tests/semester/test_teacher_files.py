@@ -117,7 +117,8 @@ def read_overrides(file, columns, *rows):
 @pytest.mark.parametrize(
     "columns, rows, complaint",
     [
-        ("points", ["11"], "takes 0 to 10, not 11"),
+        ("points", ["11"], "takes 0 to 10, or 0% to 100%, not 11"),
+        ("points", ["101%"], "not 101%"),
         ("points", ["+5"], "use 'adjust'"),
         ("points", ["7,5"], "more cells than the header"),
         ("points", ["1", "2"], "line 3: an earlier row"),

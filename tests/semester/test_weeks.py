@@ -156,11 +156,11 @@ def test_an_override_holds_the_next_submission_until_the_teacher_says_which_it_i
     week1.decide("bob,1,40")
     week1.grade("week1.zip")
     week1.download("late.zip", canvas("bob_2", 12))
-    assert "write 2 under `work`" in week1.grade("late.zip", status=2)
+    assert "bob,1,40,,,2" in week1.grade("late.zip", status=2)
     week1.decide('bob,1,"40,0",,As Excel saves it')
     week1.grade("late.zip", status=2)
-    assert week1.marks()["bob_2"] == [""] and "is held" in week1.section("review")
-    week1.decide("bob,1,40,,,1", "bob,1,,-10")
+    assert week1.marks()["bob_2"] == ["held"] and "is held" in week1.section("review")
+    week1.decide("bob,1,40,,,1", "bob,1,,-10,,2")
     assert "from 40 to 90 (new submission, override)" in week1.grade("late.zip")
     week1.grade("late.zip")
     assert week1.marks()["bob_2"] == ["90"] and "nothing" in week1.section("review")
@@ -184,8 +184,9 @@ def test_an_old_comment_does_not_hide_a_loss_and_a_new_one_settles_it(week1):
     for _ in range(2):
         week1.grade("late.zip")
         assert "changed from 100 to 0 (new submission)" in week1.section("review")
+    assert "(a comment) is for the first submission" in week1.grade("late.zip")
     assert "Well done" not in (week1.out / "ann_1/report.md").read_text()
-    week1.decide("ann,1,,,Well done", "ann,1,,,The second upload is broken")
+    week1.decide("ann,1,,,Well done", "ann,1,,,The second upload is broken,2")
     week1.grade("late.zip")
     assert "nothing" in week1.section("review")
 
@@ -210,7 +211,7 @@ def test_a_lab_that_lacks_a_package_has_no_mark_until_the_teacher_decides(teache
     teacher.download("week1.zip", lacks, canvas("bob_2", 11))
     assert "--with numpy" in teacher.grade("week1.zip", status=2)
     assert [row[3] for row in teacher.table()[1:]] == ["", "100"]
-    teacher.decide("ann,1,,,The task allows no numpy")
+    teacher.decide("ann,1,,0,The task allows no numpy")
     assert "--with" not in teacher.grade("week1.zip")
     assert (teacher.table()[1][-1], teacher.graded) == ("40", 0)
 
@@ -325,7 +326,7 @@ def test_a_teacher_s_own_lab_stays_in_the_term_beside_ours(teacher):
     ]
 
 
-def test_a_damaged_file_in_a_download_leaves_only_its_student_unjudged(teacher):
+def test_a_damaged_file_in_a_download_holds_only_its_student_s_mark(teacher):
     clash = {"Ann_1_assignsubmission_file/server.py/notes.txt": ""}
     teacher.download("week1.zip", moodle("Ann_1"), clash, moodle("Bob_2"))
     teacher.grade("week1.zip", status=2)

@@ -44,7 +44,8 @@ def correct_marks(
         today = basis.basis(lab, settings.options, [])
         for work in in_subs.intersection(works):
             is_forced = settings.new_marks or works[work].name in semester.to_regrade
-            if work.basis and (is_forced or has_new_rubric):  # Today's result may replace its own.
+            # Today's result may replace its own, also after --reset rubric.
+            if work.basis and (is_forced or "rubric" in settings.given):
                 rubrics.changes[work] = work.tests, of_run[work]
             correct(work, of_run[work], today)
             work.has_own_scale &= not settings.new_marks
@@ -93,7 +94,7 @@ def _is_older(work: Work) -> bool:
 def _correct(work: Work, tests: list[Test], today: Basis) -> None:
     is_older = _is_older(work)
     has_same_rules = basis.waives_same_rules(work.basis, today)
-    work.needs_run = not (has_same_rules or is_older)
+    work.needs_run = work.has_new_command or not (has_same_rules or is_older)
     if has_same_rules:
         work.basis |= {TASK: today[TASK]}
     has_same_points = work.basis.get(SCORING) == basis.scoring(tests)

@@ -208,7 +208,7 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     works = account.works_on(new.lab)
     if works and is_repeat(works[-1], new):
         _refresh(works[-1], new, is_alone=len(hand_in.files) == 1)
-    elif not works or (is_later(new, works) and (new.content != NOTHING or not hand_in.files)):
+    elif not works or _replaces(hand_in, new, works):
         account.works.append(new)
     else:
         _skip(run, hand_in, account, new)
@@ -217,6 +217,13 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     hand_in.works.append((account, counting))
     if (account, new.lab) not in hand_in.passed_over:  # It belongs to an earlier assignment.
         run.handed_in.add((counting, new.receipt.id))
+
+
+def _replaces(hand_in: HandIn, new: Work, works: list[Work]) -> bool:
+    # Of a student's two folders, the teacher has taken out the one that had counted.
+    if new.content == PROGRAMS and works[-1].rival == hand_in.submission.name:
+        return True
+    return is_later(new, works) and (new.content != NOTHING or not hand_in.files)
 
 
 def is_repeat(old: Work, new: Work) -> bool:
@@ -262,6 +269,8 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
     now = new.receipt
     if now.lms == MOODLE:  # This run may lack the worksheet.
         now = replace(now, late=before.late)
+    if before.group and not now.group:  # A member's copy must not escape the group's rows.
+        now = replace(before, id=now.id or before.id)
     # A later week's submission may have this lab too, but its receipt is of another assignment.
     is_same_assignment = is_alone or old.upload == new.upload
     if is_same_assignment and before.id in ("", now.id) and now.serial >= before.serial:

@@ -51,7 +51,7 @@ def _name_drafts(semester: Semester, run: Run, lines: list[Line]) -> None:
     names = ", ".join(f"{line.student.name} ({line.student.id})" for line in drafts)
     run.notices.append(
         f'These have only a draft in Moodle, with the status "{drafts[0].draft}": {names}. A draft '
-        "is graded like a submission: in the overrides, accept its mark by a comment or give points"
+        "is graded like a submission: in the overrides, accept its mark by adjust 0 or give points"
     )
 
 

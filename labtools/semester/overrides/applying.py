@@ -49,10 +49,7 @@ def apply(semester: Semester, rows: list[Row], names: Names, rubrics: Rubrics) -
     for account in semester:
         for lab, work in account.current.items():
             own = matches.get((account, lab), [])
-            override = override_of(work, own, rubrics.of(work))
-            if override.commands != work.override.commands and work.basis:
-                work.needs_run = True
-            work.override = override
+            work.give(override_of(work, own, rubrics.of(work)))
             work.awaits_decision = bool(matching.unsettled(own, work))
     return matches
 

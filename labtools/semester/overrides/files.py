@@ -4,7 +4,7 @@ import csv
 import functools
 import io
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import LabId, label
@@ -22,6 +22,7 @@ class Row:
     word: str  # under `submission`
     lab: LabId
     cells: tables.Row  # the other cells that are filled in
+    notes: tables.Row = field(default_factory=dict)  # in columns that the teacher has added
 
 
 def read(path: Path) -> Iterator[Row]:
@@ -31,7 +32,8 @@ def read(path: Path) -> Iterator[Row]:
             lab = tables.parse_lab(cells["lab"])
         word = tables.unescape_formulas(cells["submission"])
         known = {column: cell for column, cell in cells.items() if column in OPTIONAL}
-        yield Row(path, place, word, lab, known)
+        notes = {column: cells[column] for column in cells.keys() - {*REQUIRED, *OPTIONAL}}
+        yield Row(path, place, word, lab, known, notes)
 
 
 def decision(cells: tables.Row) -> str:
@@ -76,7 +78,7 @@ class Layout:
 
 def _cells(row: Row, columns: list[str]) -> list[str]:
     [word] = tables.escape_formulas([row.word])  # A student may have chosen it.
-    cells = row.cells | {"submission": word, "lab": label(row.lab)}
+    cells = row.notes | row.cells | {"submission": word, "lab": label(row.lab)}
     return [cells.get(column, "") for column in columns]
 
 

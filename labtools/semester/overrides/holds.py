@@ -15,7 +15,7 @@ from labtools.semester.overrides import matching
 from labtools.semester.overrides.advice import Advice, Edit
 from labtools.semester.overrides.files import decision
 from labtools.semester.overrides.matching import Match
-from labtools.semester.overrides.rows import apply_row, as_shares
+from labtools.semester.overrides.rows import apply_row, as_cell, as_shares
 from labtools.semester.storage.record import Account, Run, Work
 
 _ACCEPT = {"adjust": "0"}
@@ -33,9 +33,6 @@ def of_mark(account: Account, lab: LabId, advice: Advice, run: Run) -> Hold | No
     if not mark.is_held:
         return None
 
-    def give_points(purpose: str) -> str:
-        return advice.way(purpose, advice.to_give(account, lab, mark.score, mark.lab.most))
-
     def grade_again(purpose: str) -> str:
         return with_commands(f"  {purpose}, run:", run.to_run([work]))
 
@@ -49,10 +46,11 @@ def of_mark(account: Account, lab: LabId, advice: Advice, run: Run) -> Hold | No
         steps = grade_again("Take one of them out of the download, and then")
     elif causes := _why_not_judged(mark):
         cause = f"not all checks were judged: {'; '.join(causes)}"
-        own_points = give_points("To decide yourself, with your own number under `points`")
+        row = advice.new_row(account, lab, {"points": as_cell(mark.lab.score)})
+        own_points = advice.way("To decide yourself, with your own number under `points`", [row])
         steps = f"{grade_again('Once that cause is gone')}\n{own_points}"
     else:
-        cause = _lacks(mark)
+        cause = lacks(mark)
         purpose = f"Supply that and grade again. Or, to accept {counted(mark.score, 'point')}"
         steps = advice.way(purpose, [advice.new_row(account, lab, _ACCEPT)])
     return Hold(f"Lab {label(lab)} is held: {cause}", steps)
@@ -65,7 +63,8 @@ def _why_not_judged(mark: Mark) -> list[str]:
     return list(dict.fromkeys(words.cause(result.seen or lab.fault) for result in unjudged))
 
 
-def _lacks(mark: Mark) -> str:
+def lacks(mark: Mark) -> str:
+    """Return the files and packages that a lab misses, in words."""
     packages = installable(mark.lab)
     parts = []
     if files := [name for name in mark.lacking if name not in packages]:
@@ -79,10 +78,11 @@ def _lacks(mark: Mark) -> str:
 def _earlier_decisions(account: Account, latest: Work, advice: Advice) -> Hold:
     """Offer to carry the last decisions over to the latest submission, or to leave them behind."""
     lab = latest.lab
-    works = account.works_on(lab)
+    places = {work: place for place, work in enumerate(account.works_on(lab))}
     own = advice.matches[account, lab]
     unsettled = matching.unsettled(own, latest)
-    earlier = max(filter(None, (found.work for found in unsettled)), key=works.index)
+    decided = filter(None, (found.work for found in unsettled))
+    earlier = max(decided, key=lambda work: places.get(work, -1))
     last_decisions = [found for found in unsettled if found.work is earlier]
     carried = _carried_over(last_decisions, earlier, latest)
     team = _team(account, latest, advice, unsettled)
@@ -105,7 +105,7 @@ def _earlier_decisions(account: Account, latest: Work, advice: Advice) -> Hold:
 
     rows = " and ".join(f"{found.row.place} ({decision(found.cells)})" for found in last_decisions)
     mark = Mark(latest.result, latest.override)
-    state = _lacks(mark) or f"the checks give it {counted(latest.result.score, 'point')}"
+    state = lacks(mark) or f"the checks give it {counted(latest.result.score, 'point')}"
     cause = f"your decision in {rows} is for an earlier submission than the latest"
     if latest.result.judged:
         cause += f" ({state})"
@@ -145,15 +145,15 @@ def _team(account: Account, latest: Work, advice: Advice, unsettled: list[Match]
 
 
 def of_lateness(account: Account, lab: LabId, advice: Advice) -> Hold | None:
-    """Return the rows that settle a late submission. Its mark goes out all the same."""
+    """Return the rows that settle a late submission. Lateness itself holds no mark."""
     work = account.current[lab]
     mark = work.mark()
-    if not work.receipt.late or mark.is_held or mark.is_reviewed or mark.override.adjust:
+    if not work.receipt.late or mark.is_reviewed or mark.override.adjust or mark.state == "absent":
         return None
     penalty = advice.new_row(account, lab, {"adjust": "-10%", "comment": "Late"})
-    accepted = advice.new_row(account, lab, {"comment": "Handed in late"})
-    ways = (
-        advice.way("For a penalty, with your own share under `adjust`", [penalty]),
-        advice.way("If it costs nothing, or your LMS takes the points", [accepted]),
-    )
+    ways = [advice.way("For a penalty, with your own share under `adjust`", [penalty])]
+    # A comment would also settle a resemblance. In a held mark, this row may accept a missing file.
+    if not mark.is_held:
+        accepted = advice.new_row(account, lab, _ACCEPT)
+        ways.append(advice.way("If it costs nothing, or your LMS takes the points", [accepted]))
     return Hold(f"Lab {label(lab)} was handed in late", "\n".join(ways))

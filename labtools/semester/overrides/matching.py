@@ -21,7 +21,8 @@ class Match:
 
     row: Row
     cells: tables.Row  # of the row; only its command, if it names a teammate
-    work: Work | None  # None until the student hands in the lab
+    # None until the student hands in the lab; a teammate's, if the student has joined since.
+    work: Work | None
     number_of_latest: int  # what the row needs under `work` for that; 0 if it cannot reach it
 
 
@@ -63,7 +64,8 @@ def _of_row(semester: Semester, row: Row, names: Names) -> Iterator[tuple[Accoun
         works = account.works_on(row.lab)
         of_group = [work for work in works if group_of(work.receipt) == group]
         candidates[account] = of_group if group else works
-    count = max(map(len, candidates.values()))
+    all_works = max(candidates.values(), key=len)
+    count = len(all_works)
     if 0 < count < number:
         raise ValueError(
             f"'work' takes 1 to {count} for lab {label(row.lab)} here, not {number}: correct it, "
@@ -73,12 +75,21 @@ def _of_row(semester: Semester, row: Row, names: Names) -> Iterator[tuple[Accoun
         if not works:
             yield account, Match(row, row.cells, None, 0)
             continue
-        missed = count - len(works)  # by a member who has joined the group later
-        work = works[max(0, number - 1 - missed)]
-        reaches_latest = works[-1] is account.current[row.lab]
+        counted = [*_before_joining(works, all_works), *works]
+        if number > len(counted):
+            continue  # This member had left the group by then.
+        work = counted[number - 1]
+        reaches_latest = len(counted) == count and works[-1] is account.current[row.lab]
         yield account, Match(row, row.cells, work, count if reaches_latest else 0)
         if "command" in row.cells and work.receipt.group and not group:
             yield from _for_teammates(semester, row, work)
+
+
+def _before_joining(own: list[Work], of_group: list[Work]) -> list[Work]:
+    """Return the submissions of a group that came before those of one member."""
+    missed = len(of_group) - len(own)
+    starts = (start for start in range(missed) if of_group[start].programs == own[0].programs)
+    return of_group[: next(starts, missed)]
 
 
 def _for_teammates(semester: Semester, row: Row, work: Work) -> Iterator[tuple[Account, Match]]:

@@ -60,8 +60,10 @@ def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]
 
 def as_shares(row: tables.Row, lab: LabId, before: list[Test], now: list[Test]) -> tables.Row:
     """Return a row with shares for the bare numbers whose possible points two rubrics differ in."""
-    subjects = {"points": _subject(row, lab, before), "adjust": WHOLE_LAB}
     cells = dict(row)
+    if _subject(row, lab, now) is None:  # No share mends that, and `apply_row` says so.
+        return cells
+    subjects = {"points": _subject(row, lab, before), "adjust": WHOLE_LAB}
     for column, subject in subjects.items():
         if column not in row or subject is None or _is_share(row[column]):
             continue

@@ -198,9 +198,10 @@ class Resolver:
         corrected = self.saved.corrected_rubric
         if not corrected or not choice.is_new_lab or "rubric" in choice.options.typed:
             return choice
-        with reading("rubric", is_remembered=True):
-            has_lab = rubrics.rows_of(self._copies.to_read(self._copies.newest(corrected)), lab)
-        return rule.with_rubric(choice, corrected) if has_lab else choice
+        with contextlib.suppress(Unusable):  # It stops the run only if this lab is due.
+            if not rubrics.rows_of(self._copies.to_read(self._copies.newest(corrected)), lab):
+                return choice
+        return rule.with_rubric(choice, corrected)
 
     def _checks(self, lab: LabId, options: LabOptions) -> list[Test]:
         if "rubric" not in options.lost and lab in LABS:

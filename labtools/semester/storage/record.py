@@ -47,6 +47,7 @@ STUDENT_FILES = "results.json", "report.md", "report.html"  # in each student's 
 FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
 NO_UPLOAD = "nothing"  # see `Work.is_empty`
+_NEW_COMMAND = "new command"  # in a basis, in the place of a hash
 _OPEN_GAP = re.compile(r'NotImplementedError(\("|: )milestone|TODO milestone .*\s+pass\b')
 
 
@@ -115,6 +116,17 @@ class Work:
     def has_points(self) -> bool:
         """Whether the teacher's points for the whole lab make its results irrelevant."""
         return WHOLE_LAB in self.override.points and not self.has_other_total
+
+    @property
+    def has_new_command(self) -> bool:
+        """Whether a command has changed since the checks ran."""
+        return self.basis.get(OVERRIDE) == _NEW_COMMAND
+
+    def give(self, override: Override) -> None:
+        if override.commands != self.override.commands and self.basis:
+            self.basis = self.basis | {OVERRIDE: _NEW_COMMAND}
+            self.needs_run = True
+        self.override = override
 
     def mark(self) -> Mark:
         mark = Mark(self.result, self.override)

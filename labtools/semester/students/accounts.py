@@ -163,9 +163,7 @@ class Directory:
             if account and line and not lms and self._is_another(account, line):
                 account = None
         if line and self._list and not (account or is_common or self._list.lms):
-            # The row may have an account from an earlier run that only its name finds.
-            known = self._known(line, "")
-            account = known if known and not (lms and known.lms) else None
+            account = self._of_listed_name(line, lms, labs)
         listed = self._semester.accounts.get(line.account if line else "")
         if listed and not (is_common or lms == listed.lms == CANVAS):
             account = account or listed
@@ -178,6 +176,14 @@ class Directory:
             self._enrol(account, line)
         is_own = lms == MOODLE or account.lms != MOODLE or (line and self._list and self._list.lms)
         return account, account.student.id if is_own else ""
+
+    def _of_listed_name(self, line: Line, lms: str, labs: Collection[LabId]) -> Account | None:
+        """Return the account from an earlier run that only its name in the class list finds."""
+        known = self._known(line, "")
+        if not (known and known.lms and lms):
+            return known
+        # The id in any other LMS would have found it.
+        return self._by_name(line.student, lms, labs) if lms == MOODLE else None
 
     def _enrol(self, account: Account, line: Line) -> None:
         assert self._list
