@@ -2,14 +2,14 @@
 
 import pytest
 
-from tests.semester.works import canvas
+from tests.semester.works import FOR_RESITS, canvas
 
 
 def export(teacher, *titles):
     """Return the options for a gradebook with these assignments, whose numbers begin at 70."""
     heads = ",".join(f"{title} ({number})" for number, title in enumerate(titles, 70))
     text = f"Student,ID,Section,{heads}\nPoints Possible,,{',10' * len(titles)}\nAnn,1,A\n"
-    return "--roster", teacher.write("canvas.csv", text)
+    return "--roster", teacher.export("canvas.csv", text)
 
 
 def filled_in(teacher):
@@ -65,8 +65,9 @@ def test_a_named_column_is_filled_in_for_the_rest_of_the_term(week2, name):
     week2.grade("week2.zip", *export(week2, "Lab 2", "Threaded TCP server"), "--column", name)
     assert filled_in(week2) == {"Threaded TCP server (71)": "6"}
     week2.download("week1.zip", canvas("ann_1", 10))
+    week2.decide("1,2,50")
     week2.grade("week1.zip", *export(week2, "Lab 2", "Renamed since", "Lab 1"))
-    assert filled_in(week2) == {"Renamed since (71)": "6", "Lab 1 (72)": "10"}
+    assert filled_in(week2) == {"Renamed since (71)": "5", "Lab 1 (72)": "10"}
 
 
 def test_a_column_that_is_named_for_one_lab_gets_no_other(week2):
@@ -123,3 +124,44 @@ def test_a_class_list_without_the_named_column_gets_the_lab_s_column_only_once(w
     week2.grade("week2.zip", *roster, "--column", "2=Sockets")
     week2.grade("week2.zip", "--roster", week2.write("class.csv", "Name,Lab 2\nAnn,\n"))
     assert week2.table() == [["Name", "Lab 2"], ["Ann", "60"]]
+
+
+def with_resit(teacher, arguments, ann="6,", bob="10,", points=70, status=0):
+    """Grade with a new export that has a column for a resit; return the students' rows."""
+    heading = "Student,ID,Section,Lab 1 (70),Resit (71),Lab 2 (72)"
+    rows = f"Points Possible,,,10,{points},10", f"Ann,1,A,{ann},", f"Bob,2,A,{bob},"
+    teacher.export("canvas.csv", "\n".join([heading, *rows]))
+    teacher.run(f"{arguments} --roster canvas.csv", status)
+    return {row[0]: row[3:] for row in teacher.table()[2:]}
+
+
+@pytest.fixture
+def before_resit(teacher, monkeypatch):
+    monkeypatch.chdir(teacher.folder)
+    teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11))
+    teacher.download("resit.zip", canvas("ann_1", 20))
+    teacher.write("resit.csv", FOR_RESITS)
+    with_resit(teacher, "week1.zip out --rubric rubric.csv", ",", ",")
+    return teacher
+
+
+@pytest.mark.parametrize(
+    "rubric, points, grade", [("resit", 70, "70"), ("rubric", 70, "70"), ("resit", 100, "70")]
+)
+def test_a_resit_s_column_gets_only_those_who_took_it(before_resit, rubric, points, grade):
+    command = f"resit.zip out --rubric {rubric}.csv --column 1=71"
+    assert with_resit(before_resit, command, points=points) == {"Ann": [grade]}
+
+
+def test_it_keeps_its_scale_and_gets_none_of_the_class_s_marks_in_later_runs(before_resit):
+    with_resit(before_resit, "resit.zip out --rubric resit.csv --column 1=71")
+    before_resit.download("week2.zip", canvas("bob_2", 30, 2))
+    before_resit.decide("2,1,,-10")
+    assert with_resit(before_resit, "week2.zip out", "6,70") == {"Bob": ["10"]}
+    assert with_resit(before_resit, "week1.zip out", "6,70", status=2) == {}
+
+
+def test_the_class_s_column_is_no_resit_s_although_it_has_the_same_points(before_resit):
+    with_resit(before_resit, "week1.zip out --column 1=71")
+    command = "resit.zip out --rubric resit.csv"
+    assert with_resit(before_resit, command, ",42", ",70") == {"Ann": ["49"]}

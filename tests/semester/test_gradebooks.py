@@ -11,7 +11,7 @@ import pytest
 from labtools.grading.submissions import Student, Unusable, tables
 from labtools.semester.inputs.class_lists import read_class_list
 from tests.grading.samples import put, tarred, zipped
-from tests.semester.works import canvas, moodle, work
+from tests.semester.works import CORRECTED, canvas, moodle, work
 
 CANVAS = """\
 Student,ID,SIS User ID,SIS Login ID,Section,Exam 1 (70),Lab 1: UDP (71),Lab 2 (72),Lab 12 (73)
@@ -81,7 +81,7 @@ def test_the_unscaled_gradebooks_of_an_older_format_are_removed(teacher):
 @pytest.mark.parametrize("form", [(",", "utf-8"), (";", "utf-8-sig"), ("\t", "utf-16")])
 def test_canvas_s_export_comes_back_with_only_our_column_and_our_students(teacher, form):
     teacher.download("week1.zip", canvas("leeann_1", 10), canvas("roebob_2", 11, 1, 60))
-    roster = teacher.write("canvas.csv", as_excel_saves(CANVAS, *form))
+    roster = teacher.export("canvas.csv", as_excel_saves(CANVAS, *form))
     assert "is lab 1, scaled from 100 to 10" in teacher.grade("week1.zip", "--roster", roster)
     assert teacher.table() == [
         ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", "Lab 1: UDP (71)"],
@@ -94,9 +94,9 @@ def test_canvas_s_export_comes_back_with_only_our_column_and_our_students(teache
 
 
 def test_a_mark_from_elsewhere_is_named_and_stays_out_of_a_later_lab_s_file(teacher):
-    roster = teacher.write("canvas.csv", CANVAS)
+    roster = teacher.export("canvas.csv", CANVAS)
     teacher.download("week2.zip", canvas("leeann_1", 20, 2))
-    assert "Lee, Ann has 77.00 in lab 2" in teacher.grade("week2.zip", "--roster", roster, status=2)
+    assert "grade 77.00" in teacher.grade("week2.zip", "--roster", roster, status=2)
     assert teacher.table()[3:] == []
     teacher.download("week1.zip", canvas("leeann_1", 10))
     teacher.grade("week1.zip", "--roster", roster, status=2)
@@ -104,7 +104,7 @@ def test_a_mark_from_elsewhere_is_named_and_stays_out_of_a_later_lab_s_file(teac
 
 
 def test_a_student_who_handed_in_nothing_can_get_points_until_work_comes(teacher):
-    roster = "--roster", teacher.write("canvas.csv", CANVAS.replace("77.00", ""))
+    roster = "--roster", teacher.export("canvas.csv", CANVAS.replace("77.00", ""))
     teacher.download("week2.zip", canvas("leeann_1", 20, 2))
     teacher.decide("2,2,0")
     teacher.grade("week2.zip", *roster)
@@ -120,7 +120,7 @@ def test_moodle_s_worksheet_gets_a_scaled_grade_and_a_date_in_any_language(teach
     teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Bob Roe_12", 1, 60))
     teacher.decide("Ann Lee,1,,5")
     teacher.grade(
-        "week1.zip", "--roster", teacher.write("w.csv", as_excel_saves(worksheet(11), *form))
+        "week1.zip", "--roster", teacher.export("w.csv", as_excel_saves(worksheet(11), *form))
     )
     table = teacher.table()
     expected = cells(worksheet(11))
@@ -135,9 +135,9 @@ def test_moodle_s_weeks_are_joined_although_each_has_new_ids(teacher):
     twins = [("Ann Lee", "ann"), ("Ann Lee", "lee"), ("Cy Wu", "cy")]
     teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Ann Lee_12", 1, 60))
     teacher.download("week2.zip", moodle("Ann Lee_22", 2, 40), moodle("Cy Wu_23", 2))
-    first = teacher.write("1.csv", worksheet(11, people=twins))
+    first = teacher.export("1.csv", worksheet(11, people=twins))
     teacher.grade("week1.zip", "--roster", first)
-    teacher.grade("week2.zip", "--roster", teacher.write("2.csv", worksheet(21, people=twins)))
+    teacher.grade("week2.zip", "--roster", teacher.export("2.csv", worksheet(21, people=twins)))
     assert list(teacher.marks().values()) == [["100", ""], ["60", "40"], ["", "100"]]
     assert [row[5] for row in teacher.table()[1:]] == ["", "8", "20"]
     assert "of another assignment" in teacher.grade("week2.zip", "--roster", first, status=2)
@@ -157,7 +157,7 @@ def test_a_group_s_mark_goes_to_its_members_and_never_to_the_student_with_its_id
     teacher.download("week1.zip", moodle("Team A_13", 1, 60))
     teacher.grade("week1.zip")
     assert not (teacher.out / "feedback.zip").exists()
-    roster = "--roster", teacher.write("w.csv", worksheet(11, ["Team A", "Team A", "Team B"]))
+    roster = "--roster", teacher.export("w.csv", worksheet(11, ["Team A", "Team A", "Team B"]))
     teacher.decide("Team A,1,,10", "Bob Roe,1,,-20")
     teacher.grade("week1.zip", *roster)
     assert ([row[5] for row in teacher.table()[1:]], teacher.graded) == (["14", "10", ""], 0)
@@ -205,10 +205,26 @@ def test_a_class_list_finds_folders_by_name_id_login_or_group(teacher):
     assert "class.csv has no row for the marks of: stranger" in said
 
 
-def test_two_folders_of_one_student_are_pointed_out(teacher):
+def test_a_student_who_has_left_is_missed_only_for_a_new_mark_in_the_download(teacher):
+    def grade(status=0):
+        roster = teacher.export("w.csv", worksheet(11, [""], PARTICIPANTS[:1]))
+        assert "no row for the marks of: Bob" in teacher.grade(
+            "week1.zip", "--roster", roster, status=status
+        )
+
+    teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Bob Roe_12", 1, 60))
+    teacher.grade("week1.zip", "--roster", teacher.export("w.csv", worksheet(11)))
+    grade()
+    teacher.write("rubric.csv", CORRECTED)
+    grade(status=2)
+    teacher.download("week1.zip", moodle("Ann Lee_11"))
+    grade()
+
+
+def test_two_folders_of_one_student_hold_the_mark(teacher):
     put(teacher.folder / "subs", work("ann/") | work("7/", 1, 60))
     teacher.grade("subs", "--roster", teacher.write("class.csv", "Name,ID\nAnn,7"), status=2)
-    assert "are both this student" in teacher.section("review")
+    assert "is held: both" in teacher.section("review") and teacher.table()[1][-1] == ""
 
 
 def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
@@ -300,7 +316,7 @@ def test_canvas_s_feedback_never_has_the_name_of_a_document(teacher):
 def test_canvas_s_export_with_two_columns_of_names_gets_no_byte_order_mark(teacher, encoding):
     text = "LastName,FirstName,ID,Section,Lab 1 (71)\nMüller,Ann,1,A,"
     teacher.download("week1.zip", canvas("ann_1", 10))
-    teacher.grade("week1.zip", "--roster", teacher.write("canvas.csv", text.encode(encoding)))
+    teacher.grade("week1.zip", "--roster", teacher.export("canvas.csv", text.encode(encoding)))
     assert (teacher.out / "gradebook.csv").read_bytes() == f"{text}100\n".encode()
 
 

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from tests.grading.samples import put
-from tests.semester.test_gradebooks import anonymous, feedback, worksheet
+from tests.semester.test_gradebooks import anonymous, feedback, with_grades, worksheet
 from tests.semester.works import moodle, work
 
 TEAMS = "Red", "Red", "Blue"
@@ -16,7 +16,7 @@ BLUE = {"12": "Blue: 100"}  # Bob, who is in Red, has the id 12 too.
 
 def grade(teacher, subs, roster=SHEET, status=0):
     """Grade lab 1; return the students whom feedback.zip is said to leave out."""
-    path = teacher.write("roster.csv", roster)
+    path = teacher.export("roster.csv", roster)
     said = teacher.grade(subs, "--labs", "1", "--roster", path, status=status)
     lists = re.findall(r"feedback.zip leaves out (.*?):", said)
     return set(re.findall(r"Ann|Bob|Cy", " ".join(lists)))
@@ -97,6 +97,17 @@ def test_an_appeal_without_the_group_s_id_is_left_out(week1, folder):
 def test_an_appeal_in_a_folder_with_the_download_s_name_reaches_the_group(week1):
     assert not grade(week1, put(week1.folder / "appeal", moodle("Red_7")))
     assert sent(week1) == {"7": "Red: 100"} | BLUE
+
+
+def test_a_member_whose_cell_keeps_another_grade_keeps_the_group_s_report_back(week1):
+    assert "Bob" in grade(week1, "week1.zip", with_grades(SHEET, 17))  # The cell is Ann's.
+    assert sent(week1) == BLUE
+
+
+def test_a_report_that_is_kept_back_still_shows_that_moodle_takes_the_ids_of_groups(week1):
+    appeal = put(week1.folder / "appeal", moodle("Bob Roe_12"))
+    grade(week1, appeal, with_grades(SHEET, 17, "", 17))
+    assert not sent(week1)  # Blue would get Bob's report.
 
 
 def test_a_member_s_id_is_not_used_before_a_download_shows_that_moodle_takes_it(teacher):

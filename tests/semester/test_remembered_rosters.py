@@ -23,7 +23,7 @@ def teacher(teacher, monkeypatch):
 def in_moodle(teacher):
     teacher.download("first.zip", moodle("Ann Lee_11"))
     teacher.download("second.zip", moodle("Ann Lee_21", 2, 60))
-    teacher.write("sheet.csv", worksheet(11))
+    teacher.export("sheet.csv", worksheet(11))
     teacher.run("first.zip out --rubric rubric.csv --roster sheet.csv")
     return teacher
 
@@ -76,14 +76,14 @@ def test_a_download_keeps_its_worksheet(in_moodle, fate):
     if fate == "gone":
         os.remove("sheet.csv")
     elif fate != "unchanged":
-        in_moodle.write("sheet.csv", worksheet(21))
+        in_moodle.export("sheet.csv", worksheet(21))
         in_moodle.run("second.zip out --roster sheet.csv")
     in_moodle.run("first.zip out")
     assert in_moodle.table() == gradebook
 
 
 def test_a_new_export_of_the_same_worksheet_is_read(in_moodle):
-    in_moodle.write("sheet.csv", worksheet(11).replace("@example.org", "@example.com"))
+    in_moodle.export("sheet.csv", worksheet(11).replace("@example.org", "@example.com"))
     in_moodle.run("first.zip out")
     assert "@example.com" in Path("out/gradebook.csv").read_text("utf-8")
 
@@ -91,7 +91,7 @@ def test_a_new_export_of_the_same_worksheet_is_read(in_moodle):
 def test_a_worksheet_leaves_the_class_list_to_the_other_downloads(week1):
     week1.run("week1.zip out --roster class.csv")
     week1.download("first.zip", moodle("Ann Lee_11", 2))
-    week1.write("sheet.csv", worksheet(11))
+    week1.export("sheet.csv", worksheet(11))
     week1.run("first.zip out --roster sheet.csv")
     assert "roster: class.csv (as before)" in week1.run("week1.zip out")
     assert "roster: sheet.csv (as before)" in week1.run("first.zip out")

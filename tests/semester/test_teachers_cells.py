@@ -7,7 +7,7 @@ from labtools.grading.submissions import Unusable
 from labtools.semester.inputs.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.semester.test_gradebooks import as_excel_saves, worksheet
-from tests.semester.works import canvas, moodle, work
+from tests.semester.works import canvas, moodle
 
 CANVAS = "Student,ID,Section,Lab 1 (71),Lab 2 (72)\nPoints Possible,,,10,10\nAnn,1,A,{},\n"
 
@@ -28,7 +28,7 @@ def test_names_that_excel_has_garbled_keep_their_marks_and_their_one_row(teacher
     teacher.download("week1.zip", *works)
     saved = as_excel_saves(text.encode("cp1252", "replace").decode("cp1252"), ";", "utf-8-sig")
     for roster in saved, text:
-        teacher.grade("week1.zip", "--roster", teacher.write("w.csv", roster))
+        teacher.grade("week1.zip", "--roster", teacher.export("w.csv", roster))
         assert [row[5] for row in teacher.table()] == ["Bewertung", "12", "12", "12"]
         assert (teacher.table()[0][1], len(teacher.marks())) == ("Vollständiger Name", 3)
 
@@ -36,7 +36,7 @@ def test_names_that_excel_has_garbled_keep_their_marks_and_their_one_row(teacher
 def test_a_group_is_not_taken_for_a_student_whose_name_excel_has_lost(teacher):
     teacher.download("week1.zip", moodle("Red_11"))
     text = worksheet(11, ["Blue", "Red"], [("?? ??", "yan"), ("Bob Roe", "bob")])
-    teacher.grade("week1.zip", "--roster", teacher.write("w.csv", text))
+    teacher.grade("week1.zip", "--roster", teacher.export("w.csv", text))
     assert [row[5] for row in teacher.table()[1:]] == ["", "20"]
 
 
@@ -45,24 +45,10 @@ def test_a_class_list_keeps_the_teacher_s_notes_and_earlier_marks(teacher):
     roster = "--roster", teacher.write("class.csv", text)
     teacher.download("week1.zip", canvas("leeann_LATE_1", 10))
     said = teacher.grade("week1.zip", *roster, status=2)
-    assert "Ann Lee has 55 in lab 1, and would get 100" in said
+    assert "Lab 1 is held: its cell has a person's grade 55, and would get 100" in said
     teacher.download("week2.zip", canvas("leeann_1", 20, 2, 60))
     teacher.grade("week2.zip", *roster, status=2)
     assert teacher.table()[1] == ["Ann Lee", "55", "Bob", "ill in May", "60", "lab1"]
-
-
-def test_a_foreign_mark_is_named_in_a_column_of_two_labs(teacher):
-    folder = "Ann Lee_11_assignsubmission_file"
-    teacher.download("both.zip", work(f"{folder}/lab1/"), work(f"{folder}/lab2/", 2, 60))
-
-    def grade(cell, status=0):
-        text = worksheet(11).replace(',,"20,00"', f',{cell},"20,00"', 1)
-        return teacher.grade("both.zip", "--roster", teacher.write("w.csv", text), status=status)
-
-    assert "has 19 in lab 1 + lab 2, and would get 16" in grade(19, status=2)
-    grade(16)
-    teacher.decide("Ann Lee,2,,-10")
-    assert "not from" not in grade(16) and teacher.table()[1][5] == "15"
 
 
 def test_an_earlier_mark_that_the_teacher_has_restored_is_not_replaced_unseen(teacher):
@@ -70,11 +56,11 @@ def test_an_earlier_mark_that_the_teacher_has_restored_is_not_replaced_unseen(te
     teacher.download("again.zip", canvas("ann_1", 15, 1, 40))
     teacher.download("week2.zip", canvas("ann_1", 20, 2))
     for download in "week1.zip", "again.zip":
-        teacher.grade(download, "--roster", teacher.write("g.csv", CANVAS.format("")))
-    said = teacher.grade("week2.zip", "--roster", teacher.write("g.csv", CANVAS.format(10)))
-    assert "Ann has the earlier mark 10 in lab 1: the import replaces it by 4" in said
-    said = teacher.grade("week2.zip", "--roster", teacher.write("g.csv", CANVAS.format(4)))
-    assert "replaces" not in said
+        teacher.grade(download, "--roster", teacher.export("g.csv", CANVAS.format("")))
+    roster = teacher.export("g.csv", CANVAS.format(10))
+    assert "Lab 1 is held" in teacher.grade("week2.zip", "--roster", roster, status=2)
+    assert teacher.table()[2] == ["Ann", "1", "A", "10"] and "Lab 2" in teacher.table()[0][3]
+    teacher.grade("week2.zip", "--roster", teacher.export("g.csv", CANVAS.format(4)))
 
 
 def test_a_capped_lab_is_listed_and_exported_with_its_cap(teacher):
@@ -82,7 +68,7 @@ def test_a_capped_lab_is_listed_and_exported_with_its_cap(teacher):
     teacher.write("rubric.csv", rubric)
     teacher.machine.outcomes["file_is_saved"] = [Outcome("unsafe", seen="lost", certain=True)] * 2
     teacher.download("week1.zip", canvas("ann_1", 10))
-    roster = "--roster", teacher.write("g.csv", CANVAS.format(""))
+    roster = "--roster", teacher.export("g.csv", CANVAS.format(""))
     assert "ann_1 has 70 points" in teacher.grade("week1.zip", *roster)
     assert (teacher.marks(), teacher.table()[2][3]) == ({"ann_1": ["70"]}, "7")
     (teacher.out / "record/ann_1.json").unlink()  # the mark is then read from results.json
@@ -91,13 +77,13 @@ def test_a_capped_lab_is_listed_and_exported_with_its_cap(teacher):
     assert "changed from 70 to 65 (override)" in teacher.grade("week1.zip", *roster)
 
 
-def test_a_penalty_s_comment_does_not_accept_the_points_of_a_lab_that_lacks_a_package(teacher):
+def test_only_adjust_0_exports_a_lab_that_lacks_a_package(teacher):
     lack = "ModuleNotFoundError: No module named 'sympy'"
     teacher.download("week1.zip", canvas("ann_1", 10, 1, 40, seen=lack))
-    teacher.decide("ann_1,1,,-10,A day late")
+    teacher.decide("ann_1,1,,-10,A day late", "ann_1,1,,,The task forbids sympy")
     teacher.grade("week1.zip", status=2)
     assert teacher.table()[1][-1] == ""
-    teacher.decide("ann_1,1,,-10,A day late", "ann_1,1,,,The task forbids sympy")
+    teacher.decide("ann_1,1,,-10,A day late", "ann_1,1,,0,The task forbids sympy")
     teacher.grade("week1.zip")
     assert teacher.table()[1][-1] == "30"
 

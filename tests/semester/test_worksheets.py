@@ -4,7 +4,7 @@ import pytest
 
 from tests.grading.samples import put
 from tests.semester.test_gradebooks import cells, feedback, worksheet
-from tests.semester.works import RUBRIC, moodle, work
+from tests.semester.works import FOR_RESITS, RUBRIC, moodle, work
 
 
 def grades(teacher):
@@ -12,7 +12,7 @@ def grades(teacher):
 
 
 def sheet(teacher, first_id):
-    return "--roster", teacher.write(f"{first_id}.csv", worksheet(first_id))
+    return "--roster", teacher.export(f"{first_id}.csv", worksheet(first_id))
 
 
 @pytest.fixture
@@ -31,6 +31,31 @@ def test_a_retake_has_marks_only_for_those_who_took_it(week1, points, grade):
     said = week1.grade("retake.zip", *sheet(week1, 21))
     assert grades(week1) == ["", grade, ""]
     assert "no submission to this assignment: Ann Lee, Cy Wu" in said
+
+
+def resit(teacher, student, first_id, maximum):
+    """Grade right work by a rubric of 70 points, with a worksheet that has this maximum."""
+    teacher.write("rubric.csv", FOR_RESITS)
+    roster = teacher.export("w.csv", worksheet(first_id).replace("20,00", str(maximum)))
+    teacher.grade(teacher.download("resit.zip", moodle(student)), "--roster", roster)
+
+
+@pytest.mark.parametrize(
+    "first_id, maximum, grade", [(21, 70, "70"), (21, 20, "20"), (21, 100, "70"), (11, 20, "14")]
+)
+def test_a_resit_counts_out_of_its_own_points_only_in_an_assignment_of_its_own(
+    week1, first_id, maximum, grade
+):
+    resit(week1, f"Bob Roe_{first_id + 1}", first_id, maximum)
+    assert grades(week1)[1] == grade
+
+
+def test_a_folder_with_the_class_s_rubric_leaves_the_resit_its_scale(week1, monkeypatch):
+    monkeypatch.chdir(week1.folder)
+    resit(week1, "Bob Roe_22", 21, 70)
+    week1.download("mail.zip", work("Ann Lee/", 1, 60))
+    week1.run("mail.zip out --roster w.csv")
+    assert grades(week1) == ["42", "70", ""]
 
 
 def test_a_retake_s_mark_does_not_go_into_the_first_worksheet(week1):
@@ -65,12 +90,13 @@ def test_labs_of_two_worksheets_are_not_added_up(week1):
 
 @pytest.mark.parametrize("no", ["Nein", "No", "Нет"])
 @pytest.mark.parametrize("workflow", [False, True])
-def test_a_grade_that_cannot_be_changed_stays_and_is_named(week1, no, workflow):
+def test_a_grade_that_cannot_be_changed_stays_and_holds_a_new_mark(week1, no, workflow):
+    week1.decide("Cy Wu,1,0", "Ann Lee,1,90")
     text = worksheet(11).replace(',,"20,00",Ja', f',"5,00","20,00",{no}', 1)
     if workflow:
         text = text.replace("Bestwertung", "Bestwertung,Stand").replace('"20,00"', '"20,00",Offen')
-    said = week1.grade("week1.zip", "--roster", week1.write("w.csv", text), status=2)
-    assert "Ann Lee cannot be changed to 20" in said
+    said = week1.grade("week1.zip", "--roster", week1.export("w.csv", text), status=2)
+    assert "cannot be changed to 18" in said
     assert week1.table()[1] == cells(text)[1] and grades(week1)[1] == "8"
 
 
@@ -88,7 +114,7 @@ def test_lateness_is_shown_for_the_worksheet_s_own_lab_and_is_kept(week1, status
     week1.download("week2.zip", moodle("Ann Lee_21", 2))
     week1.grade("week2.zip", *sheet(week1, 21))
     text = worksheet(11).replace("Neu", status, 1)
-    said = week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+    said = week1.grade("week1.zip", "--roster", week1.export("w.csv", text))
     assert (f"Ann Lee ({status.split(' - ')[1]})" in said) == bool(late)
     week1.grade("week1.zip", "--reset", "roster")
     assert week1.table("summary.csv")[1][8:] == late.split()
@@ -97,7 +123,7 @@ def test_lateness_is_shown_for_the_worksheet_s_own_lab_and_is_kept(week1, status
 def test_lateness_under_an_unknown_heading_is_pointed_out_and_erases_none(week1):
     def grade(text, heading):
         renamed = text.replace("Status", heading)
-        return week1.grade("week1.zip", "--roster", week1.write("w.csv", renamed))
+        return week1.grade("week1.zip", "--roster", week1.export("w.csv", renamed))
 
     assert "handed in late" not in grade(worksheet(11), "Tila")
     text = worksheet(11).replace("Neu", "Palautettu - 2 tuntia myöhässä", 1)
@@ -110,12 +136,12 @@ def test_lateness_under_an_unknown_heading_is_pointed_out_and_erases_none(week1)
 
 def test_a_locked_grade_that_is_right_needs_no_word(week1):
     text = worksheet(11).replace(',,"20,00",Ja', ',"20,00","20,00",Nein', 1)
-    assert "cannot" not in week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+    assert "cannot" not in week1.grade("week1.zip", "--roster", week1.export("w.csv", text))
 
 
 def test_locked_grades_in_an_unknown_language_are_pointed_out(week1):
     text = worksheet(11).replace("Ja", "Hapana", 1).replace("Ja", "Ndiyo")
-    assert "Moodle skips" in week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+    assert "Moodle skips" in week1.grade("week1.zip", "--roster", week1.export("w.csv", text))
 
 
 def test_an_appeal_does_not_go_into_the_worksheet_of_another_lab(week1):
@@ -132,7 +158,7 @@ def test_an_appeal_does_not_go_into_the_worksheet_of_another_lab(week1):
 @pytest.mark.parametrize("status", ["Reopened -  - ", "Erneut geöffnet - 2 Tage zu spät"])
 def test_a_reopened_attempt_gets_neither_the_old_mark_nor_its_report(week1, status):
     text = worksheet(11).replace("Neu", status, 1)
-    said = week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+    said = week1.grade("week1.zip", "--roster", week1.export("w.csv", text))
     assert "reopened: Ann Lee (11)" in said and grades(week1) == ["", "8", "0"]
     assert [name.split("_")[1] for name in feedback(week1)] == ["12"]
     week1.grade("week1.zip", *sheet(week1, 11))

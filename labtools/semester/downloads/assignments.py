@@ -59,8 +59,12 @@ class Assignment:
             return set(named[largest])
         return _of_most(handed_in) or set(self.samples)
 
-    def works_on(self, lab: LabId) -> list[Work]:
-        return [work for own in self._works.values() for work in own if work.lab == lab]
+    def first_works(self, lab: LabId) -> list[Work]:
+        """Return what each student has handed in here first."""
+        works = []
+        for own in self._works.values():
+            works += [work for work in own if work.lab == lab and not work.is_empty][:1]
+        return works
 
     def has(self, line: Line, account: Account, lab: LabId) -> bool:
         """Tell whether a student's mark in a lab belongs here.

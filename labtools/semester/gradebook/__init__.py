@@ -108,7 +108,6 @@ def _name_unlisted(semester: Semester, filled: Filling) -> None:
     """
     run = filled.run
     listed = {account for _, account in filled.rows}
-    handed_in = {work for work, _ in run.handed_in}
     latest_dates = filled.exported.latest_dates()
     missed: list[str] = []
     others: list[str] = []
@@ -117,8 +116,9 @@ def _name_unlisted(semester: Semester, filled: Filling) -> None:
             continue
         entries = (entry for entry in account.history if entry.lab in run.due)
         changed = max((entry.date for entry in entries if not entry.has_gone_out), default=0)
-        is_here = not handed_in.isdisjoint(account.works)
-        is_missed = is_here and changed > latest_dates.get(account.name, 0)
+        is_here = not filled.in_download.isdisjoint(account.works)
+        names = {account.name, *(set(account.aliases) - semester.accounts.keys())}  # also earlier
+        is_missed = is_here and changed > max(latest_dates.get(name, 0) for name in names)
         (missed if is_missed else others).append(account.name)
     lacks = f"{filled.sheet.path.name} has no row for the marks of"
     if others:

@@ -4,7 +4,7 @@ Canvas takes each cell that differs from its own grade, even an empty one. So a 
 copied from the export would undo what a tutor has entered since.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labtools.catalog import LabId, label
 from labtools.common.words import number
@@ -58,26 +58,55 @@ def _column_of(filling: Filling, lab: LabId) -> _Column | None:
         filling.is_complete &= not is_due
         return None
     maximum = number_in(sheet.maxima[place]) if sheet.maxima else None
-    is_for_resit = _is_for_resit(filling, lab, place, maximum)
     cells = []
     for line, account in filling.rows:
-        most = maximum if maximum and is_for_resit else filling.out_of(account, lab)
+        most = {lab: filling.out_of(account, lab)}
         name = canvas_cell(lab, line.student.id)
-        cell = filling.cell(Place(line, account, place, name, {lab: most}, maximum))
+        cell = filling.cell(Place(line, account, place, name, most, maximum))
         if cell.text.upper() not in NOT_OURS:
             cells.append(cell)
-    return _Column(lab, place, maximum, cells)
+    column = _Column(lab, place, maximum, cells)
+    if maximum and lab in sheet.named and maximum != filling.of_class(lab):
+        _reserve_for_resit(filling, column, maximum)
+    return column
 
 
-def _is_for_resit(filling: Filling, lab: LabId, place: int, maximum: float | None) -> bool:
-    """Tell whether the teacher has named a column with a resit's points, and no other grades."""
-    handed_in = [work for work, _ in filling.run.handed_in if work.lab == lab]
-    fits = all(filling.is_resit(work) and work.result.most == maximum for work in handed_in)
-    if not (handed_in and fits and lab in filling.sheet.named):
-        return False
-    graded = (account for line, account in filling.rows if line.cells[place].strip())
-    works = (account.current[lab] for account in graded if lab in account.current)
-    return all(map(filling.is_resit, works))
+def _reserve_for_resit(filling: Filling, column: _Column, maximum: float) -> None:
+    """If a column has a resit's points and none of the class's grades, it takes only that resit."""
+    lab = column.lab
+    resits = []
+    others = []
+    for cell in column.cells:
+        work = cell.place.account.current.get(lab)
+        if work and not work.is_empty and filling.is_resit(work) and work.result.most == maximum:
+            resits.append(cell)
+        else:
+            others.append(cell)
+    # A 0 may be for missing the resit.
+    if not resits or any(cell.value and cell.shows_a_grade_of_ours for cell in others):
+        return
+    missed = [cell.place.line for cell in others if cell.marks and _is_in_download(filling, cell)]
+    if missed and "column" not in filling.run.remembered:  # The teacher has named it for these.
+        return
+    column.cells = [filling.cell(replace(cell.place, most={lab: maximum})) for cell in resits]
+    if missed:
+        filling.doubts.append(
+            f'"{filling.sheet.table[0][column.place]}" is for a resit, so it leaves out '
+            f"{with_ids(missed)}: add --column {label(lab)}=NUMBER, with the number of their column"
+        )
+        filling.is_complete = False
+
+
+def _is_in_download(filling: Filling, cell: Cell) -> bool:
+    [lab] = cell.place.most
+    return cell.place.account.current.get(lab) in filling.in_download
+
+
+def _has_gone_out(filling: Filling, column: _Column, cell: Cell) -> bool:
+    """Tell whether a mark is the last grade. Before --column, it may have had another scale."""
+    sheet = filling.sheet
+    maxima = map(number_in, sheet.maxima) if column.lab in sheet.named else []
+    return not cell.is_new or any(cell.is_last_on(maximum) for maximum in maxima if maximum)
 
 
 def _fill_column(filling: Filling, column: _Column) -> list[Line]:
@@ -86,7 +115,6 @@ def _fill_column(filling: Filling, column: _Column) -> list[Line]:
     is_due = column.lab in filling.run.due
     if is_due and not column.maximum:
         filling.doubts.append(f'"{title}" has no Points Possible, so nothing is scaled')
-    handed_in = {work for work, _ in filling.run.handed_in}
     scaled = ""
     news = []
     left_empty = []
@@ -95,8 +123,8 @@ def _fill_column(filling: Filling, column: _Column) -> list[Line]:
         if cell.marks:
             scaled = scaling(cell.most, column.maximum or cell.most)
         # A tutor may have emptied the cell, or the column may be that of a resit.
-        is_elsewhere = cell.place.account.current.get(column.lab) not in handed_in
-        if cell.marks and cell.is_empty and is_elsewhere and not cell.is_new:
+        may_stay_empty = cell.marks and cell.is_empty and not _is_in_download(filling, cell)
+        if may_stay_empty and _has_gone_out(filling, column, cell):
             left_empty.append(line)
         elif filling.decide(cell) and cell.needs_import:
             line.cells[column.place] = number(cell.grade)
@@ -106,6 +134,6 @@ def _fill_column(filling: Filling, column: _Column) -> list[Line]:
     if left_empty:
         filling.facts.append(
             f'"{title}" stays empty for {with_ids(left_empty)}, whose grades have gone out before. '
-            "If you have not imported them, grade their download again"
+            "If you have not imported them, grade their download again, or enter them in Canvas"
         )
     return news

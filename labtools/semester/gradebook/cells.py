@@ -72,6 +72,15 @@ class Cell:
         """Whether our grade is not the last grade."""
         return self.grade not in self._last
 
+    def is_last_on(self, maximum: float) -> bool:
+        """Tell whether our mark would be the last grade on another scale."""
+        points = sum(mark.score for mark in self.marks)
+        return bool(self.most) and round(points * maximum / self.most, 2) in self._last
+
+    @property
+    def shows_a_grade_of_ours(self) -> bool:
+        return self.value in (self.grade, *self._ours)
+
     @property
     def may_have_another(self) -> bool:
         """Whether an import since the download may have put another grade of ours there."""

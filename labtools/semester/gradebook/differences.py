@@ -4,10 +4,11 @@ from labtools.catalog import LabId, label
 from labtools.common.words import capitalized, number
 from labtools.semester.gradebook.cells import Cell, Verdict
 from labtools.semester.inputs.class_lists import ClassList
+from labtools.semester.inputs.exports import CANVAS
 from labtools.semester.overrides.advice import Advice, Edit
 from labtools.semester.reports.review import Reason
 
-_UNLOCK = "unlock its cell in Moodle's gradebook, and grade with a new worksheet"
+_UNLOCK = "unlock its cell in Moodle's gradebook"
 
 
 def named(labs: list[LabId]) -> str:
@@ -30,17 +31,22 @@ def held(cell: Cell, sheet: ClassList, advice: Advice, is_locked: bool) -> Reaso
     grade = number(cell.grade)
     place = f"{sheet.lms}, and grade with a new --roster" if sheet.lms else sheet.path.name
     empty = f"empty its cell in {place}"
+    if is_locked:
+        empty = f"{_UNLOCK}\n  and {empty}"
     if cell.verdict == Verdict.TAKEN_BACK:
         cause = f"its cell has our grade {cell.text}, but that mark was taken back"
         ways = [f"  To take the grade back too, {empty}."]
     elif is_locked:
         cause = f"its cell is locked or overridden, and cannot be changed to {grade}"
-        ways = [f"  To take {grade}, {_UNLOCK}."]
+        ways = [f"  To take {grade}, {empty}."]
+        if cell.verdict in (Verdict.OURS, Verdict.OVERRIDDEN):
+            ways = [f"  To take {grade}, {_UNLOCK}, and grade with a new --roster."]
     elif cell.verdict == Verdict.MISSED:
         cause = f"its cell has {cell.text}, although {grade} should have replaced that"
         if cell.is_new:
             cause = f"its cell has our older grade {cell.text}, and would get {grade}"
-        ways = []  # One command takes all such marks.
+        # In Canvas, an emptied cell may stay empty. The run ends with --resend for all such cells.
+        ways = [] if sheet.lms == CANVAS else [f"  To take {grade}, {empty}."]
     else:
         cause = f"its cell has a person's grade {cell.text}, and would get {grade}"
         ways = [f"  To take {grade}, {empty}."]

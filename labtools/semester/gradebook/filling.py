@@ -24,6 +24,7 @@ class Filling:
         self.sheet = sheet
         self.table = sheet.table
         self.rows = [(line, semester.accounts[line.account]) for line in sheet.lines]
+        self.in_download = {work for work, _ in run.handed_in}
         self.exported = Exported(semester)
         self.date = time.time()
         self.facts: list[str] = []  # what was filled in

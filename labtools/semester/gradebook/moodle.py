@@ -74,9 +74,11 @@ def _possible_points(
         return of_class
     own = {}
     for lab in labs:
-        works = [work for work in assignment.works_on(lab) if not work.is_empty]
-        if works and all(map(filling.is_resit, works)):
-            own[lab] = max(work.result.most for work in works)
+        works = assignment.first_works(lab)
+        resits = list(filter(filling.is_resit, works))
+        # One folder that lacks the resit's rubric must not change the scale of the others.
+        if resits and 2 * len(resits) >= len(works):
+            own[lab] = max(work.result.most for work in resits)
     return of_class | own
 
 

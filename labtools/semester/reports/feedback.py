@@ -46,6 +46,7 @@ class _Report:
 
     sheet: Sheet
     receipt: Receipt
+    is_withheld: bool  # It goes to nobody, but still shows whether Moodle has groups.
 
     @property
     def account(self) -> str:
@@ -87,9 +88,7 @@ def make_feedback(
     """
     by_lms = defaultdict(list)
     for sheet in sheets:
-        if sheet.submission.name in withheld:
-            continue
-        for report in _reports(sheet, labs):
+        for report in _reports(sheet, labs, sheet.submission.name in withheld):
             # The receipt of a folder that the teacher has made for a group names no LMS.
             by_lms[report.receipt.lms or sheet.submission.lms].append(report)
     feedback = _Feedback()
@@ -107,7 +106,7 @@ def make_feedback(
     return archive, list(feedback.facts())
 
 
-def _reports(sheet: Sheet, labs: list[LabId]) -> Iterator[_Report]:
+def _reports(sheet: Sheet, labs: list[LabId], is_withheld: bool) -> Iterator[_Report]:
     """Yield a report for each upload in which a student has handed in some of these labs."""
     together = defaultdict(list)
     for lab, receipt in sheet.submission.receipts.items():
@@ -115,11 +114,11 @@ def _reports(sheet: Sheet, labs: list[LabId]) -> Iterator[_Report]:
             upload = Receipt(receipt.lms, id=receipt.id, file=receipt.file, group=receipt.group)
             together[upload].append(lab)
     for upload, own_labs in together.items():
-        yield _Report(sheet.only(own_labs), upload)
+        yield _Report(sheet.only(own_labs), upload, is_withheld)
 
 
 def _final(reports: list[_Report]) -> list[_Report]:
-    return [report for report in reports if report.sheet.judged]
+    return [report for report in reports if report.sheet.judged and not report.is_withheld]
 
 
 def _without_reopened(
