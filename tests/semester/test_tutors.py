@@ -238,6 +238,16 @@ def test_a_grade_whose_mark_was_taken_back_is_held_until_it_is_kept_or_emptied(
     assert lms.grades(teacher) == [cell, "20"]
 
 
+def test_the_row_that_keeps_such_a_grade_allows_for_a_penalty_that_waits(teacher, lms, grade):
+    teacher.download("week1.zip", lms.bob)
+    teacher.decide(f"{lms.ann_in_overrides},1,30")
+    grade()
+    teacher.decide(f"{lms.ann_in_overrides},1,,-10%")
+    paste(grade("6", "20", status=2), "To keep 6")
+    grade("6", "20")
+    assert lms.grades(teacher) == ["6", "20"]
+
+
 def test_a_mark_that_was_never_exported_is_not_taken_for_ours(teacher, lms, grade):
     teacher.grade("week1.zip")
     teacher.download("week1.zip", lms.ann_again)

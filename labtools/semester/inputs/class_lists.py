@@ -11,7 +11,6 @@ list    Name,ID,Email,Group,Login
 Moodle translates every heading, so its columns are found by their order and their content.
 """
 
-import functools
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -90,11 +89,7 @@ class ClassList:
     identifying: list[int] = field(default_factory=list)  # the columns that tell who is who
     has_logins: bool = False  # It is a class list with a column for them.
     groups: set[str] = field(default_factory=set)  # if their column has a known heading
-
-    @functools.cached_property
-    def date(self) -> float:
-        """When the file was downloaded, or last saved."""
-        return self.path.stat().st_mtime
+    date: float = 0  # when the file was downloaded, or last saved
 
 
 def read_class_list(path: Path) -> ClassList:
@@ -107,6 +102,7 @@ def read_class_list(path: Path) -> ClassList:
                 table = [row + [""] * (width - len(row)) for row in rows[top:]]
                 if found := reader(path, _without_empty_columns(table)):
                     _check(found.lines)
+                    found.date = path.stat().st_mtime
                     return found
     raise Unusable(
         f"{path} is neither Moodle's grading worksheet, nor Canvas's gradebook export, "

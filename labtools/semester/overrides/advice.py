@@ -8,12 +8,12 @@ from itertools import groupby
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading.marks import WHOLE_LAB, rounded
+from labtools.grading.marks import WHOLE_LAB, Override, rounded
 from labtools.grading.submissions import tables
 from labtools.semester.overrides.files import Layout, Row
 from labtools.semester.overrides.matching import Match, Matches
 from labtools.semester.overrides.naming import Names
-from labtools.semester.overrides.rows import as_cell
+from labtools.semester.overrides.rows import apply_row, as_cell
 from labtools.semester.storage.record import Account
 
 
@@ -66,7 +66,7 @@ class Advice:
         ]
         cells = {} if edits else dict(given)
         # The rows with `adjust` stay, so this one cancels them.
-        earlier = work.mark().override.adjust if work else 0
+        earlier = work.mark().override.adjust if work else self._waiting_adjust(account, lab, most)
         if adjust := rounded(max(0, points - most) - earlier):
             cells["adjust"] = as_cell(adjust)
         return [*edits, self.new_row(account, lab, cells)] if cells else edits
@@ -86,6 +86,13 @@ class Advice:
             lines = (self._layout(edit.row.file).line(edit.row) for edit in together)
             steps.append("\n    ".join([action, *lines]))
         return f"  {purpose}, " + "\n  and ".join(steps)
+
+    def _waiting_adjust(self, account: Account, lab: LabId, most: float) -> float:
+        """Return what the rows will add to points for a lab that was not handed in."""
+        override = Override()
+        for found in self.matches.get((account, lab), []):
+            apply_row({"adjust": found.cells.get("adjust", "0")}, override, lab, [])
+        return override.adjust + round(override.adjust_share * most / 100, 2)
 
     def _with_points(self, account: Account, lab: LabId) -> list[Match]:
         """Return the rows that give a student's latest submission points for the whole lab."""

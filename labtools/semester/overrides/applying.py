@@ -112,7 +112,8 @@ def _require_same_meaning(matches: Matches, names: Names, rubrics: Rubrics) -> N
         steps = Advice(matches, names).way("To keep their meaning", list(edits.values()))
         raise Unusable(
             "the rubric changes the possible points under numbers in your overrides, so write "
-            f"them as shares.\n{steps}"
+            "them as shares. If you have meant a number for the new rubric, work out its share of "
+            f"that yourself.\n{steps}"
         )
 
 
