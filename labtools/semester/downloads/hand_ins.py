@@ -144,7 +144,9 @@ class HandIn:
                 result = replace(result, simulation=work.result.simulation)
             new = Mark(result, work.override)
             is_worse = work.result.judged and not result.judged
-            if is_worse or (account.mark(work.lab).judged and not new.judged):
+            # Points for each check make a mark even before the first result, which must be stored.
+            has_result = work.basis or work.result.judged
+            if is_worse or (has_result and account.mark(work.lab).judged and not new.judged):
                 self.doubt(account, work.lab, f"could not be graded again ({_why_unjudged(new)})")
             elif not new_marks and upgrades.is_to_keep(work, result, today):
                 upgrades.keep(work, result, today)
