@@ -1,174 +1,200 @@
-"""A teacher's files, and the invariants that each run of `labs grade` on them must keep.
+"""A teacher's files, and what each run of `labs grade` on them must do.
 
-- A cell that the import would change gets the model's mark. That depends only on the programs, the
-  rubric and the teacher's rows, and is the same share of the class's points in every system.
-- A grade that a person has entered changes only by an override for that student.
-- A held mark makes the exit status 2, and the run names its student.
-- Progress: with a new roster, every other mark arrives, and without a held one the status is 0.
-  A teacher who does what the run says gets there; see test_rules.py.
+The models in marks.py and cells.py read the teacher's files, and never OUT's record. They tell:
+
+- whether the run stops, and why; it then changes nothing;
+- each mark in summary.csv, and each cell of gradebook.csv, with its date in Moodle;
+- which students are held, and why; the exit status is 2 just if one is, or the roster is outdated;
+- which grades of tutors the run names, and whose reports feedback.zip has.
 """
 
 import itertools
+import os
 import re
+import shlex
+from pathlib import Path
 
-from hypothesis import note
+import pytest
 
-from tests.semester.semesters.course import Course
-from tests.semester.semesters.marks import CHECKS, HELD, Row, Student, Work
-from tests.semester.semesters.systems import ClassList, Moodle
+from tests.grading.samples import contents
+from tests.semester.semesters import cells
+from tests.semester.semesters.course import Course, files_in_feedback, summary, table
+from tests.semester.semesters.marks import FIRST, GROUP, SECOND, THIRD, Row, Student, possible
+from tests.semester.semesters.systems import Canvas, Moodle
 
 NAMES = "ann", "bob", "cy", "di", "eve"
 CLASS = "class.zip"
-FIRST, SECOND, THIRD = CHECKS
-RUBRICS = (
-    {FIRST: 60, SECOND: 40},
-    {FIRST: 80, SECOND: 20},
-    {FIRST: 70, SECOND: 55},
-    {FIRST: 50},
-    {FIRST: 45, SECOND: 35, THIRD: 20},
-)
-FOR_RESITS = {FIRST: 30, SECOND: 15}
+OWN_FILE = "out/overrides.csv"
+HOUR = 3600
+RUBRICS = {
+    "first.csv": {FIRST: 60, SECOND: 40},
+    "shifted.csv": {FIRST: 80, SECOND: 20},
+    "doubled.csv": {FIRST: 120, SECOND: 80},
+    "shorter.csv": {FIRST: 50},
+    "longer.csv": {FIRST: 45, SECOND: 35, THIRD: 20},
+    "resit.csv": {FIRST: 30, SECOND: 15},
+}
 
 
 class Semester:
-    def __init__(self):
-        self.course = Course()
+    def __init__(self, course: Course, random, system):
+        self.course = course
+        self.random = random
         self.numbers = itertools.count(1)
         self.students = {name: Student(name, 11 + place) for place, name in enumerate(NAMES)}
-        self.uploads = {}  # what the LMS has of each student
-        self.rubric = RUBRICS[0]
-        self.rubric_file = "rubric.csv"
-        self.stray_row = ""  # for a lab that the class does not have
-        self.system = None
-        self.offered = {name: set() for name in NAMES}  # the grades of all gradebooks so far
-        self.by_hand = {}  # the grades that people have entered, as long as the LMS has them
-        self.replaced = {}  # those that an override has replaced
-        self.decided = set()  # whose latest override may still replace such a grade
-        self.exported_grades = {}  # as the last roster has them
-        self.touched = set()  # by a tutor since then, which that roster cannot show
-        self.before_undo = {}  # the grades that the LMS must have again
+        self.system = system(self.students)
+        if not self.system.is_lms:
+            self.students["ann"].group = self.students["bob"].group = GROUP
+        self.rubric = RUBRICS["first.csv"]  # the class's
+        self.files = [OWN_FILE]  # of overrides
+        self.downloads = []  # each with its files, and the submissions that it brings by student
+        self.cells = {name: cells.Cell(None, 0) for name in NAMES}
+        self.roster = "roster.csv"  # the file that has these cells
+        # What the last run had to do
+        self.arguments = ""
+        self.marks = {}
+        self.verdicts = {}
+        self.is_outdated = False
 
-    # The teacher's files
+    def __iter__(self):
+        return iter(self.students.values())
 
-    def new_work(self, failed, download):
-        rubric = FOR_RESITS if download.startswith("resit") else self.rubric
-        return Work(failed, next(self.numbers), download, rubric is FOR_RESITS, set(rubric))
+    def export(self, file=None):
+        self.roster = file or self.roster
+        self.course.write(self.roster, self.system.roster())
+        for name, cell in self.cells.items():
+            cell.shown = self.system.grades[name]
+            cell.is_locked = name in self.system.locked
+            cell.date = self.course.now
 
-    def write_rubric(self, file, rubric):
-        rows = [f"1,{name},{points}" for name, points in rubric.items()]
-        self.course.write(file, ["lab,test,points", *rows])
+    def import_gradebook(self):
+        self.course.log.append("The gradebook is imported.")
+        self.system.take(table("out/gradebook.csv"), self.course.later())
 
-    def download_class(self):
-        files = {}
-        for name, work in self.uploads.items():
-            prefix = self.system.prefix(name, work.number)
-            files |= {prefix + file: text for file, text in work.files().items()}
-        self.course.download(CLASS, files)
-
-    def hand_in_folders(self, kind, failed_by_name):
-        download = f"{kind}{next(self.numbers)}.zip"
-        files = {}
-        for name, failed in failed_by_name.items():
-            work = self.new_work(failed, download)
-            self.students[name].hand_in(work)
-            files |= {f"{name}/{file}": text for file, text in work.files().items()}
-        self.course.download(download, files)
-        return download
-
-    def write_row(self, name, kind, value):
-        student = self.students[name]
-        if kind == "points" and not student.works:
-            student.hand_in(Work(None))
-        student.rows[kind] = Row(value, len(student.works))
-        if kind != "comment":
-            self.decided.add(name)
-
-    # A run, and its invariants
-
-    def grade(self, download, options="", roster="new", is_imported=True):
-        rows = [line for student in self.students.values() for line in student.lines()]
-        header = "submission,lab,points,adjust,comment,work"
-        self.course.write("out/overrides.csv", [header, *rows, self.stray_row])
-        has_changed = self.exported_grades != self.system.grades
-        # Only Moodle's import can tell that a roster is outdated. A new download needs its own.
-        if (has_changed and roster == "same" and type(self.system) is not Moodle) or (
-            roster == "remembered" and (download != CLASS or type(self.system) is ClassList)
-        ):
-            roster = "new"
-        if roster == "new":
-            self.course.write("roster.csv", self.system.roster())
-            self.exported_grades = dict(self.system.grades)
-            self.touched.clear()
-        if roster != "remembered":
-            options += " --roster roster.csv"
-        self.course.grade(f"{download} out --labs 1 {options}")
-        note(self.course.said)
-        for student in self.students.values():
-            if student.has_lab and student.works[-1].download == download:
-                work = student.works[-1]
-                work.has_run = set(FOR_RESITS if work.is_resit else self.rubric)
-        grades = self.system.grades | self.system.taken_from(self.course.gradebook())
-        self.check(grades, is_current=roster == "new")
-        if is_imported:
-            self.take_over(grades)
+    def rows(self, files=None):
+        rows = []
+        for file in filter(os.path.exists, files or self.files):
+            rows += [Row.of(file, line) for line in table(file)]
+        return rows
 
     def grade_of(self, name):
-        mark = self.students[name].mark(self.rubric, FOR_RESITS)
-        maximum = self.system.maximum
-        if mark in (None, HELD) or not maximum:
-            return mark
-        return min(maximum, round(mark * maximum / sum(self.rubric.values()), 2))
+        mark = self.marks[name]
+        if mark.hold or mark.points is None:
+            return None
+        return self.system.scaled(mark.points, possible(self.rubric))
 
-    def check(self, grades, is_current):
-        course = self.course
-        may_be_held = not is_current
+    def hold_of(self, name):
+        verdict = self.verdicts.get(name)
+        return self.marks[name].hold or (verdict if verdict in cells.HOLDS else "")
+
+    def stops(self, rows, corrected=None):
+        return {one.why_it_stops(rows, self.rubric, corrected or self.rubric) for one in self} - {
+            ""
+        }
+
+    def run(self, arguments):
+        """Run `labs grade`, and check all that it does; tell whether it has graded."""
+        download, _, *options = shlex.split(arguments)
+        download = Path(download).name
+        values = dict(itertools.pairwise(options))
+        rubric = RUBRICS[values["--rubric"]] if "--rubric" in values and download == CLASS else None
+        files = list(dict.fromkeys([*self.files, values.get("--overrides", OWN_FILE)]))
+        missing = {file for file in files if not os.path.exists(file)}
+        if "--reset" in options or not self.arguments:  # The run writes its own file anew.
+            files = [file for file in files if file not in missing - {OWN_FILE}]
+            missing.clear()
+        rows = self.rows(files)
+        if stops := {"are missing"} if missing else self.stops(rows, rubric):
+            self._check_stop(arguments, stops)
+            return False
+        self.course.grade(arguments)
+        assert not self.course.has_stopped
+        self.arguments = arguments
+        self.files = files
+        self.rubric = rubric or self.rubric
+        for student in self:
+            student.update_empty_submission(rows, self.rubric)
+            for work in student.works[-1:]:
+                if work.download == download or work.can_be_scored_by(self.rubric):
+                    work.rubric = student.rubric(self.rubric)
+        self.marks = {student.name: student.mark(rows, self.rubric) for student in self}
+        self._check_marks()
+        self._check_gradebook(download, "--resend" in options)
+        self._check_holds()
+        self._check_feedback()
+        return True
+
+    def _check_stop(self, arguments, stops):
+        before = contents(Path("out"))
+        self.course.grade(arguments)
+        assert self.course.status == 2 and self.course.has_stopped
+        assert any(words in self.course.said for words in stops), stops
+        assert contents(Path("out")) == before
+
+    def _check_marks(self):
+        shown = summary("out")
+        for name, mark in self.marks.items():
+            if mark.hold:
+                assert shown[name] == "held", name
+            elif mark.points is not None:
+                assert float(shown[name]) == pytest.approx(mark.points, abs=0.0051), name
+            else:  # A submission without the lab has 0 here.
+                assert shown.get(name, "") in ("", "0"), name
+
+    def _verdict(self, student, download, resend):
+        cell = self.cells[student.name]
+        mark = self.marks[student.name]
+        grade = self.grade_of(student.name)
+        if mark.hold:
+            return cells.LEFT
+        is_emptied = type(self.system) is Canvas and cell.shown is None and cell.last == grade
+        if is_emptied and student.works[-1].download != download:
+            return cells.LEFT
+        return cell.verdict(grade, mark.is_as_given, resend)
+
+    def _check_gradebook(self, download, resend):
+        now = self.course.now
+        gradebook = table("out/gradebook.csv")
+        self.is_outdated = self.system.is_lms and any(
+            now - cell.date > HOUR and cell.since for cell in self.cells.values()
+        )
+        self.verdicts = {}
+        if self.is_outdated:
+            assert not gradebook and "all marks are held" in self.course.said
+            return
+        is_canvas = type(self.system) is Canvas  # Its gradebook has only the rows with news.
+        wanted = {} if is_canvas else {name: cell.shown for name, cell in self.cells.items()}
+        for name, cell in self.cells.items():
+            self.verdicts[name] = self._verdict(self.students[name], download, resend)
+            if self.verdicts[name] != cells.FILLED:
+                continue
+            grade = self.grade_of(name)
+            if cell.needs_import(grade):
+                wanted[name] = grade
+            if type(self.system) is Moodle and not cell.is_locked:
+                date = now if cell.since - {grade} else cell.date
+                assert self.system.dates(gradebook)[name] == date, name
+            cell.enter_in_list(grade, now)
+        assert self.system.read(gradebook) == wanted
+
+    def _check_holds(self):
         for name in NAMES:
-            wanted = self.grade_of(name)
-            if grades[name] != self.system.grades[name]:
-                self.check_change(name, grades[name], wanted, is_current)
-            if grades[name] == wanted:
-                self.offered[name].add(wanted)
-            elif wanted is None:
-                may_be_held |= grades[name] in self.offered[name]  # Moodle keeps an undone grade.
-            elif wanted == HELD or name in self.by_hand or name in self.replaced:
-                may_be_held = True
-                is_new = is_current and wanted not in self.offered[name]
-                if wanted == HELD or (is_new and not self.students[name].in_force("comment")):
-                    assert course.status == 2 and self.is_named(name), f"{name} is not held"
-            elif name not in self.touched:
-                assert not is_current and course.status == 2, f"{name} lacks {wanted}"
-        self.note_offers(is_current)
-        assert may_be_held or course.status == 0
-        assert not self.stray_row or "lab 5" in course.said
+            lines = re.findall(rf"(?m)^[\w, ]*\b{name}[\w, ]*: Lab 1(.*)", self.course.said)
+            holds = [line for line in lines if line.startswith(" is held")]
+            assert len(holds) == bool(self.hold_of(name)), (name, self.hold_of(name))
+            assert all(re.search(self.hold_of(name), line) for line in holds), self.hold_of(name)
+            is_kept = self.verdicts.get(name) == cells.KEPT
+            assert any(cells.KEPT in line for line in lines) == is_kept, name
+        is_held = self.is_outdated or any(map(self.hold_of, NAMES))
+        assert self.course.status == (2 if is_held else 0)
 
-    def check_change(self, name, grade, wanted, is_current):
-        is_taken_back = name in self.before_undo and grade == self.before_undo[name]
-        is_given_back = name in self.replaced and grade == self.replaced[name]
-        assert grade == wanted or is_taken_back or is_given_back, f"{name} gets {grade}"
-        if name in self.by_hand:
-            assert name in self.decided, f"{name} loses a grade that was entered by hand"
-            if is_current and "points" not in self.students[name].rows:
-                assert grade < self.by_hand[name], f"a penalty raises the grade of {name}"
-
-    def note_offers(self, is_current):
-        """The grader cannot tell its own grade from a person's that is the same."""
-        for name in NAMES:
-            if name not in self.by_hand or not is_current:  # An old roster does not show it.
-                self.offered[name].add(self.grade_of(name))
-            if name in self.by_hand and self.by_hand[name] == self.grade_of(name):
-                del self.by_hand[name]
-
-    def is_named(self, name):
-        return bool(re.search(rf"(?m)^.*(\b{name}.* held|held.*\b{name})", self.course.said))
-
-    def take_over(self, grades):
-        now = self.course.later()
-        for name, grade in grades.items():
-            if grade != self.system.grades[name]:
-                if name in self.by_hand:
-                    self.replaced[name] = self.by_hand.pop(name)
-                elif name in self.replaced and grade == self.replaced[name]:
-                    self.by_hand[name] = self.replaced.pop(name)
-                self.system.enter(name, grade, now)
-            if grade == self.grade_of(name):
-                self.decided.discard(name)
+    def _check_feedback(self):
+        wanted = set()
+        for name, verdict in self.verdicts.items():
+            works = self.students[name].works
+            download = works[-1].download if works else ""
+            # Canvas takes a report only under the name of an upload.
+            has_way = download if type(self.system) is Moodle else download == CLASS
+            if self.system.is_lms and has_way and not self.hold_of(name) and verdict != cells.KEPT:
+                wanted.add(name)
+        assert {file.partition("_")[0] for file in files_in_feedback()} == wanted
