@@ -109,10 +109,26 @@ def _earlier_decisions(account: Account, latest: Work, advice: Advice) -> Hold:
     cause = f"your decision in {rows} is for an earlier submission than the latest"
     if latest.result.judged:
         cause += f" ({state})"
+    if others := sorted(other.name for other in _also_released(lab, advice, unsettled) - team):
+        cause += f". That row also holds {', '.join(others)}, so settle these marks together"
     if not carried:
         return Hold(cause, advice.way("To leave it with the earlier one", if_not))
     ways = advice.way("If it goes for the latest too", if_so), advice.way("If not", if_not)
     return Hold(cause, "\n".join(ways))
+
+
+def _also_released(lab: LabId, advice: Advice, unsettled: list[Match]) -> set[Account]:
+    """Return the students whose hold may end as soon as these rows get a number under `work`."""
+    rows = {found.row for found in unsettled if "work" not in found.cells}
+    released = set()
+    for member in {member for row in rows for member in advice.students_of(row)}:
+        own = advice.matches[member, lab]
+        latest = member.current.get(lab)
+        if latest and any(found.work is latest and decision(found.cells) for found in own):
+            held_by = {found.row for found in matching.unsettled(own, latest)}
+            if held_by & rows:
+                released.add(member)
+    return released
 
 
 def _with_number(found: Match, cells: tables.Row, number: int) -> Edit:
