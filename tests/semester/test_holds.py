@@ -67,7 +67,19 @@ def test_a_missing_file_of_any_name_holds_the_mark_until_it_is_accepted(teacher,
     assert teacher.table()[1][-1] == "40"
 
 
-def test_so_does_a_missing_program(teacher):
+def test_points_for_each_check_do_not_hide_a_missing_file_of_a_new_submission(teacher):
+    teacher.decide("ann,1,start_is_acked,5", "ann,1,file_is_saved,5", columns="test,points")
+    teacher.download("week1.zip", work("ann/", 1, 0, NO_UTILS))
+    assert "is held: missing file: utils.py" in teacher.grade("week1.zip", status=2)
+
+
+def test_a_penalty_takes_no_entry_off_the_review(teacher):
+    teacher.decide("ann,1,,-10,Late")
+    teacher.grade(teacher.download("week1.zip", work("ann/", 1, 0)))
+    assert "no points; first seen" in review(teacher)
+
+
+def test_a_missing_program_holds_the_mark(teacher):
     files = work("ann/", 1, 60)
     del files["ann/client.py"]
     said = teacher.grade(teacher.download("week1.zip", files), status=2)
