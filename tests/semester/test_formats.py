@@ -24,7 +24,7 @@ def shape(kind):
 print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
 """
 # An older grader would drop a field that it lacks. So raise results.VERSION, and add a row here.
-DIGESTS = {15: "0de692a5ba43"}
+DIGESTS = {15: "0de692a5ba43", 16: "8410a4b5a6aa"}
 
 
 def stored_today():
@@ -91,10 +91,9 @@ def test_a_record_is_taken_back_once_and_its_override_stays_with_its_submission(
     teacher.grade(teacher.download("week1.zip", work("ann/", 1, 0), work("bob/", 1, 60)))
     forget(teacher, teacher.download("appeal.zip", work("ann/")))
     assert teacher.marks() == {"ann": ["10"]}
-    said = teacher.grade("week1.zip")
-    assert "records of ann, bob aside" in said and "was for submission 1" in said
-    assert teacher.marks() == {"ann": ["100"], "bob": ["60"]}
-    assert "aside" not in teacher.grade("week1.zip")
+    assert "records of ann, bob aside" in teacher.grade("week1.zip", status=2)
+    assert teacher.marks() == {"ann": ["held"], "bob": ["60"]}
+    assert "aside" not in teacher.grade("week1.zip", status=2)
 
 
 def test_an_old_download_has_not_undone_an_appeal(teacher):

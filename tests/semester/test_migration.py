@@ -7,12 +7,67 @@ import shlex
 import pytest
 
 from tests.grading.samples import contents, put
-from tests.semester.released.courses import OVERRIDES
-from tests.semester.works import canvas, moodle, work
+from tests.semester.released.courses import COURSES, OVERRIDES
+from tests.semester.works import RUBRIC, canvas, moodle, work
 
 FORMAT_1 = "1.0.1"
 FORMAT_2 = "1.1.0"
 FORMAT_3 = "1.2.0"
+# Records are taken back or folders are renamed in these, so they have tests of their own.
+SPECIAL = "two_releases_", "archives_from_canvas", "gradescope_group"
+HELD_BEFORE = {"appeals": "cy", "held_appeal": "ann", "missing_files": "bob"}
+
+
+def stored_courses():
+    """Yield each course of each archive. Only those of the last release are quick cases."""
+    for course, (_, graders) in COURSES.items():
+        for grader in [] if course.startswith(SPECIAL) else graders:
+            yield pytest.param(course, grader, marks=[] if grader == "1.16.0" else pytest.mark.slow)
+
+
+def cells_in_summary(teacher):
+    """Return the cells of the labs that are filled in, by the lab's column and the student."""
+    header, *rows = teacher.table("summary.csv") if (teacher.out / "summary.csv").exists() else [[]]
+    labs = [column for column in header if column.startswith("lab")]
+    return {(lab, row[0]): cell for row in rows for lab in labs if (cell := row[header.index(lab)])}
+
+
+@pytest.mark.parametrize("course, grader", list(stored_courses()))
+def test_each_stored_course_goes_on_with_the_same_marks_and_no_new_hold(teacher, course, grader):
+    teacher.resume(course, grader)
+    expected = cells_in_summary(teacher) | {("lab1", "newcomer"): "100"}
+    if grader == FORMAT_2:  # It has written 0 for lab 2, which nobody had handed in.
+        expected = {(lab, name): cell for (lab, name), cell in expected.items() if lab == "lab1"}
+    if held := HELD_BEFORE.get(course.partition("/")[0]):
+        expected["lab1", held] = "held"
+    teacher.download("newcomer.zip", work("newcomer/"))
+    options = "--labs", 1, "--rubric", teacher.write("new.csv", RUBRIC), "--reset", "roster"
+    for _ in range(2):
+        teacher.grade("newcomer.zip", *options, status=2 if held else 0)
+        assert cells_in_summary(teacher) == expected
+
+
+CHANGES = {
+    "notes": ({"notes.txt": "Seen"}, False),
+    "stubs and a report": ({"lab_pb2.py": "", "lab_pb2_grpc.py": "", "report.html": ""}, False),
+    "a mended .proto": ({"lab.proto": "// mended"}, True),
+    "both": ({"lab.proto": "// mended", "notes.txt": "Seen"}, True),
+    "another .proto": ({"more.proto": ""}, True),
+}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.parametrize(
+    "course, grader", [("penalty_in_a_folder", "1.14.0"), ("proto_beside_a_readme", "1.16.0")]
+)
+def test_a_mended_proto_is_a_new_submission_and_a_teacher_s_file_is_none(
+    teacher, course, grader, change
+):
+    teacher.resume(course, grader)
+    files, is_new = CHANGES[change]
+    put(teacher.folder / "subs/ann/lab1", files)
+    teacher.grade("subs", status=2 if is_new else 0)
+    assert teacher.marks()["ann"] == ["held" if is_new else "70"]
 
 
 def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teacher):
@@ -36,19 +91,21 @@ def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teach
     "rows, points",
     [("a penalty", "70"), ("two penalties", "70"), ("points", "45"), ("a check", "70")],
 )
-def test_overrides_of_format_2_stay_without_their_file_and_count_once_with_it(
-    teacher, rows, points
+@pytest.mark.parametrize("is_given", [False, True])
+def test_overrides_of_format_2_count_once_with_their_file_or_without(
+    teacher, rows, points, is_given
 ):
     teacher.resume(f"overridden/{rows}", FORMAT_2)
     assert teacher.marks()["ann"][0] == points
-    overrides = "--overrides", teacher.folder / "mine.csv"
-    teacher.grade(teacher.download("late.zip", work("bob/")))
+    overrides = ["--overrides", teacher.folder / "mine.csv"] if is_given else []
+    said = teacher.grade(teacher.download("late.zip", work("bob/")), *overrides)
     assert teacher.marks()["ann"] == [points]
-    for options in ("--new-marks",), overrides:
-        teacher.grade("week1.zip", *options)
-        assert teacher.marks()["ann"] == [points]
-    teacher.write("mine.csv", OVERRIDES)
-    teacher.grade("week1.zip", *overrides)
+    teacher.grade("week1.zip", "--new-marks")
+    assert teacher.marks()["ann"] == [points]
+    teacher.write(
+        "out/overrides.csv" if "rows that count are now" in said else "mine.csv", OVERRIDES
+    )
+    teacher.grade("week1.zip")
     assert teacher.marks()["ann"] == ["100"]
 
 
@@ -73,7 +130,7 @@ def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
     teacher.resume("points_in_moodle", FORMAT_2)
     os.utime(teacher.download("again.zip", moodle("Ann_1"), moodle("Bob_2", 1, 60)))
     assert "Lab 1 is held" in teacher.grade("again.zip", status=2)
-    assert list(teacher.marks().values()) == [["40"], [""]]
+    assert list(teacher.marks().values()) == [["40"], ["held"]]
 
 
 @pytest.mark.slow

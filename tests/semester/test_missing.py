@@ -17,6 +17,7 @@ from labtools.semester.storage.journal import KEPT_STEPS
 from tests.semester.conftest import READING, Killed
 from tests.semester.test_removal import (
     CLASS,
+    OVERRIDES,
     WEEK1,
     WEEK2,
     ZED,
@@ -57,26 +58,33 @@ def follow_the_advice(said):
 
 
 @pytest.fixture
-def penalised(teacher):
-    """Zed has 53 points, after a penalty from a file that only OUT still has."""
+def graded(teacher):
+    """Zed has 60 points and no row in the overrides. Only OUT still has the class list."""
+    teacher.write("mine.csv", OVERRIDES)
     teacher.run(WEEK1)
     Path("class.csv").unlink()
-    Path("mine.csv").unlink()
     return teacher
 
 
 @pytest.mark.parametrize("slip", ["no-such-folder out", f"{WEEK2} --rubric no-such-file"])
-def test_a_run_that_stops_changes_nothing(penalised, slip):
+def test_a_run_that_stops_changes_nothing(graded, slip):
     with zed_is_away():
-        penalised.stopped(slip)
+        graded.stopped(slip)
 
 
-def test_a_run_that_is_interrupted_erases_nothing(penalised):
-    killing = mock.patch.object(penalised.machine, "run", side_effect=Killed)
+def test_a_row_for_a_missing_student_stops_the_run(teacher):
+    teacher.run(WEEK1)
+    Path("class.csv").unlink()
+    with zed_is_away():
+        assert "mine.csv, line 3" in teacher.stopped(WEEK2)
+
+
+def test_a_run_that_is_interrupted_erases_nothing(graded):
+    killing = mock.patch.object(graded.machine, "run", side_effect=Killed)
     with zed_is_away(), killing, pytest.raises(Killed):
-        penalised.run(WEEK2)
-    penalised.run(WEEK2)
-    assert penalised.marks()["zed"] == ["53", ""]
+        graded.run(WEEK2)
+    graded.run(WEEK2)
+    assert graded.marks()["zed"] == ["60", ""]
 
 
 @pytest.mark.slow
@@ -99,29 +107,29 @@ def test_a_run_that_its_deadline_has_cut_off_erases_nothing(appealed, is_regrade
     assert traces() == []
 
 
-def test_files_that_come_back_during_the_run_are_not_erased(penalised):
+def test_files_that_come_back_during_the_run_are_not_erased(graded):
     def run_while_zed_comes_back(*job, **hooks):
         with contextlib.suppress(FileNotFoundError):
             Path("aside/record/zed.json").replace("out/record/zed.json")
         return run(*job, **hooks)
 
-    run = penalised.machine.run
-    with zed_is_away(), mock.patch.object(penalised.machine, "run", run_while_zed_comes_back):
-        assert "erased" not in penalised.run(WEEK2)
+    run = graded.machine.run
+    with zed_is_away(), mock.patch.object(graded.machine, "run", run_while_zed_comes_back):
+        assert "erased" not in graded.run(WEEK2)
         Path("out/record/zed.json").replace("aside/record/zed.json")
-    penalised.run(WEEK2)
-    assert penalised.marks()["zed"] == ["53", ""]
+    graded.run(WEEK2)
+    assert graded.marks()["zed"] == ["60", ""]
 
 
-def test_a_no_grades_and_keeps_the_student_s_rows(penalised):
+def test_a_no_grades_and_keeps_the_student_s_rows(graded):
     with zed_is_away():
         for _ in range(2):
-            said = penalised.answer(WEEK2, "n\n")
+            said = graded.answer(WEEK2, "n\n")
             assert "Erase zed? [y/N]" in said and "To bring zed back" in said
-        assert penalised.marks() == {"Bob Roe": ["", ""], "ann": ["95", "100"]}
-        assert "To bring zed back" in penalised.section("review")
-    assert "[y/N]" not in penalised.answer(WEEK2, "")
-    assert ["Zed Quist", "zed@example.org", "53", ""] in penalised.table()
+        assert graded.marks() == {"Bob Roe": ["", ""], "ann": ["95", "100"]}
+        assert "To bring zed back" in graded.section("review")
+    assert "[y/N]" not in graded.answer(WEEK2, "")
+    assert ["Zed Quist", "zed@example.org", "60", ""] in graded.table()
 
 
 @pytest.mark.parametrize("replies", [["y\n"], ["n\n", "y\n"]], ids=["at once", "later"])
@@ -135,6 +143,7 @@ def test_a_yes_erases(appealed, replies):
 
 @pytest.mark.parametrize("command", [WEEK2, "week1 out"], ids=["class list", "download"])
 def test_a_student_whom_the_teacher_s_files_still_have_is_not_erased(appealed, command):
+    appealed.write("mine.csv", OVERRIDES)
     with zed_is_away():
         said = appealed.answer(command, "y\n")
         assert "[y/N]" not in said and "first take this run back" in said
@@ -147,7 +156,7 @@ def test_a_student_whom_the_teacher_s_files_still_have_is_not_erased(appealed, c
 def test_undo_keeps_the_record_of_a_student_who_was_deleted_by_mistake(teacher):
     teacher.run(WEEK1)
     before = Path("out/record/zed.json").read_bytes()
-    teacher.write("other.csv", Path("rubric.csv").read_text().replace("60", "70"))
+    teacher.write("other.csv", "lab,test,points\n1,start_is_acked,70\n1,file_is_saved,30\n")
     teacher.run("week1 out --rubric other.csv")
     shutil.rmtree("out/zed")
     Path("out/record/zed.json").unlink()

@@ -51,6 +51,7 @@ def test_the_last_roster_is_no_class_list_if_it_came_from_an_lms(teacher):
     teacher.resume("exported/Moodle", "1.14.0")
     teacher.download("second.zip", moodle("Ann Lee_21", 2))
     assert "roster: none" in teacher.run("second.zip out")
+    Path("roster.csv").touch()  # It is downloaded again.
     assert "roster: roster.csv (as before)" in teacher.run("week1.zip out")
 
 

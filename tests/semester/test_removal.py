@@ -51,6 +51,7 @@ def begin_course(teacher, monkeypatch):
 def appeal(teacher):
     teacher.run(WEEK1)
     put(Path("appeal-zed"), work("zed/"))
+    teacher.write("mine.csv", f"{Path('mine.csv').read_text()}zed@example.org,1,0,,2\n")
     teacher.run("appeal-zed out --labs 1")
     return teacher
 
@@ -109,7 +110,6 @@ def test_what_an_earlier_undo_has_set_aside_is_cut_too(appealed):
     appealed.run("--undo out")
     remove(appealed)
     Path("class.csv").unlink()
-    Path("mine.csv").unlink()
     appealed.run("late out")
     assert traces() == []
 
@@ -119,11 +119,11 @@ def test_copies_that_stand_in_keep_only_the_other_students(teacher, header):
     teacher.write("map.csv", f"{header}zed;1;.\nann;1;.\n".encode("utf-16"))
     teacher.run(f"{WEEK1} --map map.csv")
     remove(teacher)
-    for name in "class.csv", "mine.csv", "map.csv":
+    for name in "class.csv", "map.csv":
         Path(name).unlink()
     teacher.run(WEEK2)
     assert traces() == [] and teacher.marks()["ann"] == ["95", "100"]
-    assert (copy_of("class.csv"), copy_of("mine.csv")) == (CLASS, OVERRIDES)
+    assert copy_of("class.csv") == CLASS
     assert copy_of("map.csv") == "submission,lab,path\nann,1,.\n"
 
 

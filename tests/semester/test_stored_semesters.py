@@ -32,6 +32,7 @@ def teacher(teacher, monkeypatch, request):
     monkeypatch.chdir(teacher.folder)
     teacher.resume("semester", request.param)
     teacher.download("late.zip", canvas("cy_3", 40, 2, 40))
+    Path("class.csv").touch()  # It is a new export of Canvas.
     return teacher
 
 
@@ -57,12 +58,9 @@ def test_the_marks_and_overrides_stay_while_the_semester_goes_on(teacher):
 
 
 @each_grader_since("1.11.0")
-def test_the_upgrade_holds_no_mark(teacher, request):
-    # These graders already hold Canvas's marks in a run that is not given its export.
-    needs_roster = request.node.callspec.params["teacher"] in graders_since("1.16.0")
-    roster = ROSTER if needs_roster else ""
+def test_the_upgrade_holds_no_mark(teacher):
     for download in "week1.zip", "week2.zip", "appeal.zip":
-        assert "changed" not in teacher.run(f"{download} out {roster}")
+        assert "changed" not in teacher.run(f"{download} out")
         assert marks(teacher) == MARKS
 
 
@@ -135,7 +133,7 @@ def test_a_student_who_is_removed_at_the_upgrade_leaves_no_trace(teacher):
     Path("out/record/zed_4.json").unlink()
     for name in "class.csv", "mine.csv":
         *others, _ = Path(name).read_text().splitlines(keepends=True)
-        teacher.write(name, "".join(others))
+        teacher.export(name, "".join(others))
     teacher.run(LATE)
     assert traces() == []
     assert marks(teacher) == {"1": ["100", "100"], "2": ["90", "60"], "3": ["", "40"]}

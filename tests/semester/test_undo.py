@@ -43,7 +43,7 @@ def semester(out="out"):
     }
 
 
-def kills(teacher, command):
+def kills(teacher, command, status=0):
     """Yield after a command was killed at its first change to a file, at its second, and so on."""
     shutil.copytree("out", "start")
     for allowed in itertools.count():
@@ -55,7 +55,7 @@ def kills(teacher, command):
                 real = getattr(os, name)
                 stack.enter_context(mock.patch(f"os.{name}", wraps=real, side_effect=effects))
             stack.enter_context(contextlib.suppress(Killed))
-            teacher.run(command)
+            teacher.run(command, status)
             assert allowed > 20
             return
         yield
@@ -81,7 +81,8 @@ def test_the_teacher_s_own_files_stay_also_if_the_first_run_is_taken_back(week1)
     for name in own:
         week1.write(f"out/{name}", "mine")
     week1.run("--undo out")
-    assert semester() == {Path(name): b"mine" for name in own} | {Path("record/lock"): b""}
+    assert semester().keys() == set(map(Path, [*own[1:], "record/lock"]))
+    assert {Path("out", name).read_text() for name in own} == {"mine"}
     assert "no run that can be taken back" in week1.run("--undo out", status=2)
 
 
@@ -185,20 +186,17 @@ def test_a_journal_without_seals_is_taken_back_unless_a_run_came_after_it(teache
     teacher.stopped("--undo out --step 1")
 
 
-@pytest.mark.parametrize("between", [[], ["week1.zip out"]])
-def test_an_appeal_that_is_graded_again_gets_its_override_back(week1, between):
-    week1.run("late.zip out")
-    week1.decide("ann,1,,-2,A week late")
+def test_a_row_for_an_appeal_that_was_taken_back_stops_all_runs_but_the_appeal_s(week1):
+    week1.decide("ann,1,,-2,A week late,2")
     week1.run("late.zip out")
     week1.run("--undo out")
-    week1.run("--undo out --step 2")
-    for command in *between, "late.zip out", "late.zip out":
-        week1.run(command)
+    assert "grade that submission first" in week1.stopped("week1.zip out")
+    week1.run("late.zip out")
     assert week1.marks()["ann_1"][0] == "98"
 
 
 def test_an_override_of_the_first_submission_does_not_pass_to_that_appeal(week1):
     week1.decide("ann,1,,-2,A week late")
     week1.run("late.zip out", status=2)
-    week1.run("--undo out")
+    assert "ann_1: Lab 1: from held (submission 2) back to 60" in week1.run("--undo out")
     assert "ann_1: Lab 1 is held" in week1.run("late.zip out", status=2)

@@ -9,12 +9,13 @@ from labtools.common.words import listed, some
 from labtools.grading import reports
 from labtools.grading.marks import WHOLE_LAB, Override, possible_points
 from labtools.grading.submissions import Unusable
+from labtools.semester.commands.batch import say
 from labtools.semester.migrations import override_files
 from labtools.semester.migrations.migration import Migration
 from labtools.semester.overrides import applying, files, matching, naming
 from labtools.semester.overrides.advice import Advice
 from labtools.semester.overrides.applying import Rubrics
-from labtools.semester.overrides.files import Row
+from labtools.semester.overrides.files import Row, decision
 from labtools.semester.settings.resolver import Settings
 from labtools.semester.storage.copies import Copies, as_typed
 from labtools.semester.storage.record import Run, Semester
@@ -40,7 +41,7 @@ class Decisions:
             if not path.is_file():
                 raise Unusable(f"{path} is not a file, and each later run must read it again")
         if migration.has_older_rows:
-            self._plan = override_files.plan(semester, self._names, saved.overrides, given)
+            self._plan = override_files.plan(semester, self._names, settings.subs, given)
             self._remember(self._plan.kept)
             self._rows = self._plan.rows
         else:
@@ -66,10 +67,11 @@ class Decisions:
     def save(self, copies: Copies, run: Run) -> None:
         """Write OUT/overrides.csv if it is missing, or if an upgrade moves rows into it."""
         plan = self._plan
-        if plan and plan.new_content:
-            run.warnings.append(self._replace_own_file(plan, plan.new_content, copies))
+        if plan and (text := self._carry_out(plan, copies)):
+            say(text)  # A run that continues this one could not tell it.
+            run.warnings.append(text)
             self._rows = self._read()
-        elif not self._own_file.exists():  # The journal must not take the teacher's file back.
+        if not self._own_file.exists():  # The journal must not take the teacher's file back.
             reports.write(self._own_file, files.as_text([]), durable=True)
 
     def advice(self) -> Advice:
@@ -94,7 +96,8 @@ class Decisions:
         if missing and not self._settings.resets_overrides:
             raise Unusable(
                 f"your overrides in {listed(missing)} are missing. Put them back. Or, to grade "
-                "without those rows from now on, add --reset overrides"
+                "without those rows from now on, add --reset overrides; if a file has moved, also "
+                "give it as --overrides"
             )
         self._remember([path for path in self._saved.overrides if path.exists()])
 
@@ -114,20 +117,32 @@ class Decisions:
                 "saved their files: give --overrides FILE for each, or --reset overrides"
             )
 
-    def _replace_own_file(self, plan: override_files.Plan, content: str, copies: Copies) -> str:
-        """Keep a backup, and write the rows in force; return what the teacher must know."""
+    def _carry_out(self, plan: override_files.Plan, copies: Copies) -> str:
+        """Upgrade the files; return what the teacher must know, if anything."""
+        sentences = [self._replace_own_file(plan.new_content, copies)] if plan.new_content else []
+        if forgotten := [str(as_typed(path)) for path in plan.forgotten]:
+            sentences.append(
+                f"From now on, do not edit {listed(forgotten)}, and do not give that as --overrides"
+            )
+        if plan.left_out:  # Without comments, which a removed student must not leave in a page.
+            rows = (f"{row.place} ({decision(row.cells) or 'a comment'})" for row in plan.left_out)
+            sentences.append(f"These rows did not count, and are left out: {'; '.join(rows)}")
+        return ". ".join(sentences)
+
+    def _replace_own_file(self, content: str, copies: Copies) -> str:
+        """Keep a backup, and write the rows in force; return a sentence on that."""
         journal = self._semester.journal
         text = (
             "By today's rules, your files of overrides would not give the recorded marks. So the "
             f"rows that count are now in {self._own_file}"
         )
-        if self._own_file.exists():
+        # An interrupted run may have written it already.
+        is_written = reports.has_content(self._own_file, reports.encoded(content))
+        if self._own_file.exists() and not is_written:
             backup = copies.entry(self._own_file)
             copies.save(backup, journal)
             text += f", and that file's earlier content is in {as_typed(backup.copy)}"
         journal.store(self._own_file, content)
-        if forgotten := [str(as_typed(path)) for path in plan.forgotten]:
-            text += f". From now on, do not edit {listed(forgotten)}, or give it as --overrides"
         return text
 
 

@@ -8,12 +8,13 @@ from labtools.common.words import counted, local_time, typed
 from labtools.grading import reports
 from labtools.grading.commands import lab_folders
 from labtools.grading.submissions import Unusable
-from labtools.semester.migrations import saved_options
+from labtools.semester.migrations import exports, saved_options
 from labtools.semester.recorded_marks.sheets import most_by_lab
 from labtools.semester.removal import MissingStudents
 from labtools.semester.reports.student_reports import write_reports_of
 from labtools.semester.settings import lines
 from labtools.semester.storage import saved_settings
+from labtools.semester.storage.exported import Exported
 from labtools.semester.storage.journal import Journal, Step
 from labtools.semester.storage.later_runs import has_run_after
 from labtools.semester.storage.record import Account, Semester, locked, read_account
@@ -36,7 +37,7 @@ def undo(out: Path, number: int | None) -> int:
         changes = [line for path in records for line in _changes(discarded[path], path)]
         overrides = out / saved_settings.OVERRIDES
         kept = None
-        if overrides in discarded:  # The teacher may have edited it since.
+        if overrides in discarded and discarded[overrides].exists():  # It may have new rows.
             kept = semester.journal.keep_aside(discarded[overrides], Path(overrides.name))
     with Semester(out) as restored:
         _write_deleted_reports(restored, {path.stem for path in records})
@@ -54,7 +55,10 @@ def undo(out: Path, number: int | None) -> int:
             _say("removed the settings, so give all your options again")
     _say(f"the replaced files are in {semester.journal.undone}, until a run changes something")
     if kept:
-        _say(f"The upgrade had rewritten {overrides}. Its last version is in {kept}.")
+        _say(
+            f"The upgrade had rewritten {overrides}, which is now as before. If you have added "
+            f"rows since, they are in {kept}."
+        )
     else:
         _say("Your own files are unchanged, so the next run applies your overrides again.")
     if changes:
@@ -103,6 +107,10 @@ def _prepare(semester: Semester, step: Step) -> None:
             "first, where it was made, or correct the mistake by grading again"
         )
     MissingStudents(semester).set_aside(step)
+    if semester.has_older_records:  # The LMS may have got the grades that these are about to lose.
+        exported = Exported(semester)
+        exports.carry_over(semester, exported)
+        exported.save()
 
 
 def _absences(missing: MissingStudents) -> Iterator[str]:
@@ -131,7 +139,9 @@ def _marks(path: Path) -> dict[LabId, str]:
 
 def _mark(account: Account, lab: LabId) -> str:
     mark = account.mark(lab)
-    text = reports.number(mark.score) if mark.is_given else "no mark"
+    text = "held" if mark.is_held else "no mark"
+    if mark.is_given:
+        text = reports.number(mark.score)
     count = len(account.works_on(lab))
     return f"{text} (submission {count})" if count > 1 else text
 

@@ -17,5 +17,6 @@ exports        formats 13 to 15 have the exported grades in each student's recor
 These need the download, or the names in the roster:
 
 digests         up to format 14, the record identifies a submission's programs in other ways
-override_files  up to format 15, the record tells which rows count; older_rows reads that
+override_files  up to format 15, the record tells which rows count; older_rows reads that, and
+                older_files reads the teacher's files
 """

@@ -4,22 +4,33 @@ Formats 13 and 14 have another digest, and formats 3 to 12 have one of all files
 from a results.json has none. Only a download can supply it.
 """
 
+import hashlib
+import tempfile
+from collections.abc import Iterator
 from dataclasses import replace
+from itertools import combinations, islice
+from pathlib import Path
 
+from labtools.catalog import LabId
+from labtools.datatypes.files import work_files
+from labtools.grading import submissions
 from labtools.grading.submissions.submission import Receipt
+from labtools.semester.downloads import programs
 from labtools.semester.downloads.hand_ins import Files, HandIn, have_other_libraries
+from labtools.semester.downloads.sources import own_files
 from labtools.semester.storage.record import NOTHING, Work
+
+_MAX_TRIES = 10_000  # enough for 13 files that are no programs, or for any 3 of 30
 
 
 def fill_in(hand_ins: list[HandIn]) -> None:
     """Give each such submission the digests of the same files in a download."""
     for hand_in in sorted(hand_ins, key=_latest_first):
         for lab in hand_in.labs:
-            files = hand_in.of(lab)
             for account, receipt in hand_in.members_in(lab):
                 works = account.works_on(lab)
                 for work in works:
-                    _recognise(work, work is works[-1], hand_in.upload, files, receipt)
+                    _recognise(work, work is works[-1], hand_in, receipt)
 
 
 def _latest_first(hand_in: HandIn) -> tuple[float, float]:
@@ -27,7 +38,9 @@ def _latest_first(hand_in: HandIn) -> tuple[float, float]:
     return -receipt.serial, -receipt.date
 
 
-def _recognise(work: Work, counts: bool, upload: str, files: Files, receipt: Receipt) -> None:
+def _recognise(work: Work, counts: bool, hand_in: HandIn, receipt: Receipt) -> None:
+    upload = hand_in.upload
+    files = hand_in.of(work.lab)
     # accounts.py has cut these down to the part with which today's digest begins.
     work.passed_over = [
         files.programs if files.programs.startswith(digest) else digest
@@ -35,7 +48,8 @@ def _recognise(work: Work, counts: bool, upload: str, files: Files, receipt: Rec
     ]
     if work.programs:
         return
-    if is_same(work, upload, files, receipt) or (counts and _may_be_same(work, files, receipt)):
+    is_known = is_same(work, upload, files, receipt) and not _has_other_inputs(work, hand_in)
+    if is_known or (counts and _may_be_same(work, files, receipt)):
         if not work.upload:  # It has only the date of its results.json.
             work.receipt = replace(work.receipt, date=receipt.date, place=receipt.place)
         work.upload = upload if counts else work.upload or upload
@@ -44,22 +58,71 @@ def _recognise(work: Work, counts: bool, upload: str, files: Files, receipt: Rec
 
 
 def is_same(work: Work, upload: str, files: Files, receipt: Receipt) -> bool:
-    """Tell whether the record shows that a submission has these files."""
+    """Tell whether the record shows that a submission has these sources."""
     if have_other_libraries(work.digest, files.digest):
         return False
     if work.upload and work.upload == upload:
         return True
-    recorded = work.digest.partition("+")[0]
-    if recorded and recorded in (files.digest.partition("+")[0], files.bare_digest):
-        return True
-    if recorded and files.bare_digest:  # The change may be in a .proto, which `sources` lacks.
-        return False
     if work.sources:
         return work.sources == files.sources
+    if work.digest and _of_files(work.digest) == _of_files(files.digest):
+        return True
     if not work.upload and work.receipt.serial and receipt.serial:
         return work.receipt.serial == receipt.serial
     # The seed is a hash of the programs, unless the teacher has given one.
     return files.seed is not None and work.result.seed == files.seed
+
+
+def _of_files(digest: str) -> str:
+    """Return the part of a lab's digest that does not depend on its packages."""
+    return digest.partition("+")[0]
+
+
+def _has_other_inputs(work: Work, hand_in: HandIn) -> bool:
+    """Tell whether a .proto, a build file or data may have changed, which `sources` lacks.
+
+    The record has only one digest of all files. If the folder gives that digest without some files
+    that are no programs, then only these are new.
+    """
+    recorded = _of_files(work.digest)
+    files = hand_in.of(work.lab)
+    if not files.digest or work.upload == hand_in.upload:
+        return False
+    if recorded in ("", _of_files(files.digest)):
+        return False
+    entries, of_programs = _files_in(hand_in, work.lab)
+    if of_programs <= files.sources.keys():
+        return False
+    others = [name for name in entries if name not in of_programs]
+    for added in islice(_subsets(others), _MAX_TRIES):
+        before = "".join(ascii(entry) for entry in entries.items() if entry[0] not in added)
+        if hashlib.sha256(before.encode()).hexdigest() == recorded:
+            return False
+    return True
+
+
+def _files_in(hand_in: HandIn, lab: LabId) -> tuple[dict[str, str], set[str]]:
+    """Return the digest of each file of a lab by its name, and the names of its programs."""
+    with tempfile.TemporaryDirectory(prefix="unpacked-") as scratch:
+        top = submissions.unpack(hand_in.submission.path, Path(scratch)).folder.resolve()
+        mapped = {own: path for own, path in hand_in.mapped.items() if (top / path).is_dir()}
+        by_lab = submissions.find(top, mapped)
+        found = by_lab[lab]
+        homes = {(found.folder / script).parent for script in found.scripts.values()}
+        other_labs = {other.folder for other in by_lab.values()} - homes
+        paths = work_files(found.folder)
+        names = {path: path.relative_to(found.folder).as_posix() for path in paths}
+        code, build_files = programs.files_of(found, own_files(found.folder, other_labs))
+        entries = {name: submissions.digest(path) for path, name in names.items()}
+        return entries, {names[path] for path in names.keys() & (code | build_files)}
+
+
+def _subsets(names: list[str]) -> Iterator[set[str]]:
+    """Yield all ways to choose among some names: first all or none, then all but one or one."""
+    for count in range(len(names) // 2 + 1):
+        for chosen in map(set, combinations(names, count)):
+            yield chosen
+            yield set(names) - chosen
 
 
 def _may_be_same(work: Work, files: Files, receipt: Receipt) -> bool:

@@ -5,9 +5,9 @@ Formats up to 12 have only the history of marks, which gradebook/cells.py reads 
 
 import json
 from collections.abc import Iterator
-from pathlib import Path
 
-from labtools.catalog import slug
+from labtools.catalog import LabId, slug
+from labtools.grading import reports
 from labtools.semester.inputs.exports import CANVAS, MOODLE
 from labtools.semester.storage.basis import hashed
 from labtools.semester.storage.exported import Exported, Sent, moodle_cell
@@ -16,43 +16,47 @@ from labtools.semester.storage.record import Account, Semester
 
 
 def carry_over(semester: Semester, exported: Exported) -> None:
-    undone = _read_undone(semester)
+    """Add the grades that the records have."""
     for account in semester:
-        for cell, grade, date in *account.older_grades, *_undone_of(account, semester, undone):
+        for cell, grade, date in account.older_grades:
             exported.add(_todays_name(cell, account), Sent(date, grade, account.name))
         account.older_grades = []
 
 
-def remove_unused_files(semester: Semester) -> None:
-    """Delete what --undo has kept in format 15. The journal would keep a removed student's part."""
-    for name in "exports", "ties":
-        _in_journal(semester, name).unlink(missing_ok=True)
+def carry_over_undone(semester: Semester) -> None:
+    """Save the grades of the runs that format 15 has taken back.
 
-
-def _in_journal(semester: Semester, name: str) -> Path:
-    return semester.folder / "undo" / name
-
-
-def _read_undone(semester: Semester) -> dict[str, list[tuple[float, float]]]:
-    """Return the grades and dates of runs that were taken back, by a hash of student and cell."""
+    It has kept them by a hash of student and cell. So a grade has to wait until a download brings
+    back the student, the lab or Moodle's id that was taken back with it.
+    """
+    journal = semester.folder / "undo"
+    (journal / "ties").unlink(missing_ok=True)
+    path = journal / "exports"
     try:
-        stored = json.loads(_in_journal(semester, "exports").read_bytes())
+        waiting = json.loads(path.read_bytes())
     except FileNotFoundError, ValueError:  # Without it, those grades look like a tutor's.
-        return {}
-    return {key: [(one["grade"], date_of(one)) for one in grades] for key, grades in stored.items()}
-
-
-def _undone_of(
-    account: Account, semester: Semester, undone: dict[str, list[tuple[float, float]]]
-) -> Iterator[tuple[str, float, float]]:
-    if not undone:
         return
+    exported = Exported(semester)
+    labs = semester.labs
+    for account in semester:
+        for cell, key in _keys_of(account, labs):
+            for grade in waiting.pop(key, []):
+                sent = Sent(date_of(grade), grade["grade"], account.name)
+                exported.add(_todays_name(cell, account), sent)
+    exported.save()
+    if waiting:
+        reports.write(path, json.dumps(waiting), durable=True)
+    else:
+        path.unlink()
+
+
+def _keys_of(account: Account, labs: list[LabId]) -> Iterator[tuple[str, str]]:
+    """Yield each cell that a student may have had, with its hash."""
     student = account.student
-    cells = [f"{lms} {slug(lab)}".strip() for lab in semester.labs for lms in ("", CANVAS)]
+    cells = [f"{lms} {slug(lab)}".strip() for lab in labs for lms in ("", CANVAS)]
     cells += map(moodle_cell, {student.id, *account.aliases})
     for cell in cells:
-        key = hashed(student.name, "" if account.lms == MOODLE else student.id, cell)
-        yield from ((cell, grade, date) for grade, date in undone.get(key, []))
+        yield cell, hashed(student.name, "" if account.lms == MOODLE else student.id, cell)
 
 
 def _todays_name(cell: str, account: Account) -> str:

@@ -53,10 +53,12 @@ class Migration:
 
     def finish(self) -> None:
         """Call it once the run has saved the settings, and before it saves the record."""
-        if not self._semester.has_older_records:
-            return
-        self._exported.save()
-        exports.remove_unused_files(self._semester)
+        if self._semester.has_older_records:
+            self._exported.save()
+            self._remove_unused_files()
+        exports.carry_over_undone(self._semester)
+
+    def _remove_unused_files(self) -> None:
         out = self._semester.out
         self._semester.journal.remove(out / saved_options.COLUMNS)
         for lab in self._semester.labs:  # These have unscaled marks, which Canvas must not get.

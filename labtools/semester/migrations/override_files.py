@@ -5,20 +5,21 @@ what counts of them is written into OUT/overrides.csv.
 """
 
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading.marks import Mark
-from labtools.grading.submissions import Unusable, tables
-from labtools.semester.migrations.older_rows import InForce, in_force, path_of, said
+from labtools.grading.submissions import Unusable
+from labtools.semester.migrations.older_files import OlderFiles
+from labtools.semester.migrations.older_rows import InForce, Placed, in_force, match_as_before, said
 from labtools.semester.overrides import applying, files, matching
 from labtools.semester.overrides.files import Row
 from labtools.semester.overrides.matching import Match, Matches
 from labtools.semester.overrides.naming import Names
-from labtools.semester.storage.copies import as_typed
-from labtools.semester.storage.record import Account, Semester, Work
+from labtools.semester.storage.record import Account, Semester
 from labtools.semester.storage.saved_settings import OVERRIDES
 
 _Key = tuple[Account, LabId]
@@ -29,82 +30,63 @@ class Plan:
     kept: list[Path]  # the files that later runs read, perhaps with OUT/overrides.csv
     forgotten: list[Path]
     rows: list[Row]  # of all files that later runs read
+    left_out: list[Row]  # They have not counted, and no later run reads them.
     new_content: str | None  # of OUT/overrides.csv
 
 
-def plan(semester: Semester, names: Names, remembered: list[Path], given: list[Path]) -> Plan:
+def plan(semester: Semester, names: Names, subs: Path, given: list[Path]) -> Plan:
     """Return what becomes of the files; raise Unusable if that would change a mark.
 
     Args:
-        remembered: by the settings. given: as --overrides in this run.
+        given: as --overrides in this run, which grades `subs`.
     """
-    own_file = (semester.out / OVERRIDES).resolve()
-    read_again = {path.resolve() for path in given or (own_file, *remembered) if path.exists()}
-    known = [own_file, *_recorded_files(semester), *remembered, *given]
-    paths = [path for path in dict.fromkeys(map(Path.resolve, known)) if path.exists()]
-    by_file = _read(semester, names, paths, read_again)
-    matches = matching.match(semester, chain(*by_file.values()), names)
+    older = OlderFiles(semester, names, subs, given)
+    before = match_as_before(semester, chain(*older.rows.values()), names)
     keys = [(account, lab) for account in semester for lab in account.current]
-    wanted = {
-        key: in_force(*key, matches.get(key, []), semester.out, read_again)
-        for key in dict.fromkeys([*keys, *matches])
-    }
-    moved = {key for key in wanted if not _is_given_by(wanted[key], matches.get(key, []))}
-    if not moved and (own_file in by_file or not own_file.exists()):
-        result = Plan(list(by_file), [], list(chain(*by_file.values())), None)
-    else:
-        forgotten = _spread(moved, {own_file}, matches)
-        kept = [path for path in by_file if path not in forgotten]
-        new = [row for key in wanted if key in moved for row in _rows(key, wanted[key], names)]
-        rows = [*new, *(row for path in kept for row in by_file[path])]
-        result = Plan(kept, [], rows, files.as_text(new))
-    result.forgotten = [path for path in paths if path not in (*result.kept, own_file)]
-    _compare_marks(wanted, matching.match(semester, result.rows, names))
-    return result
+    wanted = {key: in_force(*key, before.get(key, []), older) for key in (*keys, *before)}
 
+    usable = {path: rows for path, rows in older.rows.items() if path not in older.unusable}
+    today = matching.match(semester, chain(*usable.values()), names)
+    moved = {key for key in wanted if not _is_given_by(wanted[key], today.get(key, []))}
+    must_rewrite = bool(moved) or older.own in older.unusable
+    replaced = _spread(moved, {older.own}, today) if must_rewrite else set()
+    kept = [path for path in usable if path not in replaced]
+    new = [row for key in wanted if key in moved for row in _rows(key, wanted[key], names)]
+    rows = [*new, *(row for path in kept for row in usable[path])]
+    _compare_marks(wanted, matching.match(semester, rows, names))
 
-def _recorded_files(semester: Semester) -> list[Path]:
-    recorded = (work.older_rows for account in semester for work in account.works)
-    files = {file for rows in filter(None, recorded) for file, _ in rows.in_force}
-    return sorted(path_of(file, semester.out) for file in files if file is not None)
-
-
-def _read(
-    semester: Semester, names: Names, paths: list[Path], read_again: set[Path]
-) -> dict[Path, list[Row]]:
-    """Return the rows of each file. One of an earlier week may no longer fit the class."""
-    by_file = {}
-    for path in paths:
-        try:
-            rows = list(files.read(as_typed(path)))
-            matching.match(semester, rows, names)
-            by_file[path] = rows
-        except Unusable:
-            if path in read_again:
-                raise
-    return by_file
+    carried = set(_carried(wanted, before))
+    dropped = [path for path in older.rows if path not in kept]
+    left_out = [row for path in dropped for row in older.rows[path] if row not in carried]
+    forgotten = [path for path in dropped if path not in (older.own, older.stand_in)]
+    content = files.as_text(new) if must_rewrite else None
+    return Plan(kept, forgotten, rows, left_out + older.unfit_rows, content)
 
 
 def _is_given_by(wanted: InForce, matches: list[Match]) -> bool:
     """Tell whether the files have just the rows in force of a student's lab, by today's rules."""
     if len({found.row.file for found in matches}) > 1:
         return False
-    lapsed = []
     if last := wanted.last:
-        lapsed = [found for found in matches if _is_before(found.work, last)]
-        of_last = [found for found in matches if found.work is last]
-        if bool(matching.unsettled(lapsed + of_last, last)) != bool(wanted.holding):
+        recorded = [found for found in matches if found.work is last or wanted.is_lapsed(found)]
+        holding = [(found.work, found.cells) for found in matching.unsettled(recorded, last)]
+        if _counted(holding) != _counted(wanted.holding):
             return False
-    counting = [(found.work, found.cells) for found in matches if found not in lapsed]
+    counting = [(found.work, found.cells) for found in matches if not wanted.is_lapsed(found)]
     return _counted(counting) == _counted(wanted.rows)
 
 
-def _is_before(work: Work | None, last: Work) -> bool:
-    return bool(work and work.older_rows) and work is not last
+def _counted(rows: list[Placed]) -> Counter[object]:
+    return Counter((work, frozenset(said(cells).items())) for work, cells in rows)
 
 
-def _counted(rows: list[tuple[Work | None, tables.Row]]) -> Counter[tuple[Work | None, str]]:
-    return Counter((work, repr(sorted(said(cells).items()))) for work, cells in rows)
+def _carried(wanted: dict[_Key, InForce], matches: Matches) -> Iterator[Row]:
+    """Yield the rows that count for some student, at least in part."""
+    for key, own in matches.items():
+        counting = [cells for _, cells in (*wanted[key].holding, *wanted[key].rows)]
+        for found in own:
+            if any(said(cells).items() <= said(found.cells).items() for cells in counting):
+                yield found.row
 
 
 def _spread(moved: set[_Key], paths: set[Path], matches: Matches) -> set[Path]:
@@ -122,16 +104,17 @@ def _spread(moved: set[_Key], paths: set[Path], matches: Matches) -> set[Path]:
 
 
 def _rows(key: _Key, wanted: InForce, names: Names) -> list[Row]:
-    """Return a student's rows. Those that hold the mark get no `work`, and so hold it still."""
+    """Return a student's rows. The earliest that hold the mark get no `work`, to hold it still."""
     account, lab = key
     works = account.works_on(lab)
-    numbered = [
-        cells | {"work": str(works.index(work) + 1)} if work else cells
-        for work, cells in wanted.rows
-    ]
+    earliest = next((work for work in works if work in dict(wanted.holding)), None)
     word = names.word_for(account.name, lab)
     place = f"a row for lab {label(lab)} of {account.name}"
-    return [Row(Path(OVERRIDES), place, word, lab, cells) for cells in (*wanted.holding, *numbered)]
+    rows = []
+    for work, cells in *wanted.holding, *wanted.rows:
+        number = {"work": str(works.index(work) + 1)} if work and work is not earliest else {}
+        rows.append(Row(Path(OVERRIDES), place, word, lab, cells | number))
+    return rows
 
 
 def _compare_marks(wanted: dict[_Key, InForce], matches: Matches) -> None:

@@ -1,7 +1,6 @@
 """The steps for a student's file in the record. Format 3 is the first that has one."""
 
 import re
-from itertools import chain
 
 from labtools.datatypes.editions import release_order
 from labtools.datatypes.results import NOT_FOUND, LabResult, from_json
@@ -97,8 +96,10 @@ def _to_format_15(account: Stored) -> None:
 def _gather_rows(work: Stored) -> None:
     by_file = work.get("rows_by_file", {})
     in_force = [(_file_of(row, by_file), row) for row in work["rows"]]
-    every_row = chain(*by_file.values(), *work.get("replaced_rows", {}).values())
-    overruled = [row for row in every_row if row not in work["rows"]]
+    overruled = []  # Each of these names its file in a cell.
+    for file, rows in *by_file.items(), *work.get("replaced_rows", {}).items():
+        if file != _FROM_A_REPORT:
+            overruled += [row | {"file": file} for row in rows if (file, row) not in in_force]
     holding = work.get("unsettled_rows", [])
     work["older_rows"] = {"in_force": in_force, "overruled": overruled, "holding": holding}
     work["awaits_decision"] = bool(holding)
