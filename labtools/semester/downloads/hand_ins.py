@@ -3,7 +3,6 @@
 import hashlib
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -54,8 +53,8 @@ class Files:
     has_rival: bool = False  # another folder would fit as well
     is_begun: bool = False  # It is a starter, but its first milestone is done.
     programs: str = ""  # their digest; see programs.py
-    # If the programs have more files than `sources`, such as a .proto: `digest` of only all these.
-    bare_digest: str = ""
+    by_name: dict[str, str] = field(default_factory=dict)  # the digest of each file
+    of_programs: set[str] = field(default_factory=set)  # the names of those that `programs` has
 
 
 @dataclass
@@ -336,7 +335,7 @@ def _scan(hand_in: HandIn, labs: list[LabId]) -> None:
 
 
 def _read(found: Found, lab_folders: list[Path]) -> Files:
-    entries = {}
+    by_name = {}
     is_built = bool(known.get(found.lab).lab.build)
     for path in work_files(found.folder):
         # No check gets a compiled file, so it does not make a submission new.
@@ -348,27 +347,27 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
         # A file manager writes these when the teacher only looks into a folder.
         is_litter = path.name in LITTER or path.name.startswith((".DS_Store", "._"))
         if not (is_archive or is_litter):
-            entries[path] = ascii((name, submissions.digest(path)))
+            by_name[name] = submissions.digest(path)
     own_paths = own_files(found.folder, set(lab_folders) - _homes(found))
     sources = _sources(found, own_paths)
     libraries = _of_libraries(found)
     code, build_files = programs.files_of(found, own_paths)
-    of_programs = [path for path in entries if path in code or path in build_files]
-    has_more = len(of_programs) > len(sources)
     return Files(
         content=STARTER if starters.is_starter(found, sources) else PROGRAMS,
-        digest=_digest(entries.values()) + libraries,
+        digest=digest_of(by_name) + libraries,
         sources=sources,
         seed=seed_of(found),
         has_rival=bool(found.others),
         is_begun=starters.has_only_copied_lab_6(sources),
         programs=programs.digest(found, code, build_files) + libraries,
-        bare_digest=_digest(map(entries.__getitem__, of_programs)) if has_more else "",
+        by_name=by_name,
+        of_programs={path.relative_to(found.folder).as_posix() for path in code | build_files},
     )
 
 
-def _digest(entries: Iterable[str]) -> str:
-    return hashlib.sha256("".join(entries).encode()).hexdigest()
+def digest_of(by_name: dict[str, str]) -> str:
+    """Return one digest for those of several files."""
+    return hashlib.sha256("".join(map(ascii, by_name.items())).encode()).hexdigest()
 
 
 def _homes(found: Found) -> set[Path]:

@@ -131,6 +131,6 @@ class Cell:
                 continue
             points[entry.lab] = entry.points
             most[entry.lab] = entry.most
-            if entry.has_gone_out:
+            if entry.has_gone_out or entry.date in grades:  # Labs of one date add up.
                 grades[entry.date] = self._scaled(sum(points.values()), sum(most.values()))
         return [Sent(date, grade, account.name) for date, grade in grades.items()]

@@ -4,20 +4,12 @@ Formats 13 and 14 have another digest, and formats 3 to 12 have one of all files
 from a results.json has none. Only a download can supply it.
 """
 
-import hashlib
-import tempfile
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import combinations, islice
-from pathlib import Path
 
-from labtools.catalog import LabId
-from labtools.datatypes.files import work_files
-from labtools.grading import submissions
 from labtools.grading.submissions.submission import Receipt
-from labtools.semester.downloads import programs
-from labtools.semester.downloads.hand_ins import Files, HandIn, have_other_libraries
-from labtools.semester.downloads.sources import own_files
+from labtools.semester.downloads.hand_ins import Files, HandIn, digest_of, have_other_libraries
 from labtools.semester.storage.record import NOTHING, Work
 
 _MAX_TRIES = 10_000  # enough for 13 files that are no programs, or for any 3 of 30
@@ -90,31 +82,14 @@ def _has_other_inputs(work: Work, hand_in: HandIn) -> bool:
         return False
     if recorded in ("", _of_files(files.digest)):
         return False
-    entries, of_programs = _files_in(hand_in, work.lab)
-    if of_programs <= files.sources.keys():
+    if files.of_programs <= files.sources.keys():
         return False
-    others = [name for name in entries if name not in of_programs]
+    others = [name for name in files.by_name if name not in files.of_programs]
     for added in islice(_subsets(others), _MAX_TRIES):
-        before = "".join(ascii(entry) for entry in entries.items() if entry[0] not in added)
-        if hashlib.sha256(before.encode()).hexdigest() == recorded:
+        before = {name: digest for name, digest in files.by_name.items() if name not in added}
+        if digest_of(before) == recorded:
             return False
     return True
-
-
-def _files_in(hand_in: HandIn, lab: LabId) -> tuple[dict[str, str], set[str]]:
-    """Return the digest of each file of a lab by its name, and the names of its programs."""
-    with tempfile.TemporaryDirectory(prefix="unpacked-") as scratch:
-        top = submissions.unpack(hand_in.submission.path, Path(scratch)).folder.resolve()
-        mapped = {own: path for own, path in hand_in.mapped.items() if (top / path).is_dir()}
-        by_lab = submissions.find(top, mapped)
-        found = by_lab[lab]
-        homes = {(found.folder / script).parent for script in found.scripts.values()}
-        other_labs = {other.folder for other in by_lab.values()} - homes
-        paths = work_files(found.folder)
-        names = {path: path.relative_to(found.folder).as_posix() for path in paths}
-        code, build_files = programs.files_of(found, own_files(found.folder, other_labs))
-        entries = {name: submissions.digest(path) for path, name in names.items()}
-        return entries, {names[path] for path in names.keys() & (code | build_files)}
 
 
 def _subsets(names: list[str]) -> Iterator[set[str]]:

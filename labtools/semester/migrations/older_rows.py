@@ -210,9 +210,8 @@ def _is_copy(old: _Recorded, found: Match) -> bool:
 
 
 def _is_in_place(old: _Recorded, found: Match) -> bool:
-    return old.file == found.row.file.resolve() and old.cells.get("work") == found.row.cells.get(
-        "work"
-    )
+    has_same_number = old.cells.get("work") == found.row.cells.get("work")
+    return has_same_number and old.file == found.row.file.resolve()
 
 
 def _decide_alike(cells: tables.Row, others: tables.Row) -> bool:
