@@ -39,9 +39,9 @@ class OlderFiles:
         self.read_again = [path.resolve() for path in given or usual if path.exists()]
         known = [self.own, *self._recorded(), *remembered, *self.read_again]
         # If that file is gone, only its copy has the rows for late work.
-        is_gone = last and not remembered[0].exists()
-        self.stand_in = self.path_of(last["copy"]) if is_gone else None
-        if self.stand_in:
+        self.stand_in = None
+        if last and not remembered[0].exists():
+            self.stand_in = self.path_of(last["copy"])
             known.append(self.stand_in)
             self.unusable.add(self.stand_in)
         for path in filter(Path.is_file, dict.fromkeys(known)):
