@@ -48,12 +48,12 @@ class Override:
         """Return the same decisions, with each share as the points that it is in this rubric."""
         points = dict(self.points)
         for subject in self.shares:
-            points[subject] = _part(points[subject], possible_points(tests, subject))
-        adjust = rounded(self.adjust + _part(self.adjust_share, possible_points(tests)))
+            points[subject] = share_of(points[subject], possible_points(tests, subject))
+        adjust = rounded(self.adjust + share_of(self.adjust_share, possible_points(tests)))
         return replace(self, points=points, adjust=adjust, shares=[], adjust_share=0)
 
 
-def _part(percent: float, most: float) -> float:
+def share_of(percent: float, most: float) -> float:
     return most if percent == 100 else round(percent * most / 100, 2)
 
 

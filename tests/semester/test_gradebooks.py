@@ -339,7 +339,7 @@ def test_an_override_for_one_member_of_a_team_says_so(teacher):
     teacher.download("week1.zip", metadata, work("submission_7/"))
     teacher.decide("A,1,,-5")
     said = teacher.grade("week1.zip")
-    assert "(A 95, B 100)" in said and "write submission_7 for all" in said
+    assert "(A 95, B 100)" in said and "for all, write submission_7" in said
     teacher.decide("submission_7,1,,-5")
     assert "for all" not in teacher.grade("week1.zip")
     assert teacher.marks() == {"A": ["95"], "B": ["95"]}

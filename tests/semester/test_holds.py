@@ -73,6 +73,13 @@ def test_points_for_each_check_do_not_hide_a_missing_file_of_a_new_submission(te
     assert "is held: missing file: utils.py" in teacher.grade("week1.zip", status=2)
 
 
+def test_a_row_with_a_line_break_is_named_by_all_its_lines(teacher):
+    teacher.decide('ann,1,,-10,"Late,\nvery"')
+    teacher.grade(teacher.download("week1.zip", work("ann/", 1, 60)))
+    said = teacher.grade(teacher.download("appeal.zip", work("ann/")), status=2)
+    assert "overrides.csv, lines 2 to 3 by:" in said
+
+
 def test_a_penalty_takes_no_entry_off_the_review(teacher):
     teacher.decide("ann,1,,-10,Late")
     teacher.grade(teacher.download("week1.zip", work("ann/", 1, 0)))

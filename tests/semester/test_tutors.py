@@ -248,6 +248,15 @@ def test_the_row_that_keeps_such_a_grade_allows_for_a_penalty_that_waits(teacher
     assert lms.grades(teacher) == ["6", "20"]
 
 
+def test_no_bonus_is_left_of_the_printed_rows_once_a_penalty_is_deleted(teacher, lms, grade):
+    teacher.decide(*[f"{lms.ann_in_overrides},1,,-10%,Late"] * 2)
+    paste(grade("15", status=2), "To keep 15")
+    header, kept, _ = Path("out/overrides.csv").read_text().splitlines()
+    teacher.write("out/overrides.csv", f"{header}\n{kept}")
+    grade("15")
+    assert ["75"] in teacher.marks().values()
+
+
 def test_a_mark_that_was_never_exported_is_not_taken_for_ours(teacher, lms, grade):
     teacher.grade("week1.zip")
     teacher.download("week1.zip", lms.ann_again)

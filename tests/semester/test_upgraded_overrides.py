@@ -43,7 +43,7 @@ def test_the_rows_in_force_get_their_submission_and_a_lapsed_one_is_left_out(tea
     teacher.resume(f"appeals/{file}", "1.16.0")
     said = teacher.run("late.zip out", status=2)
     assert "left out: " in said and ".csv, line 2 (points 0)\n" in said
-    assert ("do not edit mine.csv" in said) == (file == "mine")
+    assert ("No run reads mine.csv" in said) == (file == "mine")
     rows = ["ann 1 -10 Late 2", "cy 1 -5 Late", "di 1 -7 Late 1", "di 2 -3 Late 1"]
     assert rows_in_out(teacher) == rows
     for download in "week1.zip", "appeal.zip":
@@ -104,7 +104,7 @@ def test_an_edit_since_the_last_run_counts_as_it_would_have(teacher, old, new, m
 def test_a_forgotten_file_that_is_given_again_stops_the_run(teacher):
     teacher.resume("appeals/mine", "1.16.0")
     teacher.run("late.zip out --overrides mine.csv", status=2)
-    assert "leave out the --overrides" in teacher.stopped("late.zip out --overrides mine.csv")
+    assert "leave out its --overrides" in teacher.stopped("late.zip out --overrides mine.csv")
 
 
 def test_a_rubric_with_other_points_has_to_wait_until_the_rows_are_rewritten(teacher):
@@ -126,7 +126,7 @@ def test_weekly_files_become_one_also_if_some_are_gone(teacher, gone):
 @pytest.mark.parametrize("file", ["1.csv", "2.csv"])
 def test_either_of_them_may_be_given_for_the_upgrade(teacher, file):
     teacher.resume("weekly_files", "1.16.0")
-    assert "do not edit 1.csv and 2.csv" in teacher.run(f"week1.zip out --overrides {file}")
+    assert "No run reads 1.csv and 2.csv" in teacher.run(f"week1.zip out --overrides {file}")
     assert lab_1(teacher) == WEEKLY
 
 

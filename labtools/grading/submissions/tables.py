@@ -80,10 +80,13 @@ def read_table(
         is_header = cells == first if first else cells[0].lower() == required[0]
         if in_title or is_header:
             continue
-        place = f"{path}, line {number}"
+        begin = number - "".join(cells).count("\n")  # A cell may have line breaks.
+        where = f"line {number}" if begin == number else f"lines {begin} to {number}"
+        place = f"{path}, {where}"
         with located(place):
             if first and any(cells[len(header) :]):
-                raise ValueError("it has more cells than the header: quote cells that have a comma")
+                advice = "quote cells that have a comma, and give each row a line of its own"
+                raise ValueError(f"it has more cells than the header: {advice}")
             yield place, filled(dict(zip(header, cells, strict=False)), required)
 
 

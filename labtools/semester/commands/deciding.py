@@ -122,7 +122,7 @@ class Decisions:
         sentences = [self._replace_own_file(plan.new_content, copies)] if plan.new_content else []
         if forgotten := [str(as_typed(path)) for path in plan.forgotten]:
             sentences.append(
-                f"From now on, do not edit {listed(forgotten)}, and do not give that as --overrides"
+                f"No run reads {listed(forgotten)} any more, so leave out that --overrides"
             )
         if plan.left_out:  # Without comments, which a removed student must not leave in a page.
             rows = (f"{row.place} ({decision(row.cells) or 'a comment'})" for row in plan.left_out)

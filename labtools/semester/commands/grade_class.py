@@ -122,7 +122,7 @@ def _tell_settings(
     """Print what is in force, and give the reports what the teacher must know about it."""
     for line in lines.of_run(resolver, settings, run.due):
         say(f"  {line}")
-    if not any(semester.out.glob("*")):
+    if all(path.name == saved_settings.OVERRIDES for path in semester.out.glob("*")):
         say(f"  {semester.out} is a new folder, so no earlier option applies")
     elif not (semester.out / saved_settings.FILE).exists():
         examples = "such as --task-edition or --with"  # The record does not always show them.

@@ -85,7 +85,7 @@ def _split_groups(semester: Semester, due: list[LabId]) -> Iterator[str]:
             marks = ", ".join(f"{account.name} {number(mark.points)}" for account, mark in members)
             yield (
                 f"Lab {label(lab)}: an override that names a member of a group moves only that "
-                f"member ({marks}): write {group} for all"
+                f"member ({marks}). If it is meant for all, write {group} in its place"
             )
 
 

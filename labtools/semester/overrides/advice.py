@@ -8,13 +8,17 @@ from itertools import groupby
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading.marks import WHOLE_LAB, Override, rounded
+from labtools.grading.marks import WHOLE_LAB, Override, rounded, share_of
 from labtools.grading.submissions import tables
 from labtools.semester.overrides.files import Layout, Row
 from labtools.semester.overrides.matching import Match, Matches
 from labtools.semester.overrides.naming import Names
 from labtools.semester.overrides.rows import apply_row, as_cell
 from labtools.semester.storage.record import Account
+
+# The comments of adjustments that the teacher would not expect.
+_FOR_GROUP = "Makes up for the group's row"
+_BONUS = "Above the possible points"
 
 
 @dataclass(frozen=True)
@@ -58,21 +62,28 @@ class Advice:
         if work and self.has_points_of_group(account, lab):
             override = work.mark().override
             difference = points - override.points[WHOLE_LAB] - override.adjust
-            return [self.new_row(account, lab, {"adjust": as_cell(difference)})]
-        given = {"points": as_cell(min(points, most))}
-        edits = [
-            Edit(replace(found.row, cells=found.cells | given), is_new=False)
-            for found in self._with_points(account, lab)
-        ]
-        cells = {} if edits else dict(given)
-        # The rows with `adjust` stay, so this one cancels them.
-        earlier = work.mark().override.adjust if work else self._waiting_adjust(account, lab, most)
-        if adjust := rounded(max(0, points - most) - earlier):
-            cells["adjust"] = as_cell(adjust)
-        return [*edits, self.new_row(account, lab, cells)] if cells else edits
+            cells = {"adjust": as_cell(difference), "comment": _FOR_GROUP}
+            return [self.new_row(account, lab, cells)]
+        rows = [found for found in self._of_latest(account, lab) if _changes_total(found)]
+        shared = [found for found in rows if self.students_of(found.row) != {account}]
+        own = [found.row for found in rows if found not in shared]
+        # The student's own adjustments become 0, which keeps their comments.
+        replaced = [_with_adjust_0(row) for row in own]
+        for_lab = [row for row in replaced if "test" not in row.cells]
+        with_points = [row for row in for_lab if "points" in row.cells] or for_lab[:1]
+        cells = {"points": as_cell(min(points, most))}
+        for row in with_points:
+            row.cells.update(cells)
+        edits = [Edit(row, is_new=False) for row in replaced]
+        if not with_points:
+            edits.append(self.new_row(account, lab, cells))
+        if rest := rounded(max(0, points - most) - _adjustment(shared, most)):
+            comment = _FOR_GROUP if shared else _BONUS
+            edits.append(self.new_row(account, lab, {"adjust": as_cell(rest), "comment": comment}))
+        return edits
 
     def has_points_of_group(self, account: Account, lab: LabId) -> bool:
-        rows = (found.row for found in self._with_points(account, lab))
+        rows = (found.row for found in self._of_latest(account, lab) if _gives_points(found))
         return any(self.students_of(row) != {account} for row in rows)
 
     def way(self, purpose: str, edits: list[Edit]) -> str:
@@ -87,23 +98,37 @@ class Advice:
             steps.append("\n    ".join([action, *lines]))
         return f"  {purpose}, " + "\n  and ".join(steps)
 
-    def _waiting_adjust(self, account: Account, lab: LabId, most: float) -> float:
-        """Return what the rows will add to points for a lab that was not handed in."""
-        override = Override()
-        for found in self.matches.get((account, lab), []):
-            apply_row({"adjust": found.cells.get("adjust", "0")}, override, lab, [])
-        return override.adjust + round(override.adjust_share * most / 100, 2)
-
-    def _with_points(self, account: Account, lab: LabId) -> list[Match]:
-        """Return the rows that give a student's latest submission points for the whole lab."""
+    def _of_latest(self, account: Account, lab: LabId) -> list[Match]:
+        """Return the rows for a student's latest submission, or those that wait for the first."""
         latest = account.current.get(lab)
-        own = [found for found in self.matches.get((account, lab), []) if found.work is latest]
-        return [found for found in own if "points" in found.cells and "test" not in found.cells]
+        return [found for found in self.matches.get((account, lab), []) if found.work is latest]
 
     def _layout(self, file: Path) -> Layout:
         if file not in self._layouts:
             self._layouts[file] = Layout(file)
         return self._layouts[file]
+
+
+def _gives_points(found: Match) -> bool:
+    """Tell whether a row has points for the whole lab."""
+    return "points" in found.cells and "test" not in found.cells
+
+
+def _changes_total(found: Match) -> bool:
+    return _gives_points(found) or "adjust" in found.cells
+
+
+def _with_adjust_0(row: Row) -> Row:
+    cells = {column: "0" if column == "adjust" else cell for column, cell in row.cells.items()}
+    return replace(row, cells=cells)
+
+
+def _adjustment(matches: list[Match], most: float) -> float:
+    """Return the points that some rows add to a lab that is worth `most`."""
+    override = Override()
+    for found in matches:
+        apply_row({"adjust": found.cells["adjust"]}, override, found.row.lab, [])
+    return override.adjust + share_of(override.adjust_share, most)
 
 
 def _action(edit: Edit) -> str:

@@ -87,8 +87,9 @@ def _require_one_file(matches: Matches) -> None:
             lines.append(f"{account.name}, lab {label(lab)}: {first.row.place} and {places[0]}")
     if lines:
         text = (
-            "two files have rows for the same student's lab. Move the rows that you mean into one "
-            "of them, or leave out the --overrides that you have added:"
+            "two files have rows for the same student's lab. If an upgrade or you have copied a "
+            "file's rows into the other, leave out its --overrides. Otherwise keep each row that "
+            "you mean once, and all in one of the files:"
         )
         raise Unusable("\n  ".join([text, *lines]))
 

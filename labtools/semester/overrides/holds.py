@@ -44,7 +44,7 @@ def of_mark(account: Account, lab: LabId, advice: Advice, run: Run) -> Hold | No
     elif work.rival:
         cause = f"both {work.rival} and {work.receipt.name} are this student's"
         steps = grade_again("Take one of them out of the download, and then")
-    elif causes := _why_not_judged(mark):
+    elif causes := why_not_judged(mark):
         cause = f"not all checks were judged: {'; '.join(causes)}"
         row = advice.new_row(account, lab, {"points": as_cell(mark.lab.score)})
         own_points = advice.way("To decide yourself, with your own number under `points`", [row])
@@ -56,7 +56,7 @@ def of_mark(account: Account, lab: LabId, advice: Advice, run: Run) -> Hold | No
     return Hold(f"Lab {label(lab)} is held: {cause}", steps)
 
 
-def _why_not_judged(mark: Mark) -> list[str]:
+def why_not_judged(mark: Mark) -> list[str]:
     lab = mark.lab
     undecided = (result for result in lab.results if result.test.test not in mark.override.points)
     unjudged = (result for result in undecided if result.status == "unjudged")

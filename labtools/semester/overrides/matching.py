@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from labtools.catalog import LabId, label
+from labtools.common.words import counted
 from labtools.grading.submissions import tables
 from labtools.semester.overrides.files import Row, decision
 from labtools.semester.overrides.naming import Names, group_of
@@ -68,18 +69,19 @@ def _of_row(semester: Semester, row: Row, names: Names) -> Iterator[tuple[Accoun
     count = len(all_works)
     if 0 < count < number:
         raise ValueError(
-            f"'work' takes 1 to {count} for lab {label(row.lab)} here, not {number}: correct it, "
-            "or grade that submission first"
+            f"'work' is {number}, but {row.word} has {counted(count, 'submission')} of lab "
+            f"{label(row.lab)}: grade that submission first. If you have taken it back, take this "
+            "row out too"
         )
     for account, works in candidates.items():
         if not works:
             yield account, Match(row, row.cells, None, 0)
             continue
-        counted = [*_before_joining(works, all_works), *works]
-        if number > len(counted):
+        numbered = [*_before_joining(works, all_works), *works]
+        if number > len(numbered):
             continue  # This member had left the group by then.
-        work = counted[number - 1]
-        reaches_latest = len(counted) == count and works[-1] is account.current[row.lab]
+        work = numbered[number - 1]
+        reaches_latest = len(numbered) == count and works[-1] is account.current[row.lab]
         yield account, Match(row, row.cells, work, count if reaches_latest else 0)
         if "command" in row.cells and work.receipt.group and not group:
             yield from _for_teammates(semester, row, work)

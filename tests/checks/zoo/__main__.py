@@ -23,6 +23,7 @@ from labtools.grading.engine import grade, tries
 from labtools.grading.marks import Sheet
 from labtools.grading.reports.words import status
 from labtools.grading.runner.machine import Machine
+from labtools.semester.overrides.holds import why_not_judged
 from labtools.semester.reports.review import needs_review
 from tests.checks.zoo import specimens
 from tests.checks.zoo.specimens import Specimen
@@ -32,7 +33,8 @@ from tests.checks.zoo.spinners import spinning
 def notices(lab: LabResult) -> list[str]:
     """Return what the teacher's list "Needs review" says of a lab."""
     sheet = Sheet.of(submissions.Submission("specimen", Path()), [lab])
-    return [reason.text for _, reasons in needs_review([sheet]) for reason in reasons]
+    doubts = [reason.text for _, reasons in needs_review([sheet]) for reason in reasons]
+    return [*why_not_judged(sheet.marks[lab.lab]), *doubts]
 
 
 def is_unnoticed(lab: LabResult) -> bool:

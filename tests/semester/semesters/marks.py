@@ -169,7 +169,7 @@ class Student:
         """Return the words with which this student's rows stop a run, if they do."""
         own = self.own(rows)
         if any(0 < len(self.counted_by(row)) < row.number for row in own):
-            return "'work' takes 1 to"
+            return "'work' is"
         if len({row.file for row in own}) > 1:
             return "two files have rows"
         latest = self.works[-1] if self.works else None
