@@ -19,6 +19,7 @@ from labtools.semester.overrides.rows import apply_row, as_cell, as_shares
 from labtools.semester.storage.record import Account, Run, Work
 
 _ACCEPT = {"adjust": "0"}
+_FREE = "If it costs nothing, or if Canvas's late policy or Moodle's grade penalties apply"
 
 
 class Hold(NamedTuple):
@@ -171,5 +172,5 @@ def of_lateness(account: Account, lab: LabId, advice: Advice) -> Hold | None:
     # A comment would also settle a resemblance. In a held mark, this row may accept a missing file.
     if not mark.is_held:
         accepted = advice.new_row(account, lab, _ACCEPT)
-        ways.append(advice.way("If it costs nothing, or your LMS takes the points", [accepted]))
+        ways.append(advice.way(_FREE, [accepted]))
     return Hold(f"Lab {label(lab)} was handed in late", "\n".join(ways))
