@@ -1,5 +1,6 @@
 """Grading on a Dask cluster, whose scheduler and worker run on the loopback."""
 
+import json
 import sys
 from pathlib import Path
 
@@ -73,4 +74,6 @@ def test_two_runs_wait_for_a_worker_and_keep_namesakes_apart(spread, subs, rubri
             run.expect_err("the scheduler has no worker", 60)
         start("dask", "worker", address, "--nthreads", 2, "--no-nanny", *local)
         assert [run.wait(120) for run in runs] == [0, 2]  # the second ann lacks a package
-    assert [scores(Path(f"{path}-out")) for path in classes] == [{"ann": 25}, {"ann": 20}]
+    assert [scores(Path(f"{path}-out")) for path in classes] == [{"ann": 25}, {"ann": None}]
+    held = json.loads((tmp_path / "others-out/ann/results.json").read_bytes())
+    assert sum(test["score"] for test in held["tests"]) == 20
