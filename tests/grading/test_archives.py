@@ -53,10 +53,10 @@ def test_what_cannot_be_read_is_named_and_not_judged(tmp_path):
     result = python("labtools", "grade", subs, out, "--labs", "1")
     assert result.returncode == 2
     assert "not graded, no folder or archive: mia_server.py\n" in result.stderr
-    assert "not judged, see the reports: dora, gil\n" in result.stderr
+    assert "dora: Lab 1 is held" in result.stderr and "gil: Lab 1 is held" in result.stderr
     assert (out / "summary.csv").read_text().splitlines()[1:] == [
-        "dora,0,0,100,lab1",
-        "gil,0,0,100,lab1",
+        "dora,held,held,100,lab1",
+        "gil,held,held,100,lab1",
     ]
     assert "dora.rar cannot be unpacked" in (out / "dora" / "report.md").read_text()
 

@@ -138,6 +138,6 @@ def test_deep_folders_leave_only_their_submission_unjudged(tmp_path, nest):
     subs = put(tmp_path / "subs", {"ann/notes.zip": zipped({"a.txt": ""}), "bob/notes.txt": ""})
     nest(subs / "ann" / "data")
     result = python("labtools", "grade", subs, tmp_path / "out", "--labs", "1")
-    assert "not judged, see the reports: ann\n" in result.stderr
+    assert "ann: Lab 1 is held" in result.stderr and "bob: Lab 1 is held" not in result.stderr
     assert TOO_MANY in (tmp_path / "out" / "ann" / "report.md").read_text()
     assert (tmp_path / "out" / "bob" / "report.md").exists()

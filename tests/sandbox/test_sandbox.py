@@ -278,7 +278,7 @@ def test_a_program_that_needs_tmp_is_not_judged_under_landlock(site, before):
     (site / "labtools/checks/lab01/__init__.py").write_text(checks)
     lab1(site / "subs/eve", f"open('/tmp/{uuid.uuid4()}', 'w'); print('ready')")
     ran = python("labtools", *ARGUMENTS, before=before, cwd=site)
-    assert ran.returncode == 2 and "eve is not judged" in ran.stderr
+    assert ran.returncode == 2 and "eve is held" in ran.stderr
     assert ".py uses /tmp" in (site / "out/eve/report.html").read_text()
 
 

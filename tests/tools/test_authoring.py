@@ -190,18 +190,18 @@ def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "body, points, reason",
+    "body, score, reason",
     [
-        ("history.of(Datagram)", 20, "passed, but no run had a record for this invariant: blind"),
-        ("return NothingToJudge()", 0, "no run had anything to judge by this rule: blind"),
+        ("history.of(Datagram)", 100, "passed, but no run had a record for this invariant: blind"),
+        ("return NothingToJudge()", None, "no run had anything to judge by this rule: blind"),
     ],
 )
-def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body, points, reason):
+def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body, score, reason):
     add_to_the_checks(counter, f"def blind(history):\n    {body}\n")
     change(counter / "checks.py", "points=20, ", "points=20, invariants=[blind], ")
     solved(counter, tmp_path / "subs/ann")
     labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter, "--no-sandbox")
-    assert json.loads((tmp_path / "out/ann/results.json").read_text())["score"] == 80 + points
+    assert json.loads((tmp_path / "out/ann/results.json").read_text())["score"] == score
     assert reason in (tmp_path / "out/index.html").read_text("utf-8")
 
 
