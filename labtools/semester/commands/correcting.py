@@ -35,7 +35,8 @@ def correct_marks(
     rubrics = Rubrics(of_run, {}, {}, of_class)
 
     def correct(work: Work, tests: list[Test], today: Basis) -> None:
-        if RUBRIC in work.basis and (has_new_rubric or not _is_older(work)):
+        # An upgrade may change our own rubric and our checks, and must change no mark.
+        if RUBRIC in work.basis and (has_new_rubric or not basis.is_of_another_grader(work.basis)):
             rubrics.changes[work] = work.tests, tests
             _correct(work, tests, today)
 
@@ -86,13 +87,8 @@ def _still_hidden(tests: list[Test], works: list[Work]) -> list[Test]:
     return [replace(test, visibility=hidden.get(test.test, test.visibility)) for test in tests]
 
 
-def _is_older(work: Work) -> bool:
-    """An upgrade may change our own rubric and our checks, and must change no mark."""
-    return KEPT in work.basis or basis.edition_of(work.basis) != basis.edition()
-
-
 def _correct(work: Work, tests: list[Test], today: Basis) -> None:
-    is_older = _is_older(work)
+    is_older = basis.is_of_another_grader(work.basis)
     has_same_rules = basis.waives_same_rules(work.basis, today)
     work.needs_run = work.has_new_command or not (has_same_rules or is_older)
     if has_same_rules:

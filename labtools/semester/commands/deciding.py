@@ -15,7 +15,7 @@ from labtools.semester.migrations.migration import Migration
 from labtools.semester.overrides import applying, files, matching, naming
 from labtools.semester.overrides.advice import Advice
 from labtools.semester.overrides.applying import Rubrics
-from labtools.semester.overrides.files import Row, decision
+from labtools.semester.overrides.files import Row
 from labtools.semester.settings.resolver import Settings
 from labtools.semester.storage.copies import Copies, as_typed
 from labtools.semester.storage.record import Run, Semester
@@ -124,8 +124,8 @@ class Decisions:
             sentences.append(
                 f"No run reads {listed(forgotten)} any more, so leave out that --overrides"
             )
-        if plan.left_out:  # Without comments, which a removed student must not leave in a page.
-            rows = (f"{row.place} ({decision(row.cells) or 'a comment'})" for row in plan.left_out)
+        if plan.left_out:
+            rows = (files.in_brief(row, row.cells) for row in plan.left_out)
             sentences.append(f"These rows did not count, and are left out: {'; '.join(rows)}")
         return ". ".join(sentences)
 

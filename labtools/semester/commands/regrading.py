@@ -24,7 +24,7 @@ def commands(settings: Settings, run: Run, works: list[Work]) -> list[str]:
         checks = basis.checks(lab, settings.options)
         outdated = [work for work in works if work.checks != checks or basis.KEPT in work.basis]
     else:  # This run's options may be those of another week.
-        outdated = list(filter(_is_of_another_grader, works)) or works
+        outdated = [work for work in works if basis.is_of_another_grader(work.basis)] or works
     return to_run(settings, run, outdated, "--new-marks")
 
 
@@ -39,10 +39,6 @@ def to_run(settings: Settings, run: Run, works: list[Work], *options: str) -> li
     for work in works:
         downloads.add(str(settings.subs) if work in in_this_run else _download_of(work, searched))
     return [_command(settings, run, lab, download, *options) for download in sorted(downloads)]
-
-
-def _is_of_another_grader(work: Work) -> bool:
-    return basis.KEPT in work.basis or basis.edition_of(work.basis) != basis.edition()
 
 
 def _download_of(work: Work, searched: Path | None) -> str:

@@ -17,7 +17,7 @@ from labtools.grading.submissions import Unusable, tables
 from labtools.semester.migrations.older_files import OlderFiles
 from labtools.semester.migrations.recovered_rows import override_of
 from labtools.semester.overrides import matching
-from labtools.semester.overrides.files import Row, decision
+from labtools.semester.overrides.files import Row, decision, without_work
 from labtools.semester.overrides.matching import Match, Matches
 from labtools.semester.overrides.naming import Names, group_of
 from labtools.semester.overrides.rows import as_cell
@@ -107,7 +107,7 @@ def in_force(account: Account, lab: LabId, matches: list[Match], files: OlderFil
             cells = _with_comment_of(twin, old.counting) if twin else old.counting
             result.rows.append((last, cells))
         elif old.holds and not (twin and _has_new_number(twin, old)):
-            result.holding.append((old.work, _without_work(old.counting)))
+            result.holding.append((old.work, without_work(old.counting)))
     counting = [cells for _, cells in result.rows]
     for found in _new_rows(fresh, twins):
         beside = [said(other.row.cells) for other in fresh if other.row.file == found.row.file]
@@ -153,7 +153,7 @@ def _may_join(new: Match, elsewhere: list[tables.Row], last: Work, account: Acco
 
 def said(cells: tables.Row) -> dict[str, object]:
     """Return a row without `work`, in a form that stays equal if Excel reformats a number."""
-    values: dict[str, object] = dict(_without_work(cells))
+    values: dict[str, object] = dict(without_work(cells))
     for column in cells.keys() & {"points", "adjust"}:
         with contextlib.suppress(ValueError):  # It is reported when the row is applied.
             values[column] = tables.parse_number(cells[column], column)
@@ -235,10 +235,6 @@ def _was_read(old: _Recorded, fresh: list[Match], files: OlderFiles) -> bool:
     if old.file is None:  # It may have come from any file.
         return any(decision(found.cells) for found in fresh)
     return old.file in files.read_again
-
-
-def _without_work(cells: tables.Row) -> tables.Row:
-    return {column: cell for column, cell in cells.items() if column != "work"}
 
 
 def _without_copies(matches: list[Match]) -> list[Match]:

@@ -10,7 +10,7 @@ from pathlib import Path
 from labtools.catalog import LabId
 from labtools.grading.marks import WHOLE_LAB, Override, rounded, share_of
 from labtools.grading.submissions import tables
-from labtools.semester.overrides.files import Layout, Row
+from labtools.semester.overrides.files import Layout, Row, without_work
 from labtools.semester.overrides.matching import Match, Matches
 from labtools.semester.overrides.naming import Names
 from labtools.semester.overrides.rows import apply_row, as_cell
@@ -48,7 +48,7 @@ class Advice:
         own = self.matches.get((account, lab))
         file = own[0].row.file if own else self._default_file
         count = len(account.works_on(lab))
-        cells = {column: cell for column, cell in cells.items() if column != "work"}
+        cells = without_work(cells)
         if count > 1:
             cells["work"] = str(count)
         return Edit(Row(file, "", self._names.word_for(account.name, lab), lab, cells), is_new=True)

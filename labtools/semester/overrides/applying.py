@@ -12,7 +12,7 @@ from labtools.grading.submissions.submission import Receipt
 from labtools.semester.inputs.exports import MOODLE
 from labtools.semester.overrides import matching
 from labtools.semester.overrides.advice import Advice, Edit
-from labtools.semester.overrides.files import Row, decision
+from labtools.semester.overrides.files import Row, decision, in_brief
 from labtools.semester.overrides.matching import Match, Matches
 from labtools.semester.overrides.naming import Names
 from labtools.semester.overrides.rows import apply_row, as_shares
@@ -151,8 +151,8 @@ def waiting(matches: Matches) -> Iterator[str]:
         if lab not in account.current:
             for found in own:
                 yield (
-                    f"{_in_brief(found)} changes nothing so far, since {account.name} has not "
-                    f"handed in lab {label(lab)}"
+                    f"{in_brief(found.row, found.cells)} changes nothing so far, since "
+                    f"{account.name} has not handed in lab {label(lab)}"
                 )
 
 
@@ -170,11 +170,6 @@ def without_effect(matches: Matches, due: list[LabId]) -> Iterator[str]:
             is_for_first = "work" not in found.cells and found.work is not account.current[lab]
             if is_for_first and not decision(found.cells):
                 yield (
-                    f"{start}: {_in_brief(found)} is for the first submission, and not for "
-                    f"submission {count}: fill in `work`"
+                    f"{start}: {in_brief(found.row, found.cells)} is for the first submission, "
+                    f"and not for submission {count}: fill in `work`"
                 )
-
-
-def _in_brief(found: Match) -> str:
-    """Name a row without its comment, which a removed student must not leave in a page."""
-    return f"{found.row.place} ({decision(found.cells) or 'a comment'})"

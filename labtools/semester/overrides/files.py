@@ -41,6 +41,15 @@ def decision(cells: tables.Row) -> str:
     return ", ".join(f"{column} {cells[column]}" for column in DECIDING if column in cells)
 
 
+def in_brief(row: Row, cells: tables.Row) -> str:
+    """Name a row without its comment, which a removed student must not leave in a page."""
+    return f"{row.place} ({decision(cells) or 'a comment'})"
+
+
+def without_work(cells: tables.Row) -> tables.Row:
+    return {column: cell for column, cell in cells.items() if column != "work"}
+
+
 def as_text(rows: Iterable[Row]) -> str:
     """Return the content of a file with all columns."""
     columns = [*REQUIRED, *OPTIONAL]

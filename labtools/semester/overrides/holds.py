@@ -13,7 +13,7 @@ from labtools.grading.submissions import tables
 from labtools.grading.submissions.packages import installable
 from labtools.semester.overrides import matching
 from labtools.semester.overrides.advice import Advice, Edit
-from labtools.semester.overrides.files import decision
+from labtools.semester.overrides.files import in_brief
 from labtools.semester.overrides.matching import Match
 from labtools.semester.overrides.rows import apply_row, as_cell, as_shares
 from labtools.semester.storage.record import Account, Run, Work
@@ -100,11 +100,11 @@ def _earlier_decisions(account: Account, latest: Work, advice: Advice) -> Hold:
         if_so += numbered
         if found in carried:
             if_so.append(advice.new_row(account, lab, carried[found]))
-    if not any(found.work is latest and decision(found.cells) for found in own):
+    if not matching.is_decided(own, latest):
         members = sorted(team, key=lambda member: member.name)
         if_not += [advice.new_row(member, lab, _ACCEPT) for member in members]
 
-    rows = " and ".join(f"{found.row.place} ({decision(found.cells)})" for found in last_decisions)
+    rows = " and ".join(in_brief(found.row, found.cells) for found in last_decisions)
     mark = Mark(latest.result, latest.override)
     state = lacks(mark) or f"the checks give it {counted(latest.result.score, 'point')}"
     cause = f"your decision in {rows} is for an earlier submission than the latest"
@@ -125,7 +125,7 @@ def _also_released(lab: LabId, advice: Advice, unsettled: list[Match]) -> set[Ac
     for member in {member for row in rows for member in advice.students_of(row)}:
         own = advice.matches[member, lab]
         latest = member.current.get(lab)
-        if latest and any(found.work is latest and decision(found.cells) for found in own):
+        if latest and matching.is_decided(own, latest):
             held_by = {found.row for found in matching.unsettled(own, latest)}
             if held_by & rows:
                 released.add(member)

@@ -50,10 +50,13 @@ def number_in(row: Row) -> int:
 
 def unsettled(matches: list[Match], latest: Work) -> list[Match]:
     """Return the decisions on earlier submissions that hold the mark of the latest."""
-    decisions = [found for found in matches if decision(found.cells)]
-    earlier = [found for found in decisions if found.work is not latest]
-    has_own_decision = len(earlier) < len(decisions)
+    earlier = [found for found in matches if decision(found.cells) and found.work is not latest]
+    has_own_decision = is_decided(matches, latest)
     return [found for found in earlier if not (has_own_decision and "work" in found.cells)]
+
+
+def is_decided(matches: list[Match], work: Work) -> bool:
+    return any(found.work is work and decision(found.cells) for found in matches)
 
 
 def _of_row(semester: Semester, row: Row, names: Names) -> Iterator[tuple[Account, Match]]:

@@ -123,10 +123,6 @@ def _doubts(mark: Mark) -> list[str]:
     return [*doubts, *_doubts_about_verdicts(lab), *lab.notes]
 
 
-def _no_file(files: Iterable[str]) -> str:
-    return f"missing file: {', '.join(dict.fromkeys(files))}"
-
-
 def _large_losses(mark: Mark, files: dict[str, str], modules: set[str]) -> Iterator[str]:
     """Yield what has cost a lab all or many points, given the files and modules that it lacks."""
     lab = mark.lab
@@ -144,7 +140,7 @@ def _large_losses(mark: Mark, files: dict[str, str], modules: set[str]) -> Itera
     if shared and not (has_nothing or modules or files):
         yield shared
     if files:
-        yield _no_file(files.values())
+        yield f"missing file: {', '.join(dict.fromkeys(files.values()))}"
 
 
 def _doubts_about_points(mark: Mark) -> Iterator[str]:

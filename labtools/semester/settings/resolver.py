@@ -13,7 +13,7 @@ from labtools.datatypes.results import Test
 from labtools.grading.commands import cli
 from labtools.grading.engine.options import Options
 from labtools.grading.loader import known
-from labtools.grading.marks import rounded
+from labtools.grading.marks import possible_points
 from labtools.grading.submissions import Unusable, rubrics
 from labtools.grading.submissions.folders import LABS
 from labtools.semester.downloads.hand_ins import HandIn
@@ -122,24 +122,23 @@ class Resolver:
             return
         for key, download in self.saved.downloads.items():
             own = download.options.get(lab)
-            if not own or "rubric" in own.lost or not (key == self._key or lab in self._of_class):
+            if not own or not (key == self._key or lab in self._of_class):
                 continue
-            with contextlib.suppress(Unusable):  # A run on that download says what is wrong.
-                options = cli.options_of([lab], self.rubrics.read(own.rubric), own.task_edition)
-                if options.tests(lab):
-                    yield key, options
+            options = self._saved_options(lab, own)
+            if options.tests(lab):
+                yield key, options
 
     def rubric_of_class(self, lab: LabId) -> list[Test]:
         """Return a lab's checks for its class; none if this run cannot read them."""
         of_class = rule.class_of(self._semester, self.saved, lab)
-        return self._checks(lab, of_class.options[lab]) if of_class else []
+        return self._saved_options(lab, of_class.options[lab]).tests(lab) if of_class else []
 
     def replaced_rubric(self, lab: LabId) -> list[Test]:
         """Return the checks that a lab's class has had, if this run gives it others."""
         of_class = rule.class_of(self._semester, self.saved, lab)
         before = self._class_before.get(lab)
         is_replaced = of_class and before and before.rubric != of_class.options[lab].rubric
-        return self._checks(lab, before) if before and is_replaced else []
+        return self._saved_options(lab, before).tests(lab) if before and is_replaced else []
 
     def try_new_packages(self) -> None:
         """Raise Unusable if new packages cannot be installed, so that no typo is remembered."""
@@ -181,7 +180,7 @@ class Resolver:
         before = download.options.copy()
         for lab in due:
             options = settings.by_lab[lab]
-            options.points = rounded(sum(row.points for row in settings.options.tests(lab)))
+            options.points = possible_points(settings.options.tests(lab))
             download.options[lab] = options
             if lab in self._of_class:
                 rule.pass_on(saved, lab, download, before[lab], settings.given)
@@ -203,12 +202,13 @@ class Resolver:
                 return choice
         return rule.with_rubric(choice, corrected)
 
-    def _checks(self, lab: LabId, options: LabOptions) -> list[Test]:
+    def _saved_options(self, lab: LabId, options: LabOptions) -> Options:
+        """Return a download's options for the engine; without checks if this run lacks them."""
         if "rubric" not in options.lost and lab in LABS:
             with contextlib.suppress(Unusable):  # A run on that download says what is wrong.
                 rubric = self.rubrics.read(options.rubric)
-                return cli.options_of([lab], rubric, options.task_edition).tests(lab)
-        return []
+                return cli.options_of([lab], rubric, options.task_edition)
+        return Options([lab], [])
 
     def _engine_options(self, wanted: list[LabId]) -> Options:
         options = Options(wanted, [], hurried=bool(self.request.deadline))

@@ -87,6 +87,11 @@ def edition_of(recorded: Basis) -> str:
     return recorded.get(GRADER, "").rpartition("/")[0]
 
 
+def is_of_another_grader(recorded: Basis) -> bool:
+    """Tell whether a result comes from other checks than this release has."""
+    return KEPT in recorded or edition_of(recorded) != edition()
+
+
 def _own_checks(lab: LabId) -> list[tuple[str, str]]:
     """Return the digests of a teacher's lab, without the files that no check reads."""
     folder = known.get(lab).folder
