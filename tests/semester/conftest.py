@@ -124,7 +124,7 @@ class Teacher:
         return said
 
     def resume(self, course, grader):
-        """Take over the files and the OUT of a course in released/courses.py."""
+        """Take over the files and the OUT of a course in released/courses/."""
         unpack_course(course, grader, self.folder)
         self._days = itertools.count(20_050)  # after those on which that course has saved files
 

@@ -7,7 +7,8 @@ import shlex
 import pytest
 
 from tests.grading.samples import contents, put
-from tests.semester.released.courses import COURSES, OVERRIDES
+from tests.semester.released.courses import COURSES
+from tests.semester.released.courses.registry import OVERRIDES
 from tests.semester.works import RUBRIC, canvas, moodle, work
 
 FORMAT_1 = "1.0.1"

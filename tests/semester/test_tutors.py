@@ -7,6 +7,7 @@ import pytest
 
 from tests.semester.conftest import offered
 from tests.semester.test_gradebooks import feedback, with_grades, worksheet
+from tests.semester.test_holds import follow
 from tests.semester.works import FOR_RESITS, RUBRIC, canvas, moodle, work
 
 CANVAS = "Student,ID,Section,Lab 1 (71)\nPoints Possible,,,20\nAnn,1,A,{}\nBob,2,A,{}\n"
@@ -42,20 +43,6 @@ class Canvas:
         by_student = {line.split(",")[0]: line.split(",")[3] for line in before}
         by_student.update((row[0], row[3]) for row in teacher.table()[2:])
         return list(by_student.values())
-
-
-def paste(said, purpose):
-    """Edit the overrides as the way that begins with these words says."""
-    way = re.search(rf"(?m)^  {purpose}, (.*\n(?:(?:    |  and ).*\n)*)", said)[1]
-    for step in way.split("\n  and "):
-        action, *rows = map(str.strip, step.strip().splitlines())
-        named = re.fullmatch(r"(?:add to|replace|give) (.*\.csv)(?:, line (\d+))?.*:", action)
-        lines = Path(named[1]).read_text("utf-8-sig").splitlines()
-        if action.startswith("add"):
-            lines += rows
-        else:
-            [lines[int(named[2] or 1) - 1]] = rows
-        Path(named[1]).write_text("\n".join(lines), "utf-8")
 
 
 @pytest.fixture
@@ -135,7 +122,7 @@ def test_the_printed_rows_give_either_grade_after_a_penalty(
 ):
     grade()
     teacher.decide(f"{lms.ann_in_overrides},{row}")
-    paste(grade("17.33", status=2), f"To take {ours}" if takes_ours else "To keep 17.33")
+    follow(grade("17.33", status=2), f"To take {ours}" if takes_ours else "To keep 17.33")
     teacher.run("week1.zip out")
     wanted = ours if takes_ours else "17.33"
     assert lms.grades(teacher) == [wanted, ""] and feedback(teacher)
@@ -148,7 +135,7 @@ def test_they_do_so_for_a_resit_with_fewer_points(teacher, lms, grade, way, want
     grade()
     teacher.write("rubric.csv", FOR_RESITS)
     teacher.download("resit.zip", lms.ann_again)
-    paste(grade("17", "20", status=2, subs="resit.zip"), way)
+    follow(grade("17", "20", status=2, subs="resit.zip"), way)
     teacher.run("resit.zip out")
     assert lms.grades(teacher) == [wanted, "20"]
 
@@ -160,7 +147,7 @@ def test_they_do_so_for_an_assignment_of_two_labs(teacher, way, wanted):
     teacher.decide("Ann Lee,2,,-10")
     said = in_moodle(teacher, 19, status=2)
     assert "Lab 1 + lab 2 is held" in said
-    paste(said, way)
+    follow(said, way)
     teacher.run("week1.zip out")
     assert teacher.table()[1][5] == wanted
 
@@ -176,7 +163,7 @@ def test_they_do_so_for_an_assignment_of_two_labs(teacher, way, wanted):
 def test_they_leave_a_teammate_the_mark_of_the_group_s_row(teacher, row, way, wanted):
     teacher.download("week1.zip", moodle("Red_7", 1, 60))
     teacher.decide(row)
-    paste(in_moodle(teacher, 17, status=2, groups=("Red", "Red", "Blue")), way)
+    follow(in_moodle(teacher, 17, status=2, groups=("Red", "Red", "Blue")), way)
     teacher.run("week1.zip out")
     assert Moodle().grades(teacher) == wanted
 
@@ -190,7 +177,7 @@ def test_a_locked_cell_holds_a_new_mark_until_the_advice_is_followed(teacher, ce
     assert "To take 10, unlock its cell" in said and ("and empty its cell" in said) == is_emptied
     in_moodle(teacher, "" if is_emptied else cell)
     assert teacher.table()[1][5] == "10"
-    paste(in_moodle(teacher, "12", status=2, is_locked=True), "To keep 12")
+    follow(in_moodle(teacher, "12", status=2, is_locked=True), "To keep 12")
     teacher.run("week1.zip out")
     assert teacher.table()[1][5] == "12"
 
@@ -217,7 +204,7 @@ def test_a_tutor_s_return_to_an_older_grade_is_kept_by_the_printed_row(teacher, 
     teacher.download("week1.zip", lms.ann_again)
     grade("12")
     grade("20")
-    paste(grade("12", status=2), "To keep 12")
+    follow(grade("12", status=2), "To keep 12")
     grade("12")
     assert lms.grades(teacher) == ["12", ""]
 
@@ -232,7 +219,7 @@ def test_a_grade_whose_mark_was_taken_back_is_held_until_it_is_kept_or_emptied(
     teacher.decide()
     said = grade("6", "20", status=2)
     if is_kept:
-        paste(said, "To keep 6")
+        follow(said, "To keep 6")
     cell = "6" if is_kept else ""
     grade(cell, "20")
     assert lms.grades(teacher) == [cell, "20"]
@@ -243,14 +230,14 @@ def test_the_row_that_keeps_such_a_grade_allows_for_a_penalty_that_waits(teacher
     teacher.decide(f"{lms.ann_in_overrides},1,30")
     grade()
     teacher.decide(f"{lms.ann_in_overrides},1,,-10%")
-    paste(grade("6", "20", status=2), "To keep 6")
+    follow(grade("6", "20", status=2), "To keep 6")
     grade("6", "20")
     assert lms.grades(teacher) == ["6", "20"]
 
 
 def test_no_bonus_is_left_of_the_printed_rows_once_a_penalty_is_deleted(teacher, lms, grade):
     teacher.decide(*[f"{lms.ann_in_overrides},1,,-10%,Late"] * 2)
-    paste(grade("15", status=2), "To keep 15")
+    follow(grade("15", status=2), "To keep 15")
     header, kept, _ = Path("out/overrides.csv").read_text().splitlines()
     teacher.write("out/overrides.csv", f"{header}\n{kept}")
     grade("15")
@@ -268,7 +255,7 @@ def test_a_mark_that_was_never_exported_is_not_taken_for_ours(teacher, lms, grad
 def test_a_class_list_that_is_saved_anew_holds_a_replaced_grade_until_it_is_emptied(teacher):
     teacher.download("week1.zip", work("ann/", 1, 60))
     roster = "--roster", teacher.export("class.csv", "Name,Lab 1\nAnn,55\n")
-    paste(teacher.grade("week1.zip", *roster, status=2), "To take 60")
+    follow(teacher.grade("week1.zip", *roster, status=2), "To take 60")
     for _ in range(2):
         teacher.grade("week1.zip", *roster)
     teacher.export("class.csv", "Name,Lab 1\nAnn,55\nBob,\n")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.semester.released.courses import GRADEBOOKS
+from tests.semester.released.courses.format_15 import GRADEBOOKS
 from tests.semester.test_removal import traces
 from tests.semester.works import CORRECTED, canvas
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.semester.released.courses import OVERRIDES, write_rows
+from tests.semester.released.courses.format_15 import write_rows
+from tests.semester.released.courses.registry import OVERRIDES
 from tests.semester.test_removal import traces
 from tests.semester.test_undo import kills
 from tests.semester.works import CORRECTED, work

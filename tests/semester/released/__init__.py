@@ -1,6 +1,6 @@
 """What earlier releases of the grader have stored or handed out; __main__.py writes it.
 
-formatNN-RELEASE.tar.xz   a folder for each course of courses.py: the teacher's files, and out/
+formatNN-RELEASE.tar.xz   a folder for each course of courses/: the teacher's files, and out/
 handouts.tar.xz           a folder for each release: its rubric, tasks and starters
 
 OUT has absolute paths. In the archives, they begin with HOME in place of the course's folder. Two

@@ -1,7 +1,7 @@
 """Write the archives that are missing, from git's history: python -m tests.semester.released
 
 After a release, add it to RELEASES of tests/support/releases.py and to FORMATS of this package, and
-delete handouts.tar.xz. After a change of courses.py, delete the archives of that course's graders.
+delete handouts.tar.xz. After a change of courses/, delete the archives of that course's graders.
 """
 
 import io
